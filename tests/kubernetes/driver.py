@@ -11,7 +11,6 @@ import argparse
 import asyncio
 import signal
 import sys
-from importlib import import_module
 from multiprocessing import get_context
 from pathlib import Path
 
@@ -42,7 +41,6 @@ def main() -> None:
     parser.add_argument("points", nargs="*")
     given = parser.parse_args()
     rollout = load_rollout(given.file.read_text())
-    import_module("kubernetes_asyncio.client")  # once, and not in each process
     for point in (*given.points, ""):
         life = get_context("fork").Process(
             target=drive, args=(given.kubeconfig, rollout, given.until, point), daemon=True

@@ -12,16 +12,17 @@ from __future__ import annotations
 
 import asyncio
 from asyncio import Transport
-from collections.abc import AsyncGenerator
-from contextlib import asynccontextmanager
+from collections.abc import AsyncGenerator, Generator
+from contextlib import asynccontextmanager, contextmanager
 from pathlib import Path
 from typing import Any, Literal
 
 import yaml
 from aiohttp import ClientError, ClientResponse, web
-from attrs import define, field, frozen
+from attrs import define, evolve, field, frozen
 from yarl import URL
 
+from bluegreen.backends.kubernetes.api import Api
 from bluegreen.backends.kubernetes.credentials import Credentials
 
 
@@ -50,8 +51,7 @@ class Faults:
     """The proxy, while it runs. `kubeconfig` leads to it."""
 
     kubeconfig: Path
-    _login: Credentials
-    _client: Any
+    _upstream: Any
     trouble: Trouble = Trouble()
     watches: int = 0
     """How many were begun."""
@@ -96,13 +96,11 @@ class Faults:
         transport = request.transport
         assert isinstance(transport, Transport)
         headers = {key: request.headers[key] for key in ("Accept", "Content-Type") if key in request.headers}
-        auth = await self._client.configuration.auth_settings()
-        if "BearerToken" in auth:
-            headers["Authorization"] = auth["BearerToken"]["value"]
-        url = URL(self._client.configuration.host + request.raw_path, encoded=True)
-        session = self._client.rest_client.pool_manager
+        access, body = self._upstream.access, await request.read()
+        url = URL(access.server + request.raw_path, encoded=True)
+        how = {"headers": {**headers, **access.headers}, "data": body, "ssl": access.tls or True}
         try:
-            async with session.request(request.method, url, headers=headers, data=await request.read()) as reply:
+            async with self._upstream._session.request(request.method, url, **how) as reply:
                 if watches and reply.status == 200:
                     return await self._stream(request, reply, transport)
                 answer = web.Response(status=reply.status, body=await reply.read(), content_type=reply.content_type)
@@ -153,8 +151,8 @@ def _stale(how: str) -> web.Response:
 async def faulty(kubeconfig: Path, folder: Path) -> AsyncGenerator[Faults]:
     """A proxy in front of the API server that the kubeconfig leads to; it writes its own kubeconfig into the folder."""
     login = Credentials(kubeconfig=str(kubeconfig))
-    client = await login.client()
-    faults = Faults(folder / "kubeconfig", login, client)
+    upstream = await login.transport()
+    faults = Faults(folder / "kubeconfig", upstream)
     app = web.Application(client_max_size=2**22)
     app.router.add_route("*", "/{path:.*}", faults.handle)
     runner = web.AppRunner(app, handler_cancellation=True, shutdown_timeout=0.1, access_log=None)
@@ -167,8 +165,18 @@ async def faulty(kubeconfig: Path, folder: Path) -> AsyncGenerator[Faults]:
         yield faults
     finally:
         await runner.cleanup()
-        await client.close()
-        await login.close()
+        await upstream.close()
+
+
+@contextmanager
+def changed_access(api: Api, **fields: Any) -> Generator[None]:
+    """While it lasts, whoever has this connection has another way to the API server."""
+    before = api._transport.access
+    api._transport.access = evolve(before, **fields)
+    try:
+        yield
+    finally:
+        api._transport.access = before
 
 
 def write_kubeconfig(file: Path, server: str, user: dict[str, Any], namespace: str = "default") -> None:

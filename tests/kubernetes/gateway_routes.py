@@ -17,6 +17,7 @@ from bluegreen.snapshot import Slot
 from bluegreen.spec import RevisionId, RolloutPolicy
 from tests.cluster.traefik import GATEWAY, Traefik
 from tests.kubernetes import shop
+from tests.kubernetes.fault_proxy import changed_access
 from tests.kubernetes.load import Traffic
 
 PREVIEW: Final = {"X-Preview": "yes"}
@@ -85,10 +86,8 @@ class RoutedShop:
     @asynccontextmanager
     async def cut(self) -> AsyncGenerator[None]:
         """While it lasts, nobody who has this connection reaches the API server."""
-        configuration = self.api._client.configuration
-        host, configuration.host = configuration.host, "https://127.0.0.1:1"
-        yield
-        configuration.host = host
+        with changed_access(self.api, server="https://127.0.0.1:1"):
+            yield
 
     async def answers(self, slot: Slot, wanted: object) -> RevisionId | None:
         """Who answers a new connection: as soon as that is who should, or once Traefik has had its time."""

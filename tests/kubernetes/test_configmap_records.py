@@ -13,6 +13,7 @@ from bluegreen.errors import PermanentBackendError, RecordConflict
 from bluegreen.ports import Records
 from bluegreen.testing.conformance import records
 from tests.cluster.cluster import Cluster
+from tests.kubernetes.fault_proxy import changed_access
 from tests.kubernetes.replicasets import rollout_of
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
@@ -43,10 +44,8 @@ def case(cluster: Cluster, api: Api, namespace: str) -> records.RecordsCase:
 
             @asynccontextmanager
             async def cut() -> AsyncGenerator[None]:
-                configuration = own._client.configuration
-                host, configuration.host = configuration.host, "https://127.0.0.1:1"
-                yield
-                configuration.host = host
+                with changed_access(own, server="https://127.0.0.1:1"):
+                    yield
 
             damaged = {
                 "half of the record": spoil("record", lambda text: text[: len(text) // 2]),

@@ -17,6 +17,7 @@ from bluegreen.testing.conformance import router
 from tests.cluster.cluster import Cluster
 from tests.cluster.mesh import Mesh
 from tests.kubernetes import shop
+from tests.kubernetes.fault_proxy import changed_access
 from tests.kubernetes.virtual_services import SERVICES, SUBSETS, Shop
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
@@ -54,10 +55,8 @@ async def a_case(front: Shop, caches: Informers, reached_by: Mapping[str, Any]) 
 
         @asynccontextmanager
         async def cut() -> AsyncGenerator[None]:
-            configuration = api._client.configuration
-            host, configuration.host = configuration.host, "https://127.0.0.1:1"
-            yield
-            configuration.host = host
+            with changed_access(api, server="https://127.0.0.1:1"):
+                yield
 
         async with Informers(api) as others:
             trial, another = IstioRouter(api, caches, layer), IstioRouter(api, others, layer)

@@ -118,7 +118,7 @@ class Deaf(Api):
 async def test_a_step_whose_beginning_nobody_heard_of_is_not_begun_twice(
     api: Api, caches: Informers, namespace: str, tmp_path: Path
 ) -> None:
-    deaf = Deaf(api._client)
+    deaf = Deaf(api._transport)
     jobs = Jobs(deaf, caches, rollout_in(namespace))
     await jobs.start(KEY, hook(marking(tmp_path / "ran")))
     deaf.times = -1

@@ -14,6 +14,7 @@ from bluegreen.spec import RevisionId
 from bluegreen.testing.conformance import workloads
 from bluegreen.testing.conformance.workloads.lifecycle import what_is_there_is_told
 from tests.cluster.cluster import Cluster
+from tests.kubernetes.fault_proxy import changed_access
 from tests.kubernetes.replicasets import pods, replica_sets, rollout_of
 from tests.kubernetes.shop import WITHIN_S
 
@@ -45,10 +46,8 @@ def case(cluster: Cluster, api: Api, namespace: str, ready_after: str) -> worklo
 
             @asynccontextmanager
             async def cut() -> AsyncGenerator[None]:
-                configuration = own._client.configuration
-                host, configuration.host = configuration.host, "https://127.0.0.1:1"
-                yield
-                configuration.host = host
+                with changed_access(own, server="https://127.0.0.1:1"):
+                    yield
 
             first, second = ReplicaSets(own, caches, rollouts[0]), ReplicaSets(api, others, rollouts[0])
             yield workloads.WorkloadsStage(first, second, fail, scale, cut)

@@ -10,6 +10,7 @@ from bluegreen.backends.kubernetes.api_errors import Forbidden
 from bluegreen.backends.kubernetes.kinds import SECRET
 from bluegreen.backends.kubernetes.secrets import KubernetesSecrets
 from bluegreen.errors import PermanentBackendError
+from tests.kubernetes.fault_proxy import changed_access
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 
@@ -46,9 +47,9 @@ async def test_what_is_not_there_is_told_without_a_value(
 
 async def test_who_may_not_read_secrets_is_told_which_permission_it_is(api: Api, namespace: str) -> None:
     """A service account without any role."""
-    api._client.default_headers["Impersonate-User"] = f"system:serviceaccount:{namespace}:default"
-    try:
-        with pytest.raises(Forbidden, match=r'lacks .*"secrets".*"get"'):
-            await KubernetesSecrets(api, namespace).read("db", "password")
-    finally:
-        del api._client.default_headers["Impersonate-User"]
+    account = {"Impersonate-User": f"system:serviceaccount:{namespace}:default"}
+    with (
+        changed_access(api, headers={**api._transport.access.headers, **account}),
+        pytest.raises(Forbidden, match=r'lacks .*"secrets".*"get"'),
+    ):
+        await KubernetesSecrets(api, namespace).read("db", "password")

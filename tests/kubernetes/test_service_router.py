@@ -20,6 +20,7 @@ from bluegreen.snapshot import EVERYTHING, NOTHING, Foreign, RouterState, Shown,
 from bluegreen.spec import RevisionId, Service
 from bluegreen.testing.conformance import router
 from tests.kubernetes import shop
+from tests.kubernetes.fault_proxy import changed_access
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 A, B, C = (RevisionId(letter * 10) for letter in "abc")
@@ -48,10 +49,8 @@ async def case(api: Api, caches: Informers, namespace: str) -> AsyncIterator[rou
 
         @asynccontextmanager
         async def cut() -> AsyncGenerator[None]:
-            configuration = api._client.configuration
-            host, configuration.host = configuration.host, "https://127.0.0.1:1"
-            yield
-            configuration.host = host
+            with changed_access(api, server="https://127.0.0.1:1"):
+                yield
 
         async with Informers(api) as others:
             trial, another = ServiceRouter(api, caches, layer), ServiceRouter(api, others, layer)

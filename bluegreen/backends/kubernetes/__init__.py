@@ -26,7 +26,7 @@ How a release travels through
     5. `ReplicaSets.retire` scales the old revision down after its time, and `forget` deletes it when it is too old.
     `ConfigMapRecords` has saved the record before each of these writes.
 
-Where to read on: `kinds`, `api` (and `request_info`, `responses`, `credentials` below it), `revisions` and
+Where to read on: `kinds`, `api` (and `request_info`, `responses`, `credentials`, `transport` below it), `revisions` and
 `pod_template`, `replicasets`, `service_router`, `informer` and `reflector`; then `adoption`, `workload_ref`, `istio`
 and `jobs`.
 """

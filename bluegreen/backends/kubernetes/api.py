@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import math
-from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from time import monotonic
 from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar, overload
@@ -14,12 +13,14 @@ from aiohttp import ClientError, ClientResponse, ClientTimeout
 from yarl import URL
 
 from bluegreen import deprecated_names
+from bluegreen.backends.kubernetes import json_text
 from bluegreen.backends.kubernetes.api_errors import DisruptionBudgetExceeded, Gone, Unauthorized, error_for_status
 from bluegreen.backends.kubernetes.credentials import Credentials
 from bluegreen.backends.kubernetes.flow_control import FlowControl, RateLimiter, rank_of
 from bluegreen.backends.kubernetes.kinds import POD, Kind, Object
-from bluegreen.backends.kubernetes.request_info import JSON_PATCH, MERGE, ApiRequest, RequestInterceptor
+from bluegreen.backends.kubernetes.request_info import JSON_PATCH, MERGE, ApiRequest, HttpRequest, RequestInterceptor
 from bluegreen.backends.kubernetes.responses import error_for_exception, parse_refusal, read_list
+from bluegreen.backends.kubernetes.transport import BorrowedTransport, Transport
 from bluegreen.errors import BackendError
 
 if TYPE_CHECKING:
@@ -69,14 +70,14 @@ class Api:
 
     def __init__(
         self,
-        client: ApiClient,
+        client: Transport | ApiClient,
         namespace: str = "default",
         *,
         login: Credentials | None = None,
         limit: RateLimiter | None = None,
         minded: RequestInterceptor | None = None,
     ) -> None:
-        self._client = client
+        self._transport = client if isinstance(client, Transport) else BorrowedTransport(client)
         self.namespace = namespace
         """The namespace of the kubeconfig's context, or the pod's own."""
         self._credentials = login
@@ -111,7 +112,7 @@ class Api:
         query = {"labelSelector": labels, "fieldSelector": fields, "limit": str(PAGE)}
 
         async def read(reply: ClientResponse) -> tuple[list[Any], Object]:
-            return await read_list(await reply.text(), keep)
+            return await read_list(await reply.read(), keep)
 
         found, meta = await self._call(ApiRequest("list", kind, namespace, query=query), read)
         while rest := meta.get("continue"):
@@ -182,7 +183,7 @@ class Api:
         request = ApiRequest("watch", kind, namespace, query={**query, "timeoutSeconds": str(WATCH_S)})
         async with self._answer(request) as reply:
             async for line in reply.content:
-                event = json.loads(line)
+                event = json_text.loads(line)
                 if event["type"] == "ERROR":
                     status = event["object"]
                     raise error_for_status(
@@ -200,12 +201,12 @@ class Api:
         while True:
             tries -= 1
             if self._credentials:
-                await self._credentials.renew_if_due(self._client)
+                await self._credentials.renew_if_due()
             turn = self._credentials.turn if self._credentials else 0
             try:
                 return await self._ask(request, read)
             except Unauthorized:
-                if not tries or not self._credentials or not await self._credentials.renew(self._client, turn):
+                if not tries or not self._credentials or not await self._credentials.renew(turn):
                     raise
             except BackendError as busy:
                 wait_s = busy.retry_after_s
@@ -235,7 +236,7 @@ class Api:
     async def _answer(self, request: ApiRequest) -> AsyncGenerator[ClientResponse]:
         """The server's answer if it is a success, else the error for it. The connection is always released."""
         try:
-            async with await self._send(request.call_arguments(), TIMEOUTS.get(request.verb, _TIMEOUT)) as reply:
+            async with await self._transport.send(request.as_http(), TIMEOUTS.get(request.verb, _TIMEOUT)) as reply:
                 self._minded.answered(request, reply.status)
                 if reply.status > 299:
                     raise await self._refusal(request, reply)
@@ -244,7 +245,7 @@ class Api:
                 finally:
                     reply.close()
         except (ClientError, OSError, ValueError, LookupError) as error:
-            server = URL(str(self._client.configuration.host))
+            server = URL(self._transport.server)
             raise error_for_exception(f"{request.verb} {request.what}", f"{server.host}:{server.port}", error) from None
 
     async def _refusal(self, request: ApiRequest, reply: ClientResponse) -> BackendError:
@@ -255,20 +256,14 @@ class Api:
         said = said or str(reply.reason)
         error = error_for_status(reply.status, request.verb, request.what, said, after_s, permission=request.permission)
         if error.permanent:
-            async with await self._send({"resource_path": "/readyz", "method": "GET"}, _TIMEOUT) as ready:
+            async with await self._transport.send(HttpRequest("GET", "/readyz"), _TIMEOUT) as ready:
                 if ready.status != 200:
                     return BackendError(f"{error}; but the server does not say that it is ready")
         return error
 
-    async def _send(self, what: Mapping[str, Any], within: ClientTimeout) -> ClientResponse:
-        reply: ClientResponse = await self._client.call_api(
-            **what, auth_settings=["BearerToken"], _preload_content=False, _request_timeout=within
-        )
-        return reply
-
 
 async def _object(reply: ClientResponse) -> Any:
-    return json.loads(await reply.read())
+    return json_text.loads(await reply.read())
 
 
 @asynccontextmanager
@@ -288,12 +283,11 @@ async def connect(
     `PermanentBackendError` when there is no way in, `BackendError` when the login fails.
     """
     login = Credentials(context, kubeconfig)
-    client = await login.client()
+    transport = await login.transport()
     limit = RateLimiter(qps, burst or math.ceil(2 * qps)) if qps else None
     try:
-        yield Api(client, namespace or login.namespace, login=login, limit=limit, minded=minded)
+        yield Api(transport, namespace or login.namespace, login=login, limit=limit, minded=minded)
     finally:
-        await client.close()
+        await transport.close()
         for _ in range(10):  # connections over TLS take a few turns of the loop to close, however busy the machine is
             await asyncio.sleep(0.01)
-        await login.close()

@@ -11,19 +11,14 @@ from collections.abc import Generator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from time import monotonic
-from typing import TYPE_CHECKING, Any, Final
-from urllib.request import getproxies, proxy_bypass
+from typing import Any, Final
 
-from aiohttp import ClientResponse, ClientSession
-from yarl import URL
+from attrs import evolve
 
 from bluegreen.backends.kubernetes.exec_credentials import run_plugin
 from bluegreen.backends.kubernetes.kubeconfig import KubeContext, find_context
+from bluegreen.backends.kubernetes.transport import Access, Transport
 from bluegreen.errors import BackendError, PermanentBackendError
-
-if TYPE_CHECKING:
-    from kubernetes_asyncio.client import ApiClient, Configuration
-    from kubernetes_asyncio.client.rest import RESTClientObject
 
 FILE_LASTS_S: Final = 60.0
 """A token file is read again after so long."""
@@ -31,15 +26,6 @@ USED_UP: Final = 0.8
 """Credentials that end are renewed after this part of their life."""
 REST_S, FRUITLESS_REST_S = 2.0, 30.0
 """The shortest time between two renewals, and after a plugin's that changed nothing: it may well open a browser."""
-
-
-class _Response(ClientResponse):
-    """An answer that is not read to its end breaks its connection off: over TLS, closing one waits for the server."""
-
-    def close(self) -> None:
-        if self.connection and self.connection.transport:
-            self.connection.transport.abort()
-        super().close()
 
 
 class Credentials:
@@ -55,26 +41,20 @@ class Credentials:
         self._lock = asyncio.Lock()
         self._ends_at: float | None = None
         self._rested_at = 0.0
-        self._replaced: RESTClientObject | None = None
+        self._transport: Transport | None = None
 
-    async def client(self) -> ApiClient:
-        """A client with these credentials, to be closed before the credentials. Raises `BackendError`."""
-        from kubernetes_asyncio.client import ApiClient
+    async def transport(self) -> Transport:
+        """Connections with these credentials, and with those that replace them. Raises `BackendError`."""
+        self._transport = Transport(await self._access(self._context))
+        return self._transport
 
-        configuration = await self._configuration(self._context)
-        with _translating_errors(self._context):
-            client = ApiClient(configuration)
-        _use_own_responses(client.rest_client)
-        client.user_agent = "bluegreen"
-        return client
-
-    async def renew_if_due(self, client: ApiClient) -> None:
+    async def renew_if_due(self) -> None:
         """Renews what is about to end. Where that fails, the old credentials serve for as long as they are accepted."""
         if self._ends_at is not None and monotonic() >= self._ends_at and not self._lock.locked():
             with suppress(BackendError):
-                await self.renew(client, self.turn)
+                await self.renew(self.turn)
 
-    async def renew(self, client: ApiClient, turn: int) -> bool:
+    async def renew(self, turn: int) -> bool:
         """Reads the credentials anew, unless others are there since this `turn`. Says whether it is worth another try.
 
         Raises `BackendError`, never a permanent one: logging in again mends it.
@@ -82,66 +62,29 @@ class Credentials:
         async with self._lock:
             if self.turn != turn:
                 return True
-            if monotonic() < self._rested_at:
+            if self._transport is None or monotonic() < self._rested_at:
                 return False
             self._rested_at = monotonic() + (FRUITLESS_REST_S if "exec" in self._context.user else REST_S)
             try:
                 context = find_context(self._context.name, self._kubeconfig)
                 if context.cluster.get("server") != self._context.cluster.get("server"):
                     raise BackendError(f"{context} leads to another server now: connect anew")
-                new = await self._configuration(context)
+                new = await self._access(context)
             except PermanentBackendError as error:
                 raise BackendError(str(error)) from None
-            if new.api_key == client.configuration.api_key and not new.cert_file:
+            old = self._transport.access
+            if new.headers == old.headers and not new.certified:
                 return False
-            await self._replace(client, new)
+            self._transport.access = new if new.certified else evolve(old, headers=new.headers)  # the connections stay
             self.turn += 1
             self._rested_at = monotonic() + REST_S
             return True
 
-    async def close(self) -> None:
-        """Closes what a renewal has left open."""
-        if self._replaced:
-            await self._replaced.close()
-
-    async def _replace(self, client: ApiClient, new: Configuration) -> None:
-        """A certificate belongs to its connections: these are made anew, and the old ones may finish what they do."""
-        client.configuration.api_key = new.api_key
-        if new.cert_file:
-            from kubernetes_asyncio.client.rest import RESTClientObject
-
-            await self.close()
-            self._replaced, client.rest_client = client.rest_client, RESTClientObject(new)
-            _use_own_responses(client.rest_client)
-
-    async def _configuration(self, context: KubeContext) -> Configuration:
-        from kubernetes_asyncio.client import Configuration
-        from kubernetes_asyncio.config import load_kube_config_from_dict
-
+    async def _access(self, context: KubeContext) -> Access:
         user, lasts_s = await _user_fields(context)
         self._ends_at = None if lasts_s is None else monotonic() + max(lasts_s, REST_S)
-        tree = {
-            "clusters": [{"name": "it", "cluster": dict(context.cluster)}],
-            "users": [{"name": "it", "user": user}],
-            "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}],
-            "current-context": "it",
-        }
-        configuration = Configuration()
-        configuration.connection_pool_maxsize = 0  # each watch keeps a connection: they must not use up the calls'
-        configuration.disable_strict_ssl_verification = True  # many clusters' own authorities are not strict
         with _translating_errors(context):
-            await load_kube_config_from_dict(tree, client_configuration=configuration)
-            host = URL(str(configuration.host))
-        configuration.trust_env = False  # aiohttp would look for a proxy at each call, which takes longer than the call
-        if host.host and not proxy_bypass(host.host):
-            configuration.proxy = configuration.proxy or getproxies().get(host.scheme)
-        return configuration
-
-
-def _use_own_responses(rest: RESTClientObject) -> None:
-    theirs = rest.pool_manager
-    rest.pool_manager = ClientSession(connector=theirs.connector, read_bufsize=2**21, response_class=_Response)
-    theirs.detach()
+            return Access.of(context.cluster, user)
 
 
 async def _user_fields(context: KubeContext) -> tuple[dict[str, Any], float | None]:
@@ -167,11 +110,9 @@ async def _user_fields(context: KubeContext) -> tuple[dict[str, Any], float | No
 @contextmanager
 def _translating_errors(context: KubeContext) -> Generator[None]:
     """Translates what the kubeconfig's content may cause: no exception's text is shown that might have some of it."""
-    from kubernetes_asyncio.config import ConfigException
-
     try:
         yield
-    except (ConfigException, ValueError, OSError) as error:  # SSLError is an OSError
+    except (ValueError, TypeError, LookupError, OSError) as error:  # SSLError is an OSError
         missing = f"{error.filename} cannot be read" if isinstance(error, OSError) and error.filename else ""
         why = missing or "its certificates, keys or addresses are not what they should be"
         raise PermanentBackendError(f"{context} cannot be used: {why}", remedy="log in again") from None

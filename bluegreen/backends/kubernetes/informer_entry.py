@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import json
 import sys
 from typing import Any, Final
 
 from attrs import frozen
 
+from bluegreen.backends.kubernetes import json_text
 from bluegreen.backends.kubernetes.kinds import (
     ANALYSIS_RUN,
     ENDPOINT_SLICE,
@@ -58,7 +58,7 @@ class CachedObject:
     @property
     def body(self) -> Object:
         """The object itself."""
-        found: Object = json.loads(self.text)
+        found: Object = json_text.loads(self.text)
         return found
 
     @classmethod
@@ -74,7 +74,7 @@ class CachedObject:
             metadata["labels"] = {**(metadata.get("labels") or {}), ROLLOUT_LABEL: owner}
         label = (metadata.get("labels") or {}).get(indexed) if indexed else None
         part = _without_details(one) if kind == POD else {key: one[key] for key in one if key not in _DATA}
-        text = json.dumps(part, separators=(",", ":"), ensure_ascii=False)
+        text = json_text.dumps(part)
         namespace, version = sys.intern(metadata.get("namespace", "")), metadata.get("resourceVersion", "")
         return cls(namespace, metadata["name"], label, text, version)
 

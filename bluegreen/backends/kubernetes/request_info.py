@@ -17,6 +17,17 @@ _METHODS: Final = {"create": "POST", "patch": "PATCH", "apply": "PATCH", "update
 
 
 @frozen
+class HttpRequest:
+    """A request as it is sent. `body` is JSON, None where there is none."""
+
+    method: str
+    path: str
+    query: Mapping[str, str] = field(factory=dict[str, str])
+    headers: Mapping[str, str] = field(factory=dict[str, str])
+    body: Any = field(default=None, repr=False)
+
+
+@frozen
 class ApiRequest:
     """A verb of Kubernetes (get, list, watch, create, update, patch, delete) on a kind, an object, or a part of one."""
 
@@ -44,8 +55,8 @@ class ApiRequest:
         rule = {"apiGroups": [self.kind.group], "resources": [resource], "verbs": [verb]}
         return json.dumps(rule)
 
-    def call_arguments(self) -> dict[str, Any]:
-        """The arguments of `ApiClient.call_api`."""
+    def as_http(self) -> HttpRequest:
+        """What it is sent as."""
         query = {key: value for key, value in self.query.items() if value}
         if self.verb in ("create", "patch", "apply", "update"):
             query["fieldManager"] = MANAGER
@@ -53,13 +64,8 @@ class ApiRequest:
             query["force"] = "true"
         patch = JSON_PATCH if isinstance(self.body, list) else MERGE
         content = {"patch": patch, "apply": APPLY}.get(self.verb, "application/json")
-        return {
-            "resource_path": self.kind.path(self.namespace, self.name, self.part),
-            "method": _METHODS.get(self.verb, "GET"),
-            "query_params": list(query.items()),
-            "header_params": {"Accept": "application/json", "Content-Type": content},
-            "body": self.body,
-        }
+        method, path = _METHODS.get(self.verb, "GET"), self.kind.path(self.namespace, self.name, self.part)
+        return HttpRequest(method, path, query, {"Accept": "application/json", "Content-Type": content}, self.body)
 
 
 class RequestInterceptor:

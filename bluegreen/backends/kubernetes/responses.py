@@ -17,22 +17,25 @@ from aiohttp import (
     ServerDisconnectedError,
 )
 
+from bluegreen.backends.kubernetes import json_text
 from bluegreen.backends.kubernetes.kinds import Object
 from bluegreen.errors import BackendError, PermanentBackendError
 
 SLICE_S: Final = 0.005
 """Other tasks wait no longer than this for a list to be decoded. (In a thread it would keep the interpreter's lock.)"""
+AT_ONCE_BYTES: Final = 256 * 1024
+"""A longer list is decoded object by object: as a whole it would take ten times its size in memory."""
 MESSAGE_LENGTH: Final = 500
 _DECODER: Final = json.JSONDecoder()
 _Kept = TypeVar("_Kept")
 
 
-async def read_list(text: str, keep: Callable[[Object], _Kept]) -> tuple[list[_Kept], Mapping[str, Any]]:
+async def read_list(text: str | bytes, keep: Callable[[Object], _Kept]) -> tuple[list[_Kept], Mapping[str, Any]]:
     """The items of a list, each as `keep` returns it, and the list's metadata. Raises ValueError for what is none."""
     items: list[_Kept] = []
     meta: Mapping[str, Any] = {}
     began = monotonic()
-    for key, value in _members(text):
+    for key, value in _members_at_once(text) if len(text) <= AT_ONCE_BYTES else _members(text):
         if key == "items":
             items.append(keep(value))
         elif key == "metadata":
@@ -45,8 +48,18 @@ async def read_list(text: str, keep: Callable[[Object], _Kept]) -> tuple[list[_K
     return items, meta
 
 
-def _members(text: str) -> Iterator[tuple[str, Any]]:
+def _members_at_once(text: str | bytes) -> Iterator[tuple[str, Any]]:
+    """As `_members`, and faster, for what is small."""
+    found = json_text.loads(text)
+    if not isinstance(found, dict) or not isinstance(items := found.get("items") or [], list):
+        raise ValueError("no list")
+    yield "metadata", found.get("metadata", {})
+    yield from (("items", one) for one in items)
+
+
+def _members(sent: str | bytes) -> Iterator[tuple[str, Any]]:
     """The members of a JSON object one after the other, and those of its `items` one by one."""
+    text = sent if isinstance(sent, str) else sent.decode()
     at = _skip("{", text, 0)
     while text[at : at + 1] != "}":
         key, at = _DECODER.raw_decode(text, at)
