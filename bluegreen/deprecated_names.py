@@ -13,11 +13,15 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Sequence
 from importlib import import_module
-from importlib.abc import Loader
 from importlib.machinery import ModuleSpec
 from types import ModuleType
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 from warnings import warn
+
+if TYPE_CHECKING:
+    from importlib.abc import Loader
+else:
+    Loader = object  # importlib.abc brings importlib.resources and tempfile into every program
 
 RENAMED: Final = {
     "bluegreen.backends.kubernetes.api:Minded": "bluegreen.backends.kubernetes.api:RequestInterceptor",
@@ -97,6 +101,9 @@ class _Finder:
 
 class _Loader(Loader):
     """Loads an old module as one that is empty, and looks everything up in its successor."""
+
+    def create_module(self, spec: ModuleSpec) -> None:
+        return None
 
     def exec_module(self, module: ModuleType) -> None:
         vars(module)["__getattr__"] = attributes(module.__name__)
