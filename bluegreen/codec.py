@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from datetime import datetime
 from enum import StrEnum
 from functools import cache
@@ -112,20 +113,22 @@ def _deeper(value: Any, levels: int) -> bool:
 def _structure(data: dict[str, Any], cls: type[Any], what: str) -> Any:
     from cattrs import transform_error
 
-    try:
+    with suppress(Exception):  # it is read once more, to say where it does not fit
         return _converter().structure(data, cls)
+    try:
+        return _converter(with_places=True).structure(data, cls)
     except Exception as error:
         places = "; ".join(transform_error(error)[:3])
         raise RecordDamaged(f"the stored {what} does not fit: {places}") from error
 
 
 @cache
-def _converter() -> Converter:
-    """Built on first use: cattrs takes as long to import as all the rest of the library."""
+def _converter(*, with_places: bool = False) -> Converter:
+    """Built on first use: cattrs takes long to import. `with_places`: its errors say where, by thrice the code."""
     from cattrs import Converter
     from cattrs.strategies import configure_tagged_union
 
-    converter = Converter(omit_if_default=True, forbid_extra_keys=True)
+    converter = Converter(omit_if_default=True, forbid_extra_keys=True, detailed_validation=with_places)
     converter.register_unstructure_hook(datetime, lambda moment: moment.isoformat())
     converter.register_structure_hook(datetime, lambda text, _: _moment(text))
     resolve_types(Rollout, localns={"Gate": Gate})  # the name is known only to type checkers where Rollout is defined
@@ -141,9 +144,13 @@ def _make_strict(converter: Converter) -> None:
     from cattrs.cols import homogenous_tuple_structure_factory
     from cattrs.gen import make_dict_structure_fn
 
+    @cache
+    def hook_of(cls: Any) -> Callable[[Any, Any], Any]:
+        return make_dict_structure_fn(cls, converter, _cattrs_forbid_extra_keys=True)
+
     def object_of(cls: Any) -> Callable[[Any, Any], Any]:
-        hook = make_dict_structure_fn(cls, converter, _cattrs_forbid_extra_keys=True)
-        return lambda value, _: hook(_of(value, dict), cls)
+        """A class is compiled when its first object is read: most texts have objects of few of them."""
+        return lambda value, _: hook_of(cls)(_of(value, dict), cls)
 
     def list_of(cls: Any) -> Callable[[Any, Any], Any]:
         hook = homogenous_tuple_structure_factory(cls, converter)
