@@ -13,8 +13,33 @@ Where to read on: `engine` (`Engine`: what programs use), `driver` (the loop), `
 
 from __future__ import annotations
 
-from bluegreen.engine.driver import Step
-from bluegreen.engine.engine import Engine
-from bluegreen.engine.release_job import ReleaseReport, ReleaseResult, release
+from importlib import import_module
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from bluegreen.engine.driver import Step
+    from bluegreen.engine.engine import Engine
+    from bluegreen.engine.release_job import ReleaseReport, ReleaseResult, release
 
 __all__ = ["Engine", "ReleaseReport", "ReleaseResult", "Step", "release"]
+
+_PLACES = {
+    "Engine": "engine",
+    "ReleaseReport": "release_job",
+    "ReleaseResult": "release_job",
+    "Step": "driver",
+    "release": "release_job",
+}
+
+if not TYPE_CHECKING:
+
+    def __getattr__(name: str) -> Any:
+        """Imports a name when it is first used: whoever only looks at a rollout needs `look`, and no loop."""
+        if name not in _PLACES:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        globals()[name] = getattr(import_module(f"{__name__}.{_PLACES[name]}"), name)
+        return globals()[name]
+
+
+def __dir__() -> list[str]:
+    return sorted({*globals(), *__all__})
