@@ -6,44 +6,39 @@ other. Replicas and proxy outlive the process that drives the rollout; the next 
     engine -> LocalWorkloads -> state.db (what is wanted) -> Supervisor -> replicas, each a process with a port
     engine -> LocalRouter -> Proxy -> a file for each slot, which Caddy reads -> the ports of a revision's replicas
 
+What checks a pod or runs it is imported where it is used: a command that only looks needs none of that.
+
 Where to read on: `preflight`, `pod` and `pod_support` (can it run here?), `workloads`, `store` and `database` (what is
-wanted), `replicas`, `replica`, `replica_ports`, `process` and `probe` (what runs), `logs` and `log_times` (what it
-wrote), `router`, `proxy`, `routes` and `caddy` (traffic), `upgrade` (from the proxies of version 0.1), `records`,
-`state_dir`, `lock` and `secrets`.
+wanted), `supervision`, `replicas`, `replica`, `replica_ports`, `process` and `probe` (what runs), `logs` and
+`log_times` (what it wrote), `router`, `proxy`, `routes` and `caddy` (traffic), `upgrade` (from the proxies of version
+0.1), `records`, `state_dir`, `lock` and `secrets`.
 """
 
 from __future__ import annotations
 
 import asyncio
 import json
-import logging
 import shutil
-import socket
 from collections.abc import AsyncGenerator, Mapping, Sequence
 from contextlib import ExitStack, asynccontextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bluegreen.backends.local import caddy, preflight
+from bluegreen.backends.local import caddy
 from bluegreen.backends.local.lock import BeingDeleted, DriverLock, is_doomed, is_half_deleted
 from bluegreen.backends.local.log_times import LogLine, read_lines
 from bluegreen.backends.local.logs import ReplicaLog, follow, replica_logs, tail
-from bluegreen.backends.local.pod import HttpGet
-from bluegreen.backends.local.preflight import LocalPlan, plan, split_address
 from bluegreen.backends.local.process import Process, stop
 from bluegreen.backends.local.proxy import Proxy
 from bluegreen.backends.local.records import LocalRecords
-from bluegreen.backends.local.replicas import Supervisor
 from bluegreen.backends.local.router import LocalRouter
 from bluegreen.backends.local.routes import MARKER_HEADER, REPLICAS_MAX
 from bluegreen.backends.local.secrets import DirectorySecrets
 from bluegreen.backends.local.state_dir import Place, default_state_dir, list_rollouts, place
 from bluegreen.backends.local.store import StateStore
 from bluegreen.backends.local.workloads import LocalWorkloads
-from bluegreen.backends.probed import Probed
-from bluegreen.errors import DriverBusy, PermanentBackendError, Problem, SpecError
+from bluegreen.errors import DriverBusy, Problem, SpecError
 from bluegreen.ports import Backend, Hooks, MetricProvider, Secrets
-from bluegreen.snapshot import Slot
 from bluegreen.spec import JSON, Rollout
 from bluegreen.spec import revision_name as revision_of
 
@@ -77,7 +72,6 @@ __all__ = [
 if TYPE_CHECKING:
     from bluegreen.lint import Finding
 
-log = logging.getLogger("bluegreen")
 HOOKS = "hooks"
 """The folder, in the rollout's own, where those keep their state that run hooks beside this backend."""
 _HOOK_GRACE_S = 5.0
@@ -88,6 +82,8 @@ def check(rollout: Rollout, *, lowest_port: int | None = None) -> tuple[list[Pro
 
     `lowest_port`: the first port that may be listened on; None asks the system.
     """
+    from bluegreen.backends.local import preflight
+
     problems, warnings = preflight.check(rollout, lowest_port=lowest_port)
     return [*problems, *_too_many(rollout)], warnings
 
@@ -135,7 +131,9 @@ async def connect(
             finally:
                 await proxy.close()
             return
-        planned, found = plan(rollout)
+        from bluegreen.backends.local import preflight, supervision
+
+        planned, found = preflight.plan(rollout)
         if planned is None or _too_many(rollout):
             raise SpecError([*found.problems, *_too_many(rollout)])
         caddy.binary()
@@ -143,10 +141,10 @@ async def connect(
         closing.enter_context(DriverLock(where))
         workloads, records, proxy = _open(where, rollout, closing)
         try:
-            trusted = rollout.policy.local.trusted_proxies
-            async with _supervised(where, workloads.store, proxy, _listen(rollout, planned), trusted):
+            listen, trusted = supervision.listen_addresses(rollout, planned), rollout.policy.local.trusted_proxies
+            async with supervision.supervised(where, workloads.store, proxy, listen, trusted):
                 router = _router(rollout, workloads.store, proxy, drives=True)
-                probed = _probed(router, rollout, planned)
+                probed = supervision.probed(router, rollout, planned)
                 yield Backend(workloads, (probed,), records, metrics or {}, hooks, secrets)
         finally:
             await proxy.close()
@@ -163,6 +161,8 @@ async def delete(
     Whoever drives it is asked to let go for so many seconds, which `bluegreen serve` and `run` do within one. Raises
     `DriverBusy` while somebody drives it after that.
     """
+    from bluegreen.backends.local.replicas import Supervisor
+
     where = place(state_dir, name, namespace)
     if not where.folder.is_dir():
         return
@@ -206,69 +206,6 @@ def _open(where: Place, rollout: Rollout, closing: ExitStack) -> tuple[LocalWork
     return workloads, records, Proxy(where.folder, store.pools)
 
 
-@asynccontextmanager
-async def _supervised(
-    where: Place, store: StateStore, proxy: Proxy, listen: Mapping[Slot, str], trusted_proxies: Sequence[str]
-) -> AsyncGenerator[None]:
-    """Proxy and replicas are supervised for as long as the block lasts."""
-    taken = await proxy.listens_on()
-    _check_free({slot: address for slot, address in listen.items() if address not in taken})
-    await proxy.start(listen, trusted_proxies)
-
-    async def supervise() -> None:
-        async with asyncio.TaskGroup() as group:
-            group.create_task(Supervisor(where, store, proxy).run())
-            group.create_task(proxy.supervise(listen, trusted_proxies))
-
-    supervising = asyncio.create_task(supervise(), name=f"supervise {where.name}")
-    supervising.add_done_callback(_log_failure)
-    try:
-        yield
-    finally:
-        supervising.cancel()
-        await asyncio.wait([supervising])
-
-
-def _log_failure(task: asyncio.Task[None]) -> None:
-    if not task.cancelled() and (error := task.exception()):
-        log.critical("the replicas are no longer supervised", exc_info=error)
-
-
-def _check_free(listen: Mapping[Slot, str]) -> None:
-    """Raises `PermanentBackendError` when somebody else listens on an address that the proxy needs."""
-    for slot, address in listen.items():
-        host, port = split_address(address) or ("", 0)
-        family = socket.AF_INET6 if ":" in host else socket.AF_INET
-        with socket.socket(family, socket.SOCK_STREAM) as probe:
-            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            try:
-                probe.bind((host, port))
-            except OSError as error:
-                raise PermanentBackendError(
-                    f"the {slot} Service cannot listen on {address}: {error.strerror}",
-                    remedy="stop what listens there, or give it another address under spec.local.listen",
-                ) from error
-
-
-def _listen(rollout: Rollout, planned: LocalPlan) -> dict[Slot, str]:
-    strategy = rollout.strategy
-    addresses = {Slot.ACTIVE: planned.listen[strategy.active_service]}
-    if strategy.preview_service:
-        addresses[Slot.PREVIEW] = planned.listen[strategy.preview_service]
-    return addresses
-
-
 def _router(rollout: Rollout, store: StateStore, proxy: Proxy, *, drives: bool) -> LocalRouter:
     name, has_preview = rollout.policy.routers[0].name, bool(rollout.strategy.preview_service)
     return LocalRouter(name, proxy, store.revisions_by_address, has_preview=has_preview, drives=drives)
-
-
-def _probed(router: LocalRouter, rollout: Rollout, planned: LocalPlan) -> Probed:
-    """By the declared probe, or else by the header that the proxy puts on every answer of a replica."""
-    if planned.probe is not None:
-        return Probed.of(router, planned.probe)
-    host, port = split_address(planned.listen[rollout.strategy.active_service]) or ("", 0)
-    host = {"": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}.get(host, host)
-    readiness = planned.pod.readiness
-    path = readiness.action.path if readiness and isinstance(readiness.action, HttpGet) else "/"
-    return Probed(router, f"http://{f'[{host}]' if ':' in host else host}:{port}/{path.lstrip('/')}", MARKER_HEADER)

@@ -12,10 +12,10 @@ import signal
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from attrs import frozen
 
-from bluegreen.backends.local.pod import LocalPod
 from bluegreen.processes import (
     Process,
     adopt,
@@ -28,6 +28,9 @@ from bluegreen.processes import (
     stat,
 )
 from bluegreen.spec import RevisionId
+
+if TYPE_CHECKING:
+    from bluegreen.backends.local.pod import LocalPod
 
 __all__ = ["MARKER", "Launch", "Process", "adopt", "alive", "base_environment", "boot", "exit_code", "expand"]
 __all__ += ["expand_all", "find", "kill", "launch", "session", "spawn", "stop"]

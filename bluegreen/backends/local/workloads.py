@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import os
 from contextlib import suppress
-from typing import Final, TypedDict
+from typing import TYPE_CHECKING, Final, TypedDict
 
 from attrs import evolve
 
 from bluegreen.backends.local import logs
 from bluegreen.backends.local.database import DatabaseWatch
-from bluegreen.backends.local.preflight import LocalPlan, plan
 from bluegreen.backends.local.state_dir import Place
 from bluegreen.backends.local.store import ReplicaRow, RevisionRow, StateStore, age_s
 from bluegreen.errors import Conflict, PermanentBackendError
@@ -18,6 +17,9 @@ from bluegreen.processes import as_bytes
 from bluegreen.snapshot import RevisionState, WorkloadsState
 from bluegreen.spec import RevisionId, Rollout
 from bluegreen.spec import revision_name as revision_of
+
+if TYPE_CHECKING:
+    from bluegreen.backends.local.preflight import LocalPlan
 
 TRIES: Final = 3
 """A replica that crashed so often in a row, and whose revision never was ready, is said not to be able to start."""
@@ -48,6 +50,8 @@ class LocalWorkloads:
         return WorkloadsState(revision_of(rollout.template), states)
 
     async def ensure(self, rollout: Rollout, revision: RevisionId, replicas: int) -> None:
+        from bluegreen.backends.local.preflight import plan  # whoever only observes reads no pod
+
         row = self.store.revision(revision)
         if row is None:
             if revision != revision_of(rollout.template):

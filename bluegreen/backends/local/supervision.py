@@ -1,0 +1,88 @@
+"""What only the driver of a rollout does: it keeps proxy and replicas running, and probes the live traffic."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import socket
+from collections.abc import AsyncGenerator, Mapping, Sequence
+from contextlib import asynccontextmanager
+
+from bluegreen.backends.local.pod import HttpGet
+from bluegreen.backends.local.preflight import LocalPlan, split_address
+from bluegreen.backends.local.proxy import Proxy
+from bluegreen.backends.local.replicas import Supervisor
+from bluegreen.backends.local.router import LocalRouter
+from bluegreen.backends.local.routes import MARKER_HEADER
+from bluegreen.backends.local.state_dir import Place
+from bluegreen.backends.local.store import StateStore
+from bluegreen.backends.probed import Probed
+from bluegreen.errors import PermanentBackendError
+from bluegreen.snapshot import Slot
+from bluegreen.spec import Rollout
+
+log = logging.getLogger("bluegreen")
+
+
+@asynccontextmanager
+async def supervised(
+    where: Place, store: StateStore, proxy: Proxy, listen: Mapping[Slot, str], trusted_proxies: Sequence[str]
+) -> AsyncGenerator[None]:
+    """Proxy and replicas are supervised for as long as the block lasts."""
+    taken = await proxy.listens_on()
+    _check_free({slot: address for slot, address in listen.items() if address not in taken})
+    await proxy.start(listen, trusted_proxies)
+
+    async def supervise() -> None:
+        async with asyncio.TaskGroup() as group:
+            group.create_task(Supervisor(where, store, proxy).run())
+            group.create_task(proxy.supervise(listen, trusted_proxies))
+
+    supervising = asyncio.create_task(supervise(), name=f"supervise {where.name}")
+    supervising.add_done_callback(_log_failure)
+    try:
+        yield
+    finally:
+        supervising.cancel()
+        await asyncio.wait([supervising])
+
+
+def _log_failure(task: asyncio.Task[None]) -> None:
+    if not task.cancelled() and (error := task.exception()):
+        log.critical("the replicas are no longer supervised", exc_info=error)
+
+
+def _check_free(listen: Mapping[Slot, str]) -> None:
+    """Raises `PermanentBackendError` when somebody else listens on an address that the proxy needs."""
+    for slot, address in listen.items():
+        host, port = split_address(address) or ("", 0)
+        family = socket.AF_INET6 if ":" in host else socket.AF_INET
+        with socket.socket(family, socket.SOCK_STREAM) as probe:
+            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            try:
+                probe.bind((host, port))
+            except OSError as error:
+                raise PermanentBackendError(
+                    f"the {slot} Service cannot listen on {address}: {error.strerror}",
+                    remedy="stop what listens there, or give it another address under spec.local.listen",
+                ) from error
+
+
+def listen_addresses(rollout: Rollout, planned: LocalPlan) -> dict[Slot, str]:
+    """Where the proxy listens for each slot."""
+    strategy = rollout.strategy
+    addresses = {Slot.ACTIVE: planned.listen[strategy.active_service]}
+    if strategy.preview_service:
+        addresses[Slot.PREVIEW] = planned.listen[strategy.preview_service]
+    return addresses
+
+
+def probed(router: LocalRouter, rollout: Rollout, planned: LocalPlan) -> Probed:
+    """The router with the declared probe, or else one for the header that the proxy puts on a replica's answers."""
+    if planned.probe is not None:
+        return Probed.of(router, planned.probe)
+    host, port = split_address(planned.listen[rollout.strategy.active_service]) or ("", 0)
+    host = {"": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}.get(host, host)
+    readiness = planned.pod.readiness
+    path = readiness.action.path if readiness and isinstance(readiness.action, HttpGet) else "/"
+    return Probed(router, f"http://{f'[{host}]' if ':' in host else host}:{port}/{path.lstrip('/')}", MARKER_HEADER)
