@@ -22,6 +22,7 @@ read), `controller` (install and rbac too).
 
 from __future__ import annotations
 
+import gc
 import sys
 
 from bluegreen.cli.exit_codes import Exit
@@ -41,13 +42,20 @@ def main() -> None:
             sys.stderr.write(f"{INSTALL}\n")
             sys.exit(Exit.BACKEND)
         raise
+    finally:
+        gc.freeze()  # else the interpreter ends by collecting all classes and modules, for a tenth of a short command
 
 
 def _run() -> None:
+    gc.disable()  # what imports make is there to stay: searching it for garbage, now or later, is time lost
     import click
 
     from bluegreen.cli.program import program
 
+    for name in sys.argv[1:2]:
+        program.commands.get(name)  # imports it
+    gc.freeze()
+    gc.enable()
     try:
         program.main(prog_name="bluegreen")
     except click.ClickException as error:  # nothing else leaves it but SystemExit
