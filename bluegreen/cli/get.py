@@ -1,4 +1,7 @@
-"""Commands that only read: `get`, `list`, `status`, `history`."""
+"""Commands that only read: `get`, `list`, `status`, `history`.
+
+Scripts call them again and again, so `render`, and rich with it, is imported only where something is drawn.
+"""
 
 from __future__ import annotations
 
@@ -15,9 +18,8 @@ from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.next_steps import say_how_to_continue
 from bluegreen.cli.onlooker import Onlooker, look_at
 from bluegreen.cli.options import CommonOptions, OutputFormat, command
-from bluegreen.cli.render import table, tree
 from bluegreen.cli.rollout_store import RolloutHandle, find, store_of
-from bluegreen.cli.rollout_view import RolloutView, summary
+from bluegreen.cli.rollout_view import RolloutView
 from bluegreen.cli.screen import Screen
 from bluegreen.cli.signals import StopSignal
 from bluegreen.errors import BluegreenError
@@ -46,7 +48,12 @@ async def get(common: CommonOptions, screen: Screen, name: str | None, watch: bo
     if watch:
         return await _watch(handle, screen)
     view = (await look_at(handle)).view()
-    screen.result(view, tree(view, view.at))
+    if screen.output is not OutputFormat.TEXT:
+        screen.result(view)
+        return Exit.OK
+    from bluegreen.cli.render import tree
+
+    screen.draw(tree(view, view.at))
     return Exit.OK
 
 
@@ -80,6 +87,8 @@ async def list_(common: CommonOptions, screen: Screen) -> Exit:
     elif not found:
         screen.say(f"no rollout is kept in {store_of(common).where}: begin with bluegreen run -f FILE")
     else:
+        from bluegreen.cli.render import table
+
         columns = ("NAME", "PHASE", "CURRENT", "STABLE", "IMAGE", "DRIVER")
         screen.draw(table(columns, [[str(row[key.lower()] or "-") for key in columns] for row in found]))
     return Exit.OK
@@ -139,7 +148,7 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
                     break
                 await stop.sleep(WATCH_S)
     view, code = sight.view(ending), ending.code if ending.code is not None else stop.received or Exit.TIMED_OUT
-    quiet.result(view, summary(view))
+    quiet.summary(view)
     if code is Exit.PAUSED:
         say_how_to_continue(common, screen, handle.name, view)
     if code is Exit.TIMED_OUT and driver is None:
@@ -160,6 +169,8 @@ async def history(common: CommonOptions, screen: Screen, name: str | None) -> Ex
     if screen.output is not OutputFormat.TEXT:
         screen.data(rows)
         return Exit.OK
+    from bluegreen.cli.render import table
+
     shown = [(_local(one["at"]), one["what"], one["revision"] or "-", one["by"] or "-", one["why"]) for one in rows]
     screen.draw(table(("WHEN", "WHAT", "REVISION", "BY", "WHY"), shown))
     return Exit.OK

@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from datetime import datetime
 
 from rich.console import Group, RenderableType
-from rich.table import Table
 from rich.text import Text
 from rich.tree import Tree
 
@@ -60,6 +59,8 @@ def add_measurements(branch: Tree, run: AnalysisRun | None) -> Tree:
 
 def table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> RenderableType:
     """A table in aligned columns, without lines."""
+    from rich.table import Table  # a tree does without it
+
     drawn = Table(box=None, pad_edge=False, header_style="bold")
     for column in columns:
         drawn.add_column(column, overflow="fold")

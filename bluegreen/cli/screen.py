@@ -5,19 +5,21 @@ from __future__ import annotations
 import json
 import sys
 from datetime import UTC, datetime
+from functools import cached_property
 from types import TracebackType
-from typing import Self
+from typing import TYPE_CHECKING, Self
 
 import click
-from rich.console import Console, RenderableType
-from rich.live import Live
-from rich.text import Text
+import rich  # noqa: F401  # where it is missing, a command ends before it has changed anything
 
 from bluegreen.cli.options import OutputFormat
 from bluegreen.cli.progress import UnreadyReasons, changes
-from bluegreen.cli.render import tree
-from bluegreen.cli.rollout_view import RolloutView
+from bluegreen.cli.rollout_view import RolloutView, summary
 from bluegreen.spec import JSON
+
+if TYPE_CHECKING:  # rich's parts are imported by what draws: data and a summary are printed without them
+    from rich.console import Console, RenderableType
+    from rich.live import Live
 
 PIPE_WIDTH = 500
 """Columns where there is no terminal: enough that no line is broken."""
@@ -32,9 +34,6 @@ class Screen:
 
     def __init__(self, output: OutputFormat = OutputFormat.TEXT, *, about: str = "") -> None:
         self.output = output
-        self.console = Console(stderr=output is not OutputFormat.TEXT, highlight=False, markup=False, emoji=False)
-        if not self.console.is_terminal:
-            self.console.width = PIPE_WIDTH
         self.last: RolloutView | None = None
         self.attempt: int | None = None
         """The number of the release's attempt before the command; None where that is not known."""
@@ -43,8 +42,20 @@ class Screen:
         self._failure = ""
         self._reasons = UnreadyReasons()
 
+    @cached_property
+    def console(self) -> Console:
+        """Where progress and drawings go."""
+        from rich.console import Console
+
+        console = Console(stderr=self.output is not OutputFormat.TEXT, highlight=False, markup=False, emoji=False)
+        if not console.is_terminal:
+            console.width = PIPE_WIDTH
+        return console
+
     def say(self, line: str) -> None:
         """One line of progress; a message in it may have several."""
+        from rich.text import Text
+
         lines = line.splitlines() if self._prefix else [line]
         self.draw(Text("\n".join(one if one.startswith(self._prefix) else self._prefix + one for one in lines)))
 
@@ -78,7 +89,9 @@ class Screen:
             self.say(f"{datetime.now().astimezone():%H:%M:%S} {line}")
 
     def __enter__(self) -> Self:
-        if self.console.is_terminal and self.output is OutputFormat.TEXT and not self._prefix:
+        if self.output is OutputFormat.TEXT and not self._prefix and self.console.is_terminal:
+            from rich.live import Live
+
             self._live = Live(get_renderable=self._tree, console=self.console, refresh_per_second=4)
             self._live.start()
         return self
@@ -91,6 +104,10 @@ class Screen:
             live.stop()
 
     def _tree(self) -> RenderableType:
+        from rich.text import Text
+
+        from bluegreen.cli.render import tree
+
         return tree(self.last, datetime.now(UTC)) if self.last else Text("looking ...")
 
     def data(self, value: JSON) -> None:
@@ -117,3 +134,11 @@ class Screen:
             self.data(view.data() if view else None)
         elif printed is not None:
             self.draw(printed)
+
+    def summary(self, view: RolloutView) -> None:
+        """The result of a command: the view as data, or, with text, in one line."""
+        line = summary(view)
+        if self.output is OutputFormat.TEXT and line.isprintable():  # else rich removes control characters
+            click.echo(line)
+        else:
+            self.result(view, line)
