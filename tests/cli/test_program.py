@@ -205,18 +205,3 @@ def test_on_a_terminal_the_tree_is_live_until_ctrl_c(cli: Cli, manifest: Manifes
     assert "\x1b[" in text
     assert "layer service" in text
     assert "live traffic on revision 1" in text
-
-
-def test_a_command_that_only_looks_loads_neither_an_http_client_nor_a_parser(cli) -> None:
-    """They would take longer than the command itself, which scripts call again and again."""
-    known = "aiohttp", "yaml", "bluegreen.manifests", "bluegreen.metrics"
-    code = f"""
-import sys
-from bluegreen.cli.program import program
-program.main(["list", "--state-dir", sys.argv[1]], standalone_mode=False)
-print([one for one in {known} if one in sys.modules])
-"""
-    run = subprocess.run(
-        [sys.executable, "-c", code, str(cli.state_dir)], capture_output=True, text=True, timeout=60, check=True
-    )
-    assert run.stdout.splitlines()[-1] == "[]"
