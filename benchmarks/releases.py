@@ -12,9 +12,10 @@ import os
 import statistics
 import sys
 import time
-from collections import Counter
-from collections.abc import Callable, Iterator
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractAsyncContextManager, ExitStack, contextmanager, suppress
+from datetime import datetime
 from pathlib import Path
 from typing import Final, TypeAlias
 from uuid import uuid4
@@ -24,7 +25,7 @@ from attrs import frozen
 from benchmarks.cluster import deployments
 from benchmarks.crowds import by_turns
 from benchmarks.programs import WHO, Program, argo, bluegreen
-from benchmarks.rollout_objects import all_reach, deploy, promotions, release
+from benchmarks.rollout_objects import PROMOTIONS, all_reach, deploy, promotions, release
 from bluegreen.backends import kubernetes
 from bluegreen.controller.install import ours
 from tests.cluster.cluster import READS
@@ -34,12 +35,13 @@ from tests.cluster.process import Processes
 from tests.cluster.programs import Missing, find
 
 AT_ONCE: Final = 300
-QUIET_S: Final = 5.0
+QUIET_S: Final = 10.0
 """Old replicas stay for some seconds, whatever the delay: requests may be on their way to them."""
+CALLS: Final = {"patch rollouts/status": "saving", "patch services/": "switch"}
 _Start: TypeAlias = Callable[[ControlPlane], AbstractAsyncContextManager[Program]]
 HEADER: Final = (
     f"{'':28}{'seconds':>9}{'Deployments':>13}{'ratio':>7}{'processor':>11}{'reads':>7}{'writes':>8}{'Events':>8}"
-    f"{'promote':>10}"
+    f"{'memory':>9}{'promote':>10}"
 )
 
 
@@ -54,6 +56,8 @@ class Figures:
     memory_mb: float
     asked: Counter[tuple[str, str]]
     promote_ms: float
+    promote_calls: Mapping[str, float]
+    """The milliseconds of that in which the API server was at each call."""
 
     def row(self, name: str) -> str:
         """A row of the table: processor time in ms and calls are for each release."""
@@ -63,7 +67,8 @@ class Figures:
         each = [f"{count / self.number:.1f}" for count in (reads, writes, events)]
         return (
             f"{name:28}{self.took_s:9.1f}{self.deployments_s:13.1f}{self.took_s / self.deployments_s:7.2f}"
-            f"{1000 * self.cpu_s / self.number:8.0f} ms{each[0]:>7}{each[1]:>8}{each[2]:>8}{self.promote_ms:7.1f} ms"
+            f"{1000 * self.cpu_s / self.number:8.0f} ms{each[0]:>7}{each[1]:>8}{each[2]:>8}"
+            f"{self.memory_mb:6.0f} MB{self.promote_ms:7.1f} ms"
         )
 
 
@@ -77,6 +82,29 @@ async def _quiet(cluster: ControlPlane, namespace: str) -> Counter[tuple[str, st
             return asked
 
 
+def _promote_calls(cluster: ControlPlane, namespace: str) -> dict[str, float]:
+    """By the audit log: the median time of the calls from each promote up to its switch. Reads count as one."""
+    took, spans = defaultdict[str, list[float]](list), None
+    for event in cluster.audited():
+        about, who = event.get("objectRef", {}), event["user"]["username"]
+        if about.get("namespace") != namespace or event["verb"] == "watch":
+            continue
+        call = f"{event['verb']} {about['resource']}/{about.get('subresource', '')}"
+        if who == "outsider" and call == "patch rollouts/status":
+            spans, name = defaultdict[str, float](float), "the client's write"
+        elif spans is not None and who == WHO:
+            name = "live look" if event["verb"] in READS else CALLS.get(call, "other writes")
+        else:
+            continue
+        began, ended = (datetime.fromisoformat(event[f"{one}Timestamp"]) for one in ("requestReceived", "stage"))
+        spans[name] = max(spans[name], 1000 * (ended - began).total_seconds())
+        if name == "switch":
+            for name, span in spans.items():
+                took[name].append(span)
+            spans = None
+    return {name: statistics.median(some) for name, some in took.items() if len(some) > PROMOTIONS / 2}
+
+
 async def _measure(cluster: ControlPlane, start: _Start, number: int) -> Figures:
     names, run = [f"shop-{one}" for one in range(number)], uuid4().hex[:6]
     many, builtin, idle = namespaces = f"many-{run}", f"builtin-{run}", f"idle-{run}"
@@ -87,6 +115,7 @@ async def _measure(cluster: ControlPlane, start: _Start, number: int) -> Figures
         deployments_s = await deployments(opened, builtin, names)
         async with start(cluster) as program:
             promoted = await promotions(api, idle)
+            calls = _promote_calls(cluster, idle)
             await by_turns(deploy(api, many, name) for name in names)
             await all_reach(api, many, "Healthy")
             before, cpu_s, began = await _quiet(cluster, many), program.cpu_s(), time.monotonic()
@@ -96,7 +125,7 @@ async def _measure(cluster: ControlPlane, start: _Start, number: int) -> Figures
             asked = await _quiet(cluster, many) - before
             cpu_s, memory_mb = program.cpu_s() - cpu_s, program.memory_mb()
     promote_ms = 1000 * statistics.median(promoted.took_s)
-    return Figures(number, took_s, deployments_s, cpu_s, memory_mb, asked, promote_ms)
+    return Figures(number, took_s, deployments_s, cpu_s, memory_mb, asked, promote_ms, calls)
 
 
 @contextmanager
@@ -117,11 +146,12 @@ def _cluster() -> Iterator[ControlPlane]:
 def _print_row(name: str, start: _Start, number: int) -> None:
     with _cluster() as cluster:  # each has a new one: what the one before has left would cost the next
         found = asyncio.run(_measure(cluster, start, number))
-    print(found.row(name), flush=True)
+    print(found.row(name))
+    calls = ", ".join(f"{call} {ms:.1f}" for call, ms in found.promote_calls.items())
+    print(f"  of promote, in the API server: {calls} ms", flush=True)
     if "-v" in sys.argv:
         each = sorted(((count / number, *what) for what, count in found.asked.items()), reverse=True)
-        print("  " + ", ".join(f"{count:.1f} {verb} {kind}" for count, verb, kind in each))
-        print(f"  {found.memory_mb:.0f} MB", flush=True)
+        print("  " + ", ".join(f"{count:.1f} {verb} {kind}" for count, verb, kind in each), flush=True)
 
 
 def main() -> None:

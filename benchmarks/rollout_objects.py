@@ -13,6 +13,8 @@ from bluegreen.backends.kubernetes.api import Api
 from bluegreen.backends.kubernetes.kinds import HASH_LABEL, ROLLOUT, SERVICE, Object
 
 PROMOTIONS: Final = 30
+THINKS_S: Final = 0.5
+"""Between a pause and its promotion, as when a person or a script has looked at the preview."""
 
 
 @frozen
@@ -58,6 +60,7 @@ async def promotions(api: Api, namespace: str) -> Promotions:
     for number in range(PROMOTIONS):
         await release(api, namespace, "promoted", f"v{number + 2}")
         wanted = (await _reaches(api, namespace, "Paused"))["status"]["currentPodHash"]
+        await asyncio.sleep(THINKS_S)
         service = await api.get(SERVICE, namespace, "promoted")
         changes = api.watch(SERVICE, namespace, service["metadata"]["resourceVersion"], fields="metadata.name=promoted")
         began = time.monotonic()

@@ -11,8 +11,9 @@ from bluegreen.backends.kubernetes.kinds import Kind, Object
 from bluegreen.cli.cluster_rollouts import ClusterRollout, ClusterRolloutStore
 from bluegreen.cli.options import CommonOptions
 from bluegreen.controller.policy_defaults import remembered_defaults
+from bluegreen.controller.record_condition import record_in
 from bluegreen.controller.spec_reader import SpecReader
-from bluegreen.controller.status_records import StatusRecords, record_in
+from bluegreen.controller.status_records import StatusRecords
 from bluegreen.ports import Backend, Stored
 from bluegreen.spec import Rollout
 

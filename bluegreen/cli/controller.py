@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 from importlib.metadata import version
 from typing import Any
 
@@ -15,6 +16,9 @@ from bluegreen.cli.signals import StopSignal
 from bluegreen.manifests import read
 
 IMAGE = f"bluegreen:{version('bluegreen')}"
+YOUNG_OBJECTS = 20_000
+"""Garbage is looked for after so many new objects. After Python's 700, those of each call in flight are searched again
+and again, for a twentieth of the controller's time."""
 
 
 @click.command("controller")
@@ -51,6 +55,8 @@ def controller(form: str, debug: bool, **options: Any) -> None:
                 await asyncio.wait([running])
 
     start_logging(form)
+    gc.freeze()
+    gc.set_threshold(YOUNG_OBJECTS)
     raise SystemExit(run_to_exit_code(main, debug=debug))
 
 

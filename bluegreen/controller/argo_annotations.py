@@ -6,13 +6,19 @@ import logging
 from collections.abc import Mapping
 from contextlib import suppress
 from datetime import timedelta
-from typing import Any, Final
+from typing import Any
 
 from bluegreen.backends.kubernetes.api import Api
 from bluegreen.backends.kubernetes.api_errors import Forbidden, NotFound
 from bluegreen.backends.kubernetes.informer import CacheMiss
 from bluegreen.backends.kubernetes.kinds import REPLICA_SET, Kind, Object, annotations_of
-from bluegreen.backends.kubernetes.revisions import ARGO_REVISION, ROLLOUT_LABEL, ReplicaSetRevision, read_revisions
+from bluegreen.backends.kubernetes.revisions import (
+    ARGO_REVISION,
+    DEADLINE,
+    ROLLOUT_LABEL,
+    ReplicaSetRevision,
+    read_revisions,
+)
 from bluegreen.backends.kubernetes.workload_ref import KINDS
 from bluegreen.controller.status import WORKLOAD_GENERATION
 from bluegreen.controller.status.parser import format_time
@@ -20,8 +26,6 @@ from bluegreen.errors import BackendError
 from bluegreen.record import Record
 from bluegreen.spec import Rollout
 
-DEADLINE: Final = "scale-down-deadline"
-"""On a ReplicaSet that is kept for a while: until when. Argo's plugin shows it, and its controller would obey it."""
 log = logging.getLogger("bluegreen")
 
 

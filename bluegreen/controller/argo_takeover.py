@@ -19,7 +19,7 @@ from bluegreen.backends.kubernetes.revisions import ARGO_REVISION
 from bluegreen.commands import noted
 from bluegreen.controller.status import RECORD
 from bluegreen.controller.status.client_requests import BLUE_GREEN
-from bluegreen.controller.status.parser import parse_time, status_in
+from bluegreen.controller.status.parser import conditions_in, parse_time, status_in
 from bluegreen.controller.status.phase import TIMED_OUT
 from bluegreen.decide.gates import gates_of
 from bluegreen.gates import PROMOTION, Stage
@@ -46,7 +46,7 @@ PROGRESSING: Final = "Progressing"
 def latest_record(declared: Object, rollout: Rollout, record: Record | None, now: datetime) -> Record | None:
     """The record to continue from: `record`, which the object has; or one from its status, when it has none or Argo's
     controller was in charge since. None when the status says no more than the cluster shows anyway."""
-    written = {one["type"]: str(one.get("lastUpdateTime", "")) for one in status_in(declared)["conditions"]}
+    written = {one["type"]: str(one.get("lastUpdateTime", "")) for one in conditions_in(declared)}
     if record is not None and written.get(PROGRESSING, "") <= written.get(RECORD, ""):
         return record
     return record_from_argo(declared, rollout, now, attempts=record.attempt if record else 0)

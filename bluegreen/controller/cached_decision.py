@@ -16,7 +16,7 @@ from bluegreen.backends.kubernetes.api import Api
 from bluegreen.backends.kubernetes.informer import Informers
 from bluegreen.backends.kubernetes.replicasets import ReplicaSets
 from bluegreen.backends.kubernetes.routers import routers_of
-from bluegreen.controller.status_records import needs_write
+from bluegreen.controller.record_condition import needs_write
 from bluegreen.decide import Decision, decide
 from bluegreen.engine.tasks import Tasks
 from bluegreen.ports import Stored

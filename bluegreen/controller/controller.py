@@ -35,10 +35,10 @@ from bluegreen.controller.argo_presence import ArgoPresence
 from bluegreen.controller.dry_run import DryRun
 from bluegreen.controller.handover_to_argo import is_canary
 from bluegreen.controller.reconciler import STALE_CACHE_S, Dependencies, ObjectKey, OnEvent, Reconciler
+from bluegreen.controller.record_condition import has_record
 from bluegreen.controller.released_routes import ReleasedRoutes
 from bluegreen.controller.released_services import ReleasedService, owner_in
 from bluegreen.controller.spec_reader import SpecReader
-from bluegreen.controller.status_records import has_record
 from bluegreen.controller.workqueue import WorkQueue, WorkTiming
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import Failed

@@ -14,7 +14,8 @@ from bluegreen.controller.cached_client import CachedClient
 from bluegreen.controller.cached_decision import decide_from_cache, is_cached
 from bluegreen.controller.policy_defaults import AttemptDefaults
 from bluegreen.controller.reconciler import Dependencies, ObjectKey
-from bluegreen.controller.status_records import StatusRecords, record_in
+from bluegreen.controller.record_condition import record_in
+from bluegreen.controller.status_records import StatusRecords
 from bluegreen.decide import Decision
 from bluegreen.engine.act import action_text
 from bluegreen.errors import SpecError

@@ -23,7 +23,7 @@ from bluegreen.backends.kubernetes.kinds import HASH_LABEL, POD, REPLICA_SET, Ob
 from bluegreen.backends.kubernetes.pods import owned_by, ready_since
 from bluegreen.backends.kubernetes.revisions import ROLLOUT_LABEL, revision_of
 from bluegreen.controller.status import restarts, status_in
-from bluegreen.controller.status.parser import format_time
+from bluegreen.controller.status.parser import conditions_in, format_time
 from bluegreen.controller.status_records import StatusRecords
 from bluegreen.engine.clock import Clock
 from bluegreen.errors import Conflict
@@ -116,7 +116,7 @@ class PodRestarts:
         self._surge = False
         if self._records.version and is_newer(self._records.version, declared["metadata"]["resourceVersion"]):
             return  # it was written in this very reconcile, and that change requeues it
-        restarted = {"conditions": status_in(declared)["conditions"], "restartedAt": format_time(due)}
+        restarted = {"conditions": conditions_in(declared), "restartedAt": format_time(due)}
         await self._records.write_status(declared, {**(declared.get("status") or {}), **restarted})
 
 

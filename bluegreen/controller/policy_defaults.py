@@ -24,8 +24,8 @@ from bluegreen.backends.kubernetes.service_selector import MANAGED_BY
 from bluegreen.controller.cached_client import CachedClient
 from bluegreen.controller.fallback_rollout import ClosedGate
 from bluegreen.controller.spec_reader import SpecReader
-from bluegreen.controller.status import status_in
 from bluegreen.controller.status.conditions import Condition, merge_conditions
+from bluegreen.controller.status.parser import conditions_in
 from bluegreen.decide.connection_draining import UNSERVED
 from bluegreen.errors import PermanentBackendError, RecordConflict
 from bluegreen.gates import Stage
@@ -102,12 +102,14 @@ class AttemptDefaults:
     def note(self, conditions: Sequence[Any], record: Record, now: datetime) -> list[Any]:
         """The conditions of a status, with what this attempt runs with."""
         used = self._used
+        if used == Defaults():
+            return [one for one in conditions if one["type"] != DEFAULTS]
         said: dict[str, Any] = {"attempt": record.attempt}
         policies = [{**one["metadata"], "spec": one["spec"]} for one in used.policies]
         said |= {"unreadable": used.unreadable} if used.unreadable else {"policies": policies}
         message = json.dumps(said, separators=(",", ":"), sort_keys=True)
         status, reason = ("False", "Unreadable") if used.unreadable else ("True", "Resolved")
-        wanted = [Condition(DEFAULTS, status, reason, message)] if used != Defaults() else []
+        wanted = [Condition(DEFAULTS, status, reason, message)]
         return merge_conditions({"status": {"conditions": list(conditions)}}, wanted, now, without=[DEFAULTS])
 
     async def _defaults(self, cache: CachedClient, declared: Object, record: Record | None) -> Defaults:
@@ -151,7 +153,7 @@ def remembered_defaults(declared: Object, record: Record) -> Defaults:
     Whoever may write a status could write anything there: only what is the default for many rollouts is taken from it,
     which has neither hooks nor secrets.
     """
-    text = next((one.get("message") for one in status_in(declared)["conditions"] if one["type"] == DEFAULTS), None)
+    text = next((one.get("message") for one in conditions_in(declared) if one["type"] == DEFAULTS), None)
     try:
         said: Mapping[str, Any] = json.loads(str(text)) if text else {}
         if said.get("attempt") != record.attempt:

@@ -22,10 +22,11 @@ from bluegreen.controller.fallback_rollout import fallback_rollout
 from bluegreen.controller.handover_to_argo import hand_over, is_canary, rollout_for_handoff
 from bluegreen.controller.pod_restarts import PodRestarts
 from bluegreen.controller.policy_defaults import AttemptDefaults
+from bluegreen.controller.record_condition import record_text
 from bluegreen.controller.rollout_warnings import RolloutWarnings
 from bluegreen.controller.spec_reader import SpecReader, format_problems
 from bluegreen.controller.status import RECORD, status_in
-from bluegreen.controller.status_records import StatusRecords, record_in, record_text
+from bluegreen.controller.status_records import StatusRecords
 from bluegreen.engine import Engine, Step
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import Event, Finished, Observer
@@ -48,7 +49,7 @@ at once: a new phase, that a new spec was seen, and new selectors and `replicas`
 OnEvent: TypeAlias = Callable[[Object, Event], None]
 
 
-@frozen
+@frozen(cache_hash=True)
 class ObjectKey:
     """Names an object that is reconciled: a Rollout, or an AnalysisRun."""
 
@@ -231,6 +232,7 @@ class Reconciler:
         await self._annotations.sync(body, rollout, record)
         if isinstance(record.phase, Healthy) and (due_s is None or due_s > IDLE_S):
             await self.close()
+            self._records.rest()
         return _soonest(due_s, await self._runs.sync(body, rollout, record, seen.snapshot))
 
     async def _write_status(self, body: Object, rollout: Rollout, record: Record, snapshot: Snapshot) -> bool:
@@ -263,7 +265,7 @@ class Reconciler:
     async def _read_spec(self, one: Object) -> Rollout:
         """The rollout that an object declares, or a fallback while that cannot be used: aborts, scaling and scale-downs
         do not wait for somebody to fix a template."""
-        cache, specs, record = self._cache, self._shared.specs, record_in(one)
+        cache, specs, record = self._cache, self._shared.specs, self._records.record_in(one)
         if is_canary(one) and record:
             return await rollout_for_handoff(cache, specs, one, record)
         try:

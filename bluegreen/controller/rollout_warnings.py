@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from bluegreen.backends.kubernetes import json_text
 from bluegreen.backends.kubernetes.api import Api
 from bluegreen.backends.kubernetes.api_errors import NotFound
-from bluegreen.backends.kubernetes.kinds import SERVICE, Kind, Object, annotations_of
+from bluegreen.backends.kubernetes.kinds import HASH_LABEL, SERVICE, WRITE, Kind, Object, annotations_of, labels_of
 from bluegreen.backends.kubernetes.preflight import object_warnings
 from bluegreen.backends.kubernetes.workload_ref import KINDS as WORKLOADS
 from bluegreen.controller.spec_reader import format_problems
@@ -57,6 +58,10 @@ def _objects_around(rollout: Rollout) -> Iterator[tuple[Kind, str]]:
 
 
 def _version(one: Object) -> str:
-    """Changes with what is declared or allowed; a Service has no generation."""
-    metadata = one["metadata"]
-    return f"{metadata.get('generation') or metadata.get('resourceVersion')} {annotations_of(one).get(ALLOW)}"
+    """Changes with what is declared or allowed. A Service has no generation, and a switch must not count."""
+    if generation := one["metadata"].get("generation"):
+        return f"{generation} {annotations_of(one).get(ALLOW)}"
+    spec = one.get("spec") or {}
+    selector = {**(spec.get("selector") or {}), HASH_LABEL: ""}
+    declared = {**spec, "selector": selector}, labels_of(one), {**annotations_of(one), WRITE: ""}
+    return str(hash(json_text.dumps(declared)))

@@ -3,38 +3,30 @@ acknowledges what these have requested."""
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Collection, Mapping
+from collections.abc import Awaitable, Callable
 from datetime import datetime
-from functools import lru_cache
 from typing import Any, Final
-
-from attrs import evolve
 
 from bluegreen.backends.kubernetes.api import Api
 from bluegreen.backends.kubernetes.api_errors import NotFound, Refused
 from bluegreen.backends.kubernetes.kinds import Kind, Object
-from bluegreen.codec import dump_record, load_record
 from bluegreen.controller.argo_takeover import latest_record
 from bluegreen.controller.handover_to_argo import abort_for_canary, was_aborted_for_canary
 from bluegreen.controller.policy_defaults import DEFAULTS, AttemptDefaults
-from bluegreen.controller.status import RECORD, WARNINGS, invalid, status_in, status_of
+from bluegreen.controller.record_condition import as_stored, condition_of, needs_write, record_in, record_text
+from bluegreen.controller.status import RECORD, WARNINGS, invalid, status_of
 from bluegreen.controller.status.client_requests import apply_client_requests
 from bluegreen.controller.status.kstatus import other_types, status_for_kind
-from bluegreen.controller.status.parser import format_time
+from bluegreen.controller.status.parser import conditions_in
 from bluegreen.engine.events import Event, Looked
 from bluegreen.errors import Conflict, PermanentBackendError, RecordConflict
 from bluegreen.ports import Stored
-from bluegreen.record import Phase, Progressing, Record, Retained
-from bluegreen.runs import AnalysisRun
+from bluegreen.record import Record
 from bluegreen.snapshot import Snapshot
-from bluegreen.spec import RevisionId, Rollout
+from bluegreen.spec import Rollout
 
-BYTES_MAX: Final = 16 * 1024
-"""The limit for the record's JSON, if it can be kept by dropping old measurements."""
 DURATION: Final = "duration"
 """A field that Argo's kind has only in its newest versions. The API server drops it where it is not in the schema."""
-SHORT_S: Final = 60
-"""For a revision that is retained no longer than this, the scale-down delay may start again after a restart."""
 
 
 class StatusRecords:
@@ -63,6 +55,8 @@ class StatusRecords:
         self._snapshot: Snapshot | None = None
         self._object: Object = {}
         """The object as it was last read or written."""
+        self._parsed: tuple[str, Record | None] = "", None
+        """The last text of a record that was read or written, and that record."""
         self._offered: tuple[Object, Stored] | None = None
         self._unwritten: tuple[str, Record] | None = None
         """The newest record, if it did not need a write, and the text of the one that it replaces."""
@@ -99,6 +93,19 @@ class StatusRecords:
         """Keeps in memory what became of this version's record, which needs no write."""
         self._unwritten = record_text(one), record
 
+    def record_in(self, one: Object) -> Record | None:
+        """The record that this version of the object has. Raises what `load_record` does."""
+        if (text := record_text(one)) != self._parsed[0]:
+            self._parsed = text, record_in(one)
+        return self._parsed[1]
+
+    def rest(self) -> None:
+        """Frees the memory of all that is had again by reading the object: thousands rest at a time."""
+        self._parsed, self._snapshot = ("", None), None
+        if self._object:
+            conditions = [{"type": RECORD, "message": self.text}]
+            self._object = {"metadata": {"resourceVersion": self.version}, "status": {"conditions": conditions}}
+
     async def load(self) -> Stored:
         offered, self._offered = self._offered, None
         if offered:
@@ -121,13 +128,13 @@ class StatusRecords:
     def _stored(self, one: Object) -> Record | None:
         if self._unwritten and self._unwritten[0] == record_text(one):
             return self._unwritten[1]
-        return record_in(one)
+        return self.record_in(one)
 
     async def save(self, record: Record | None, rollout: Rollout | None, *, if_version: str) -> str:
         if record is None or rollout is None:
             remedy = f"change {self._kind.name} {self._namespace}/{self._name} itself"
             raise PermanentBackendError("a Rollout object is its own declaration", remedy=remedy)
-        before = record_in(self._object)
+        before = self.record_in(self._object)
         if self.defaults:
             await self.defaults.check(before, record)
         if if_version == self.version and before and not needs_write(before, record):
@@ -159,8 +166,8 @@ class StatusRecords:
     async def forget(self, one: Object) -> None:
         """Removes the record from this version of the object, whose status another controller writes from now on. That
         one must not take our own abort for a person's."""
-        self._object, record = one, record_in(one)
-        conditions = [each for each in status_in(one)["conditions"] if each["type"] not in (WARNINGS, DEFAULTS)]
+        self._object, record = one, self.record_in(one)
+        conditions = [each for each in conditions_in(one) if each["type"] not in (WARNINGS, DEFAULTS)]
         status = {**one["status"], "conditions": conditions}
         if record and was_aborted_for_canary(record):
             status = {name: value for name, value in status.items() if name not in ("abort", "abortedAt")}
@@ -174,7 +181,8 @@ class StatusRecords:
     async def _write(self, status: dict[str, Any], record: Record | None, version: str) -> None:
         conditions = [one for one in status["conditions"] if one["type"] != RECORD]
         if record is not None:
-            conditions.append(_condition(record, self._now()))
+            text, _ = self._parsed = as_stored(record)
+            conditions.append(condition_of(text, self._now()))
         status = {**status, "conditions": conditions}
         try:
             await self._patch(status, version)
@@ -194,62 +202,6 @@ class StatusRecords:
             self._missing_fields.add((self._kind, DURATION))
 
 
-def record_in(one: Object) -> Record | None:
-    """The record in an object's status; None when there is none. Raises what `load_record` does."""
-    text = record_text(one)
-    return _loaded(text) if text else None
-
-
-_loaded = lru_cache(maxsize=256)(load_record)  # each reconcile reads the same one several times
-
-
-def has_record(one: Object) -> bool:
-    """Whether this controller has stored a record in the object's status."""
-    return bool(record_text(one))
-
-
-def record_text(one: Object) -> str:
-    """The record in an object's status as it is written there; empty when there is none."""
-    status = one.get("status")
-    conditions = status.get("conditions") if isinstance(status, Mapping) else None  # anybody may write anything there
-    for each in conditions if isinstance(conditions, list) else ():
-        if isinstance(each, Mapping) and each.get("type") == RECORD:
-            return str(each.get("message", ""))
-    return ""
-
-
-def needs_write(before: Record, after: Record) -> bool:
-    """Whether the second record, if it is lost, could not be had again from the first and a look at the cluster.
-
-    It can where only these differ: how far a layer has followed, replica counts, and writes that were seen to have
-    ended. A decision that moves traffic or scales down adds an outstanding write, and that always needs a write. So do
-    the clocks of retained revisions, but for short ones; that a revision is gone is seen again.
-    """
-    left = {one.revision for one in after.retained}
-    return not (
-        set(after.outstanding) <= set(before.outstanding)
-        and set(after.may_show) <= set(before.may_show)
-        and _lasting_part(before, left) == _lasting_part(after, left)
-    )
-
-
-def _lasting_part(record: Record, left: Collection[RevisionId]) -> Record:
-    """What could not be had again, without the retained revisions that are not among those that are `left`."""
-    retained = tuple(_without_short_delay(one) for one in record.retained if one.revision in left)
-    previous = record.previous if record.previous in left else None
-    phase = _without_progress(record.phase)
-    small = evolve(record, phase=phase, outstanding=(), may_show=(), layers=(), retained=retained, previous=previous)
-    return evolve(small, saved_at=None)
-
-
-def _without_progress(phase: Phase) -> Phase:
-    return evolve(phase, message="", best=0, progressed_at=None) if isinstance(phase, Progressing) else phase
-
-
-def _without_short_delay(one: Retained) -> Retained:
-    return evolve(one, since=None) if one.delay_s is not None and one.delay_s <= SHORT_S else one
-
-
 def merge_patch(before: Object, after: Object) -> dict[str, Any]:
     """The merge patch that turns the one into the other."""
     patch: dict[str, Any] = dict.fromkeys(key for key in before if key not in after)
@@ -260,30 +212,3 @@ def merge_patch(before: Object, after: Object) -> dict[str, Any]:
         elif key not in before or before[key] != value:
             patch[key] = value
     return patch
-
-
-def _condition(record: Record, now: datetime) -> dict[str, Any]:
-    moment = format_time(now)
-    times = {"lastTransitionTime": moment, "lastUpdateTime": moment}
-    return {"type": RECORD, "status": "True", "reason": "Saved", "message": _dump(record), **times}
-
-
-def _dump(record: Record) -> str:
-    """The record's JSON without what can be spared. Runs that are over have an AnalysisRun object each; if the text is
-    still too long, the measurements of the current run go too, since each was judged when it came."""
-    runs = tuple(_trim(one, 0) for one in record.runs)
-    gates = tuple(evolve(one, run=_trim(one.run, 0)) if one.run and one.run.phase.over else one for one in record.gates)
-    text = dump_record(small := evolve(record, runs=runs, gates=gates))
-    for left in (3, 0):
-        if len(text.encode()) <= BYTES_MAX:
-            break
-        text = dump_record(
-            evolve(small, gates=tuple(evolve(one, run=_trim(one.run, left)) if one.run else one for one in gates))
-        )
-    return text
-
-
-def _trim(run: AnalysisRun, left: int) -> AnalysisRun:
-    """The run with so many of the newest measurements of each metric."""
-    metrics = (evolve(one, measurements=one.measurements[-left:] if left else ()) for one in run.metrics)
-    return evolve(run, metrics=tuple(metrics))

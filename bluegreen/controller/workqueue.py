@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import asyncio
 import heapq
-from collections import deque
 from collections.abc import Hashable
 from typing import Final, Generic, TypeVar
 
@@ -16,7 +15,8 @@ from bluegreen.engine.act import TIMER_S
 K = TypeVar("K", bound=Hashable)
 
 RATE_LIMIT: Final = 20
-"""So often a second a key is given out at most, however often it is added: the others want to be reconciled too."""
+"""So often a second a key is given out at most, however often it is added: the others want to be reconciled too. It may
+be so often at once, too; after that it waits for its next turn, never for the rest of the second."""
 FIRST_BACKOFF_S, LAST_BACKOFF_S = 0.05, 30.0
 
 
@@ -47,8 +47,8 @@ class WorkQueue(Generic[K]):
         self._urgent: dict[K, None] = {}
         """Keys that go first, in this order."""
         self._failures: dict[K, int] = {}
-        self._taken: dict[K, deque[float]] = {}
-        """When each key was given out lately."""
+        self._rested: dict[K, float] = {}
+        """When each key will have all its turns again."""
         self._changed = asyncio.Event()
 
     def __len__(self) -> int:
@@ -70,8 +70,8 @@ class WorkQueue(Generic[K]):
         if urgent:
             self._urgent[key] = None
         at = asyncio.get_running_loop().time() + after_s
-        if key in self._taken and len(taken := self._taken[key]) == RATE_LIMIT:
-            at = max(at, taken[0] + 1.0)
+        if key in self._rested:
+            at = max(at, self._rested[key] - (RATE_LIMIT - 1) / RATE_LIMIT)
         if at < self._due.get(key, float("inf")):
             self._due[key] = at
             if key not in self._in_hand:
@@ -82,7 +82,7 @@ class WorkQueue(Generic[K]):
         self._due.pop(key, None)
         self._urgent.pop(key, None)
         self._failures.pop(key, None)
-        self._taken.pop(key, None)
+        self._rested.pop(key, None)
 
     async def take(self) -> K:
         """Waits for the next key that is due."""
@@ -121,10 +121,7 @@ class WorkQueue(Generic[K]):
     def _give_out(self, key: K, now: float) -> K:
         self._urgent.pop(key, None)
         self._in_hand[key] = self._due.pop(key), now
-        taken = self._taken.get(key)
-        if taken is None or taken[-1] < now - 1.0:
-            taken = self._taken[key] = deque(maxlen=RATE_LIMIT)
-        taken.append(now)
+        self._rested[key] = max(self._rested.get(key, now), now) + 1 / RATE_LIMIT
         return key
 
     def _push(self, key: K, at: float) -> None:

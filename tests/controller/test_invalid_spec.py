@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from bluegreen.backends.kubernetes.kinds import HASH_LABEL, REPLICA_SET, ROLLOUT, SERVICE
-from bluegreen.controller.status_records import has_record
+from bluegreen.controller.record_condition import has_record
 from tests.controller.simulated.play import NAME, Play, play
 
 

@@ -71,7 +71,17 @@ def test_one_that_rings_without_end_leaves_the_others_their_turns() -> None:
         while await queue.take() == "mad":
             turns += 1
             queue.done("mad", 0.0)
-        assert turns <= 10 * RATE_LIMIT
+        assert turns <= (1 + 9.5) * RATE_LIMIT
+
+    play(scene)
+
+
+def test_one_that_has_used_its_turns_up_waits_for_the_next_and_not_for_a_second() -> None:
+    async def scene(queue: WorkQueue[str]) -> None:
+        for _ in range(RATE_LIMIT + 1):
+            queue.add("busy")
+            queue.done(await queue.take())
+        assert now() == pytest.approx(1 / RATE_LIMIT, abs=0.002)
 
     play(scene)
 

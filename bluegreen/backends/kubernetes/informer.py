@@ -57,8 +57,7 @@ class Informer:
     """All objects of one kind, of a namespace or of all."""
 
     def __init__(self, kind: Kind, heard: Handler = _ignore, namespace: str = "") -> None:
-        self.kind = kind
-        self._namespace = namespace
+        self.kind, self._namespace, self._prefix = kind, namespace, f"{kind.plural}.{kind.group} "
         self.known = asyncio.Event()
         """Set once everything was listed, or is known not to be there to be listed."""
         self.refusal: BackendError | None = None
@@ -234,7 +233,7 @@ class Informer:
         return next(found, None)
 
     def _mark(self, namespace: str, rest: str) -> Mark:
-        return f"{self.kind.plural}.{self.kind.group} {namespace}{rest}"
+        return f"{self._prefix}{namespace}{rest}"
 
 
 class Informers:

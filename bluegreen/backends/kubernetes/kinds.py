@@ -23,7 +23,7 @@ WRITE: Final = "bluegreen.dev/write"
 """An annotation with a new value at every write of ours: without a change an object would keep its resourceVersion."""
 
 
-@frozen
+@frozen(cache_hash=True)
 class Kind:
     """A kind of object: its `group/version` (`v1` for the core group), its name, and its plural in paths."""
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping
 from contextlib import suppress
+from functools import cached_property
 from itertools import chain
 from typing import Any, Final
 
@@ -24,7 +25,7 @@ from bluegreen.backends.kubernetes.pod_template import (
 from bluegreen.backends.kubernetes.pods import container_port, pods_of, ready_addresses, unready_reasons
 from bluegreen.backends.kubernetes.replicaset_metadata import ReplicaSetSync
 from bluegreen.backends.kubernetes.replicaset_template import add_anti_affinity, create_replicaset
-from bluegreen.backends.kubernetes.revisions import ORDINAL, ROLLOUT_LABEL, ReplicaSetRevision, read_revisions
+from bluegreen.backends.kubernetes.revisions import DEADLINE, ORDINAL, ROLLOUT_LABEL, ReplicaSetRevision, read_revisions
 from bluegreen.backends.kubernetes.workload_ref import KINDS, ReferencedWorkload, scaled_down
 from bluegreen.backends.last_look import LastLook
 from bluegreen.errors import BackendError, Conflict
@@ -48,7 +49,7 @@ class _Look:
     template: Mapping[str, JSON]
     version: str
 
-    @property
+    @cached_property
     def declared(self) -> RevisionId:
         """The revision of the declared template, whether it exists yet or not."""
         digest = template_hash(template_text(self.template))
@@ -136,7 +137,8 @@ class ReplicaSets:
             known = await self._get_unchanged(revision, if_version, attempt)
             if known is None:
                 raise Conflict(f"revision {revision} is gone")
-            change = {"spec": {"replicas": min(known.replicas, replicas)}}
+            notes = {} if replicas else {DEADLINE: None}
+            change = {"metadata": {"annotations": notes}, "spec": {"replicas": min(known.replicas, replicas)}}
             if await self._write(known, scaled_down(self._rollout, known, replicas) if known.referenced else change):
                 return
         raise self._write_error(revision)

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from attrs import frozen
 
+from bluegreen.backends.kubernetes import json_text
 from bluegreen.backends.kubernetes.kinds import HASH_LABEL, REPLICA_SET, WRITE, Kind, Object, annotations_of, labels_of
 from bluegreen.backends.kubernetes.pod_template import template_hash, template_text, without_added_metadata
 from bluegreen.spec import JSON, RevisionId
@@ -18,6 +19,8 @@ MANAGED_BY: Final = "app.kubernetes.io/managed-by"
 ORDINAL: Final = "bluegreen.dev/ordinal"
 ARGO_REVISION: Final = "rollout.argoproj.io/revision"
 """What people call a revision: Argo's kubectl plugin shows it, and undoes by it. The declared one has the highest."""
+DEADLINE: Final = "scale-down-deadline"
+"""On a ReplicaSet that is kept for a while: until when. Argo's plugin shows it, and its controller would obey it."""
 TEMPLATE: Final = "bluegreen.dev/template"
 """The pod template as it was declared: the API server writes its defaults into the ReplicaSet's own."""
 EPHEMERAL_METADATA: Final = "rollout.argoproj.io/ephemeral-metadata"
@@ -67,7 +70,7 @@ class ReplicaSetRevision:
     @property
     def template(self) -> dict[str, JSON]:
         """The declared pod template."""
-        found: dict[str, JSON] = json.loads(self.text)
+        found: dict[str, JSON] = json_text.loads(self.text)
         return found
 
     @property
@@ -132,7 +135,8 @@ def declared_template_text(body: Object) -> str:
 
 def ephemeral_metadata_in(body: Object) -> Mapping[str, Mapping[str, str]]:
     """The labels and annotations that a ReplicaSet's template has only as long as it is active, or the preview."""
-    found: Mapping[str, Mapping[str, str]] = json.loads(annotations_of(body).get(EPHEMERAL_METADATA, "{}"))
+    text = annotations_of(body).get(EPHEMERAL_METADATA)
+    found: Mapping[str, Mapping[str, str]] = {} if text is None else json.loads(text)
     return found
 
 

@@ -18,6 +18,7 @@ from bluegreen.backends.kubernetes.kinds import (
     Object,
     new_write,
 )
+from bluegreen.backends.kubernetes.label_selector import parse_selector
 from bluegreen.backends.kubernetes.service_selector import (
     MANAGED_BY,
     NO_PODS,
@@ -126,8 +127,13 @@ class ServiceRouter:
             return ""
         namespace, name = self._rollout.namespace, self._services[Slot.ACTIVE]
         slices, version = await self._api.list(ENDPOINT_SLICE, namespace, labels=f"{SERVICE_LABEL}={name}")
-        pods, _ = await self._api.list(POD, namespace, labels=f"{HASH_LABEL}={shows}")
-        if why := endpoint_problem(slices, pods, wanted=self._rollout.replicas > 0):
+        labels, wanted = f"{HASH_LABEL}={shows}", self._rollout.replicas > 0
+        known = self._caches.synced(POD, namespace) if self._api.live else None
+        # The pods only say which revision an address is of, and that stays: a cache can lack one, but not be wrong.
+        if known and not endpoint_problem(slices, list(known.select(namespace, parse_selector(labels))), wanted=wanted):
+            return ""
+        pods, _ = await self._api.list(POD, namespace, labels=labels)
+        if why := endpoint_problem(slices, pods, wanted=wanted):
             self._slices = version
             return f"Service {name}: {why}"
         return ""

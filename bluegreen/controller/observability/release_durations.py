@@ -9,7 +9,7 @@ from typing import Final
 from attrs import frozen
 
 from bluegreen.actions import Point
-from bluegreen.controller.observability.rollout_events import RolloutTracker, is_takeover, pause_of
+from bluegreen.controller.observability.rollout_events import RolloutTracker, adopts, pause_of
 from bluegreen.engine.events import Acting, Decided, Event, Looked, Saved
 from bluegreen.record import FAST_TRACK, Entry, PauseReason, Phase, Promoting, Record
 from bluegreen.snapshot import Observed, RouterState, Slot
@@ -108,14 +108,14 @@ class Attempt:
 def attempts(history: tuple[Entry, ...], began: datetime | None = None) -> Iterator[Attempt]:
     """The attempts in a history, the oldest first. `began`: when one did whose first line is not there any more."""
     result, stable, seen = "", None, list[RevisionId | None]()
-    for entry in history:
+    for place, entry in enumerate(history):
         if entry.what == "Started":
             if began and (back := _way_back(entry, stable, seen)):
                 result = back
             else:
                 if began:
                     yield Attempt(began, "Superseded", entry)
-                began = None if is_takeover(entry, history) else entry.at
+                began = None if place and adopts(history[place - 1], entry.revision) else entry.at
                 result = "FastPromoted" if "promote-full" in entry.why else ""
         elif entry.what == "PromotedFully" and began:
             result = "FastPromoted"

@@ -127,8 +127,12 @@ def is_takeover(entry: Entry, history: tuple[Entry, ...]) -> bool:
     """Whether the line is about a revision that was found with the live traffic, and so was not released here."""
     before = history[: history.index(entry) + 1]
     start = max((place for place, one in enumerate(before) if one.what == "Started"), default=0)
-    found = history[start - 1] if start else None
-    return found is not None and found.what == "Adopted" and f"revision {entry.revision} " in found.why
+    return start > 0 and adopts(history[start - 1], entry.revision)
+
+
+def adopts(entry: Entry, revision: RevisionId | None) -> bool:
+    """Whether the line says that this revision was found with the live traffic."""
+    return entry.what == "Adopted" and f"revision {revision} " in entry.why
 
 
 def is_persistent(event: Failed) -> bool:

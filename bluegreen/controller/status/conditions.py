@@ -10,7 +10,7 @@ from attrs import frozen
 
 from bluegreen.backends.kubernetes.kinds import Object
 from bluegreen.backends.kubernetes.pods import REFUSED
-from bluegreen.controller.status.parser import format_time, status_in
+from bluegreen.controller.status.parser import conditions_in, format_time
 from bluegreen.controller.status.phase import PAUSED, RETRIED, ArgoPhase, PhaseStatus
 from bluegreen.controller.status.replica_counts import ReplicaCounts
 from bluegreen.record import Record
@@ -80,17 +80,16 @@ def merge_conditions(
     controller wrote last.
     """
     new = {one.type: one for one in wanted}
-    gone = {*without, *new}
-    before = status_in(declared)["conditions"]
-    found = [_timed(new.pop(one["type"], None), one, now) for one in before if one["type"] not in gone - new.keys()]
-    return found + [_timed(one, {}, now) for one in new.values()]
+    gone, at = {*without, *new}, format_time(now)
+    kept = (one for one in conditions_in(declared) if one["type"] in new or one["type"] not in gone)
+    found = [_timed(new.pop(one["type"], None), one, at) for one in kept]
+    return found + [_timed(one, {}, at) for one in new.values()]
 
 
-def _timed(new: Condition | None, before: Mapping[str, Any], now: datetime) -> Mapping[str, Any]:
+def _timed(new: Condition | None, before: Mapping[str, Any], at: str) -> Mapping[str, Any]:
     if new is None:
         return before
     body = {"type": new.type, "status": new.status, "reason": new.reason, "message": new.message}
-    at = format_time(now)
     if body.items() <= before.items() and str(before.get("lastUpdateTime")) <= at:
         return before
     since = before.get("lastTransitionTime", at) if before.get("status") == new.status else at

@@ -11,6 +11,8 @@ from typing import Any, Final
 
 from bluegreen.backends.kubernetes.kinds import Object
 
+_MAPPING: Final = (dict, Mapping)
+"""Nearly all are dicts, and `isinstance` finds that five times as fast."""
 _TEXT: Final = "phase message currentPodHash stableRS selector abortedAt restartedAt"
 _RUN: Final = dict.fromkeys(("name", "status", "message"), str)
 _STATUS: Final[Mapping[str, Any]] = {
@@ -38,25 +40,30 @@ def status_in(one: Object) -> dict[str, Any]:
 
     `conditions` has every condition with a type, with whatever else it has: they may be anybody's.
     """
-    status = one.get("status")
-    found: dict[str, Any] = _matching(status, _STATUS) or {}
-    given = status.get("conditions") if isinstance(status, Mapping) else None
-    found["conditions"] = [
-        condition
-        for condition in (given if isinstance(given, list) else ())
-        if isinstance(condition, Mapping) and isinstance(condition.get("type"), str)
-    ]
+    found: dict[str, Any] = _matching(one.get("status"), _STATUS) or {}
+    found["conditions"] = conditions_in(one)
     return found
+
+
+def conditions_in(one: Object) -> list[Any]:
+    """The conditions of an object's status that have a type."""
+    status = one.get("status")
+    given = status.get("conditions") if isinstance(status, _MAPPING) else None
+    found = given if isinstance(given, list) else ()
+    return [each for each in found if isinstance(each, _MAPPING) and isinstance(each.get("type"), str)]
 
 
 def _matching(value: Any, shape: Any) -> Any:
     """The value without what does not match the shape; None when nothing is left of it."""
     if value is None:
         return None
-    if isinstance(shape, Mapping):
-        fields = value.items() if isinstance(value, Mapping) else ()
-        matching = {name: _matching(one, shape[name]) for name, one in fields if name in shape}
-        return {name: one for name, one in matching.items() if one is not None} or None
+    if isinstance(shape, dict):
+        matching = {}
+        for name, one in value.items() if isinstance(value, _MAPPING) else ():
+            inner = shape.get(name)
+            if inner is type(one) or (inner and (one := _matching(one, inner)) is not None):
+                matching[name] = one
+        return matching or None
     if isinstance(shape, list):  # an entry that cannot be read still counts as one
         return [_matching(one, shape[0]) or {} for one in (value if isinstance(value, list) else [value])]
     return value if type(value) in (shape if isinstance(shape, tuple) else (shape,)) else None
@@ -64,7 +71,7 @@ def _matching(value: Any, shape: Any) -> Any:
 
 def format_time(moment: datetime) -> str:
     """`2026-01-31T09:30:00Z`: to the second, as Argo's clients compare them."""
-    return moment.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+    return moment.astimezone(UTC).isoformat()[:19] + "Z"
 
 
 def parse_time(text: object, now: datetime) -> datetime:
