@@ -7,8 +7,9 @@ import json
 import resource
 import statistics
 import time
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Collection, Iterable
 from contextlib import AsyncExitStack
+from functools import partial
 from typing import Any
 
 from benchmarks.crowds import all_are, by_turns, insist
@@ -140,8 +141,8 @@ async def _many(opened: Connection) -> None:
     print(f"  {MANY} Deployments with maxSurge 100%: {deployments_s:.1f} s ({ours_s / deployments_s:.1f} x)")
 
 
-async def deployments(opened: Connection, namespace: str, names: Iterable[str]) -> float:
-    """Seconds until the same pods were replaced by as many Deployments."""
+async def deployments(opened: Connection, namespace: str, names: Collection[str], rounds: int = 1) -> float:
+    """Seconds until the same pods were replaced by as many Deployments: the median of so many rounds."""
     surge = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": "100%", "maxUnavailable": 0}}
 
     def spec(name: str, version: str) -> dict[str, Any]:
@@ -157,14 +158,15 @@ async def deployments(opened: Connection, namespace: str, names: Iterable[str]) 
     made = ({"metadata": {"name": name}, "spec": spec(name, "v1")} for name in names)
     await by_turns(insist(lambda one=one: opened.api.create(DEPLOYMENT, namespace, one)) for one in made)
     await all_are(opened.api, DEPLOYMENT, namespace, done)
-    began = time.monotonic()
-    changes = ((name, {"spec": spec(name, "v2")}) for name in names)
-    await by_turns(
-        insist(lambda name=name, body=body: opened.api.patch(DEPLOYMENT, namespace, name, body))
-        for name, body in changes
-    )
-    await all_are(opened.api, DEPLOYMENT, namespace, done)
-    return time.monotonic() - began
+    took_s = list[float]()
+    for version in range(2, 2 + rounds):
+        began = time.monotonic()
+        patch = partial(opened.api.patch, DEPLOYMENT, namespace)
+        await by_turns(insist(partial(patch, name, {"spec": spec(name, f"v{version}")})) for name in names)
+        await all_are(opened.api, DEPLOYMENT, namespace, done)
+        took_s.append(time.monotonic() - began)
+        await asyncio.sleep(5)  # the old pods go, and their Events are written
+    return statistics.median(took_s)
 
 
 async def _measured(cluster: Cluster) -> None:

@@ -56,8 +56,8 @@ async def bluegreen(cluster: ControlPlane, *more: str) -> AsyncGenerator[Program
 @asynccontextmanager
 async def argo(cluster: ControlPlane, *more: str) -> AsyncGenerator[Program]:
     """Argo's controller, in the same way."""
-    options = (f"--kubeconfig={cluster.kubeconfig_of(WHO)}", f"--healthzPort={PORT}", *more)
-    command = [find("rollouts-controller"), *options]
+    ports = f"--healthzPort={PORT}", f"--metricsPort={PORT + 1}"
+    command = [find("rollouts-controller"), f"--kubeconfig={cluster.kubeconfig_of(WHO)}", *ports, *more]
     async with _running(cluster, command, f"http://127.0.0.1:{PORT}/healthz", POD_NAMESPACE=NAMESPACE) as program:
         yield program
 

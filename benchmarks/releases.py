@@ -35,6 +35,8 @@ from tests.cluster.process import Processes
 from tests.cluster.programs import Missing, find
 
 AT_ONCE: Final = 300
+ROUNDS: Final = 3
+"""Of the table, whose seconds are medians: one round differs from the next by a tenth and more."""
 QUIET_S: Final = 10.0
 """Old replicas stay for some seconds, whatever the delay: requests may be on their way to them."""
 CALLS: Final = {"patch rollouts/status": "saving", "patch services/": "switch"}
@@ -47,7 +49,7 @@ HEADER: Final = (
 
 @frozen
 class Figures:
-    """What one controller took for so many releases at once. `asked` is by verb and resource."""
+    """What one controller took. `number` is that of the releases of all rounds, `asked` is by verb and resource."""
 
     number: int
     took_s: float
@@ -105,27 +107,32 @@ def _promote_calls(cluster: ControlPlane, namespace: str) -> dict[str, float]:
     return {name: statistics.median(some) for name, some in took.items() if len(some) > PROMOTIONS / 2}
 
 
-async def _measure(cluster: ControlPlane, start: _Start, number: int) -> Figures:
+async def _measure(cluster: ControlPlane, start: _Start, number: int, rounds: int) -> Figures:
     names, run = [f"shop-{one}" for one in range(number)], uuid4().hex[:6]
+    took_s, asked = list[float](), Counter[tuple[str, str]]()
     many, builtin, idle = namespaces = f"many-{run}", f"builtin-{run}", f"idle-{run}"
     for namespace in namespaces:
         cluster.ask("POST", "/api/v1/namespaces", json.dumps({"metadata": {"name": namespace}}))
     async with kubernetes.connection(kubeconfig=str(cluster.kubeconfig_of("outsider")), qps=5000) as opened:
         api = opened.api
-        deployments_s = await deployments(opened, builtin, names)
+        deployments_s = await deployments(opened, builtin, names, rounds)
         async with start(cluster) as program:
             promoted = await promotions(api, idle)
             calls = _promote_calls(cluster, idle)
             await by_turns(deploy(api, many, name) for name in names)
             await all_reach(api, many, "Healthy")
-            before, cpu_s, began = await _quiet(cluster, many), program.cpu_s(), time.monotonic()
-            await by_turns(release(api, many, name, "v2") for name in names)
-            await all_reach(api, many, "Healthy")
-            took_s = time.monotonic() - began
-            asked = await _quiet(cluster, many) - before
+            before, cpu_s = await _quiet(cluster, many), program.cpu_s()
+            for version in range(2, 2 + rounds):
+                began = time.monotonic()
+                await by_turns(release(api, many, name, f"v{version}") for name in names)
+                await all_reach(api, many, "Healthy")
+                took_s.append(time.monotonic() - began)
+                asked = await _quiet(cluster, many) - before
             cpu_s, memory_mb = program.cpu_s() - cpu_s, program.memory_mb()
     promote_ms = 1000 * statistics.median(promoted.took_s)
-    return Figures(number, took_s, deployments_s, cpu_s, memory_mb, asked, promote_ms, calls)
+    return Figures(
+        number * rounds, statistics.median(took_s), deployments_s, cpu_s, memory_mb, asked, promote_ms, calls
+    )
 
 
 @contextmanager
@@ -143,20 +150,20 @@ def _cluster() -> Iterator[ControlPlane]:
         yield cluster
 
 
-def _print_row(name: str, start: _Start, number: int) -> None:
+def _print_row(name: str, start: _Start, number: int, rounds: int = ROUNDS) -> None:
     with _cluster() as cluster:  # each has a new one: what the one before has left would cost the next
-        found = asyncio.run(_measure(cluster, start, number))
+        found = asyncio.run(_measure(cluster, start, number, rounds))
     print(found.row(name))
     calls = ", ".join(f"{call} {ms:.1f}" for call, ms in found.promote_calls.items())
     print(f"  of promote, in the API server: {calls} ms", flush=True)
     if "-v" in sys.argv:
-        each = sorted(((count / number, *what) for what, count in found.asked.items()), reverse=True)
+        each = sorted(((count / found.number, *what) for what, count in found.asked.items()), reverse=True)
         print("  " + ", ".join(f"{count:.1f} {verb} {kind}" for count, verb, kind in each), flush=True)
 
 
 def main() -> None:
     """Starts control planes, as root, and prints a row for each controller."""
-    print(f"{AT_ONCE} blue-green releases of 2 pods at once; processor time and calls are for each release")
+    print(f"{AT_ONCE} blue-green releases of 2 pods at once, {ROUNDS} times; processor time and calls: for each")
     print(HEADER, flush=True)
     _print_row("bluegreen controller", bluegreen, AT_ONCE)
     with suppress(Missing):
@@ -168,7 +175,7 @@ def main() -> None:
 def _growth() -> None:
     print(HEADER, flush=True)
     for number in [int(one) for one in sys.argv[1:] if one.isdecimal()]:
-        _print_row(f"{number} at once", bluegreen, number)
+        _print_row(f"{number} at once", bluegreen, number, 1)
 
 
 if __name__ == "__main__":

@@ -16,7 +16,7 @@ How one change of a Rollout object travels
     reconcile depended on what has changed -> `workqueue` (one entry a key, delay, back-off, rate limit, fairness)
     -> `Reconciler.reconcile`:
         `status_records` reads the spec (`spec_reader`), the record, and what clients have requested through the status
-        `cached_decision` decides from the cache. If nothing is to be done, only the status is updated where it differs
+        `cached_decision` decides from the cache. If nothing is to be done, only the status is updated (`write_pace`)
         else the engine (`engine_lifecycle`) takes a live step: observe, decide, save the record with the status, act
         `analysis_runs.sync` writes the AnalysisRun objects, `pod_restarts` evicts pods for `spec.restartAt`
     -> requeue after so many seconds, or with the next change.

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from datetime import timedelta
-from typing import Any
 
 from bluegreen.backends.kubernetes.api import Api
 from bluegreen.backends.kubernetes.api_errors import Forbidden, NotFound
@@ -49,31 +48,39 @@ class ArgoAnnotations:
                 return True
         return False
 
-    async def sync(self, declared: Object, rollout: Rollout, record: Record) -> None:
-        """Writes those that differ from what the cache has. An account that may not do so is warned of once, since no
-        release needs them. Raises `BackendError`."""
+    async def sync(self, declared: Object, rollout: Rollout, record: Record, later: Callable[[], bool] = bool) -> bool:
+        """Writes those that differ from what the cache has; False if `later` has put that off. An account that may not
+        write them is warned of once, since no release needs them. Raises `BackendError`."""
         if not self._allowed:
-            return
+            return True
         found, _ = await self._cache.list(REPLICA_SET, rollout.namespace, labels=f"{ROLLOUT_LABEL}={rollout.name}")
         revisions = read_revisions(found)
         notes = await _workload_generation(self._cache, rollout)
         if current := next((one for one in revisions if one.id == record.current), None):
             notes[ARGO_REVISION] = str(current.number)
+        wanted: list[tuple[Kind, Object, Mapping[str, str | None]]] = [(self._kind, declared, notes)]
+        wanted += [(REPLICA_SET, one.body, {DEADLINE: _deadline(one, record)}) for one in revisions]
+        if any(_changes(one, some) for _, one, some in wanted) and later():
+            return False
         try:
-            await self._annotate(self._kind, declared, notes)
-            for one in revisions:
-                await self._annotate(REPLICA_SET, one.body, {DEADLINE: _deadline(one, record)})
+            for kind, one, some in wanted:
+                await self._annotate(kind, one, some)
         except Forbidden as error:
             self._allowed = False
             log.warning("%s/%s lacks annotations for Argo's clients: %s", rollout.namespace, rollout.name, error)
+        return True
 
     async def _annotate(self, kind: Kind, one: Object, notes: Mapping[str, str | None]) -> None:
-        before, metadata = annotations_of(one), one["metadata"]
-        change: dict[str, Any] = {key: value for key, value in notes.items() if before.get(key) != value}
-        if change:
+        metadata = one["metadata"]
+        if change := _changes(one, notes):
             with suppress(NotFound):
                 body = {"metadata": {"annotations": change}}
                 await self._api.patch(kind, metadata["namespace"], metadata["name"], body)
+
+
+def _changes(one: Object, notes: Mapping[str, str | None]) -> dict[str, str | None]:
+    before = annotations_of(one)
+    return {key: value for key, value in notes.items() if before.get(key) != value}
 
 
 async def _workload_generation(cache: Api, rollout: Rollout) -> dict[str, str]:

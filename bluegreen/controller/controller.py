@@ -143,9 +143,9 @@ class Controller:
         for kind in WATCHED:
             await self._informers.of(kind).known.wait()
         self._enqueue_all()
-        specs, enqueue = SpecReader(), self.queue.add
+        specs, enqueue, busy = SpecReader(), self.queue.add, self.queue.is_behind
         connection = Connection(self._connection.api, self._informers)
-        shared = Dependencies(connection, self._informers, specs, self._clock, self._on_event, enqueue)
+        shared = Dependencies(connection, self._informers, specs, self._clock, self._on_event, enqueue, busy=busy)
         self.leads = not self._dry_run
         try:
             free = asyncio.Semaphore(self._workers)

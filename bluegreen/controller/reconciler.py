@@ -27,6 +27,7 @@ from bluegreen.controller.rollout_warnings import RolloutWarnings
 from bluegreen.controller.spec_reader import SpecReader, format_problems
 from bluegreen.controller.status import RECORD, status_in
 from bluegreen.controller.status_records import StatusRecords
+from bluegreen.controller.write_pace import COUNTS_S, WritePace, is_awaited
 from bluegreen.engine import Engine, Step
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import Event, Finished, Observer
@@ -42,9 +43,6 @@ GRACE_S: Final = 1.0
 """So long an invalid spec is no error: a template that is applied with its Rollout may arrive a little later."""
 IDLE_S: Final = 60.0
 """The engine of a healthy rollout is closed when nothing is due for longer than this."""
-COUNTS_S: Final = 2.0
-"""While pods come and go, the status is written this often, and not for each of them. What clients wait for is written
-at once: a new phase, that a new spec was seen, and new selectors and `replicas` once nothing is progressing."""
 
 OnEvent: TypeAlias = Callable[[Object, Event], None]
 
@@ -74,6 +72,8 @@ class Dependencies:
     """Has an object reconciled at once."""
     missing_fields: set[tuple[Kind, str]] = field(factory=set[tuple[Kind, str]])
     """See `StatusRecords`."""
+    busy: Callable[[], bool] = bool
+    """Whether objects wait for a worker."""
 
 
 class Reconciler:
@@ -104,7 +104,7 @@ class Reconciler:
         self._lags_since_s: float | None = None
         """Since when the cache has lacked something that was seen live."""
         self._invalid_since_s: float | None = None
-        self._status_written_s = 0.0
+        self._pace = WritePace(self._clock, shared.busy)
         self._generation: int | None = None
         """The newest one that a step has seen."""
 
@@ -183,7 +183,7 @@ class Reconciler:
         with urgent(stored.record is not None and isinstance(stored.record.phase, Degraded)):  # traffic goes back
             step = await engine.step()
         if self._records.version != stored.version:
-            self._status_written_s = self._clock.lived_s()
+            self._pace.stepped()
         self._retries = step.again_s is not None
         self._followed = self._records.text if step.saw_all else None
         runs_s = await self._runs.sync(body, rollout, step.decision.record, step.look.snapshot)
@@ -229,11 +229,11 @@ class Reconciler:
             return await hand_over(self._shared.connection.api, self._records, body, seen.snapshot)
         if not await self._write_status(body, rollout, record, seen.snapshot):
             return _soonest(COUNTS_S, due_s)
-        await self._annotations.sync(body, rollout, record)
+        noted = await self._annotations.sync(body, rollout, record, self._pace.yields)
         if isinstance(record.phase, Healthy) and (due_s is None or due_s > IDLE_S):
             await self.close()
             self._records.rest()
-        return _soonest(due_s, await self._runs.sync(body, rollout, record, seen.snapshot))
+        return _soonest(due_s, None if noted else COUNTS_S, await self._runs.sync(body, rollout, record, seen.snapshot))
 
     async def _write_status(self, body: Object, rollout: Rollout, record: Record, snapshot: Snapshot) -> bool:
         return await self._write(body, self._records.status_of(body, rollout, record, snapshot))
@@ -251,12 +251,9 @@ class Reconciler:
         before["conditions"] = [one for one in before.get("conditions") or () if one["type"] != RECORD]
         if before == {"conditions": [], **status}:
             return True
-        lived_s = self._clock.lived_s()
-        at_rest = () if status.get("phase") == "Progressing" else ("blueGreen", "replicas")
-        awaited = any(before.get(name) != status.get(name) for name in ("phase", "observedGeneration", *at_rest))
-        if not awaited and lived_s < self._status_written_s + COUNTS_S:
+        if not is_awaited(before, status) and self._pace.holds_counts():
             return False
-        self._status_written_s = lived_s
+        self._pace.wrote_status()
         followed = self._followed == record_text(body)
         await self._records.write_status(body, status)
         self._followed = self._records.text if followed else None

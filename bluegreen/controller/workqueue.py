@@ -17,6 +17,7 @@ K = TypeVar("K", bound=Hashable)
 RATE_LIMIT: Final = 20
 """So often a second a key is given out at most, however often it is added: the others want to be reconciled too. It may
 be so often at once, too; after that it waits for its next turn, never for the rest of the second."""
+BEHIND_S: Final = 0.1
 FIRST_BACKOFF_S, LAST_BACKOFF_S = 0.05, 30.0
 
 
@@ -59,6 +60,12 @@ class WorkQueue(Generic[K]):
         """How many keys are due and wait to be taken."""
         now = asyncio.get_running_loop().time()
         return sum(at <= now and key not in self._in_hand for key, at in self._due.items())
+
+    def is_behind(self) -> bool:
+        """Whether a key has been due for longer than `BEHIND_S`, and waits to be taken."""
+        while self._heap and self._due.get(self._heap[0][2]) != self._heap[0][0]:
+            heapq.heappop(self._heap)  # it was taken, or made due earlier
+        return bool(self._heap) and self._heap[0][0] < asyncio.get_running_loop().time() - BEHIND_S
 
     def in_hand_s(self) -> list[float]:
         """For how long each key has been out."""

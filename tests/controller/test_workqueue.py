@@ -159,3 +159,18 @@ def test_a_server_that_wants_to_be_left_alone_is_for_so_long() -> None:
         assert now() == pytest.approx(7, abs=0.1)
 
     play(scene)
+
+
+def test_it_is_behind_while_something_that_is_due_waits() -> None:
+    async def scene(queue: WorkQueue[str]) -> None:
+        queue.add("early", 0.5)
+        queue.add("early")
+        queue.add("later", 10)
+        assert not queue.is_behind()
+        await asyncio.sleep(1)
+        assert queue.is_behind()
+        assert await queue.take() == "early"
+        assert not queue.is_behind()
+        assert await queue.take() == "later"
+
+    play(scene)

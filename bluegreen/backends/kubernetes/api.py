@@ -18,7 +18,7 @@ from bluegreen.backends.kubernetes.api_errors import DisruptionBudgetExceeded, G
 from bluegreen.backends.kubernetes.credentials import Credentials
 from bluegreen.backends.kubernetes.flow_control import FlowControl, RateLimiter, rank_of
 from bluegreen.backends.kubernetes.kinds import POD, Kind, Object
-from bluegreen.backends.kubernetes.request_info import JSON_PATCH, MERGE, ApiRequest, HttpRequest, RequestInterceptor
+from bluegreen.backends.kubernetes.request_info import JSON_PATCH, MERGE, ApiRequest, RequestInterceptor, WireRequest
 from bluegreen.backends.kubernetes.responses import error_for_exception, parse_refusal, read_list
 from bluegreen.backends.kubernetes.transport import BorrowedTransport, Transport
 from bluegreen.errors import BackendError
@@ -256,7 +256,7 @@ class Api:
         said = said or str(reply.reason)
         error = error_for_status(reply.status, request.verb, request.what, said, after_s, permission=request.permission)
         if error.permanent:
-            async with await self._transport.send(HttpRequest("GET", "/readyz"), _TIMEOUT) as ready:
+            async with await self._transport.send(WireRequest("GET", "/readyz"), _TIMEOUT) as ready:
                 if ready.status != 200:
                     return BackendError(f"{error}; but the server does not say that it is ready")
         return error

@@ -17,7 +17,7 @@ from attrs import evolve
 
 from bluegreen.backends.kubernetes.exec_credentials import run_plugin
 from bluegreen.backends.kubernetes.kubeconfig import KubeContext, find_context
-from bluegreen.backends.kubernetes.transport import Access, Transport
+from bluegreen.backends.kubernetes.transport import ClusterAccess, Transport
 from bluegreen.errors import BackendError, PermanentBackendError
 
 FILE_LASTS_S: Final = 60.0
@@ -80,11 +80,11 @@ class Credentials:
             self._rested_at = monotonic() + REST_S
             return True
 
-    async def _access(self, context: KubeContext) -> Access:
+    async def _access(self, context: KubeContext) -> ClusterAccess:
         user, lasts_s = await _user_fields(context)
         self._ends_at = None if lasts_s is None else monotonic() + max(lasts_s, REST_S)
         with _translating_errors(context):
-            return Access.of(context.cluster, user)
+            return ClusterAccess.of(context.cluster, user)
 
 
 async def _user_fields(context: KubeContext) -> tuple[dict[str, Any], float | None]:

@@ -17,7 +17,7 @@ _METHODS: Final = {"create": "POST", "patch": "PATCH", "apply": "PATCH", "update
 
 
 @frozen
-class HttpRequest:
+class WireRequest:
     """A request as it is sent. `body` is JSON, None where there is none."""
 
     method: str
@@ -55,7 +55,7 @@ class ApiRequest:
         rule = {"apiGroups": [self.kind.group], "resources": [resource], "verbs": [verb]}
         return json.dumps(rule)
 
-    def as_http(self) -> HttpRequest:
+    def as_http(self) -> WireRequest:
         """What it is sent as."""
         query = {key: value for key, value in self.query.items() if value}
         if self.verb in ("create", "patch", "apply", "update"):
@@ -65,7 +65,7 @@ class ApiRequest:
         patch = JSON_PATCH if isinstance(self.body, list) else MERGE
         content = {"patch": patch, "apply": APPLY}.get(self.verb, "application/json")
         method, path = _METHODS.get(self.verb, "GET"), self.kind.path(self.namespace, self.name, self.part)
-        return HttpRequest(method, path, query, {"Accept": "application/json", "Content-Type": content}, self.body)
+        return WireRequest(method, path, query, {"Accept": "application/json", "Content-Type": content}, self.body)
 
 
 class RequestInterceptor:

@@ -21,7 +21,7 @@ from aiohttp import ClientResponse, ClientSession, ClientTimeout, DummyCookieJar
 from attrs import field, frozen
 from yarl import URL
 
-from bluegreen.backends.kubernetes.request_info import HttpRequest
+from bluegreen.backends.kubernetes.request_info import WireRequest
 
 if TYPE_CHECKING:
     from kubernetes_asyncio.client import ApiClient
@@ -31,7 +31,7 @@ BUFFER_BYTES: Final = 2**21
 
 
 @frozen
-class Access:
+class ClusterAccess:
     """Where the API server is, and how to get in. `tls` is None for plain HTTP."""
 
     server: str
@@ -43,7 +43,7 @@ class Access:
     proxy: str | None = field(default=None, repr=False)
 
     @classmethod
-    def of(cls, cluster: Mapping[str, Any], user: Mapping[str, Any]) -> Access:
+    def of(cls, cluster: Mapping[str, Any], user: Mapping[str, Any]) -> ClusterAccess:
         """From the fields of a kubeconfig. Raises ValueError, TypeError, LookupError or OSError for what cannot be
         used; their texts may have secrets in them."""
         server = str(cluster["server"]).rstrip("/")
@@ -61,7 +61,7 @@ class Transport:
     """The connections to one API server. When `access` is replaced, calls go with the new one, on new connections if
     its certificate is another, while those under way finish."""
 
-    def __init__(self, access: Access) -> None:
+    def __init__(self, access: ClusterAccess) -> None:
         self.access = access
         self._session = ClientSession(
             connector=TCPConnector(limit=0),  # each watch keeps a connection: they must not use up those of the calls
@@ -75,7 +75,7 @@ class Transport:
         """The API server's URL."""
         return self.access.server
 
-    async def send(self, request: HttpRequest, within: ClientTimeout) -> ClientResponse:
+    async def send(self, request: WireRequest, within: ClientTimeout) -> ClientResponse:
         """The answer, with its body still to be read. Raises what aiohttp does."""
         access, query = self.access, f"?{urlencode(request.query)}" if request.query else ""
         return await self._session.request(
@@ -105,7 +105,7 @@ class BorrowedTransport:
         """The API server's URL."""
         return str(self.client.configuration.host)
 
-    async def send(self, request: HttpRequest, within: ClientTimeout) -> ClientResponse:
+    async def send(self, request: WireRequest, within: ClientTimeout) -> ClientResponse:
         """As `Transport.send`."""
         how: dict[str, Any] = {"auth_settings": ["BearerToken"], "_preload_content": False, "_request_timeout": within}
         reply: ClientResponse = await self.client.call_api(

@@ -1,0 +1,41 @@
+"""What no client waits for is written once releases have had their turn, and in any case."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+
+from bluegreen.backends.kubernetes.kinds import REPLICA_SET, ROLLOUT
+from bluegreen.controller.workqueue import WorkQueue
+from bluegreen.controller.write_pace import COUNTS_S, YIELD_S
+from tests.controller.simulated.life import Process, Team
+from tests.controller.simulated.server import Server
+from tests.controller.test_argo_annotations import NAME, notes, play
+
+REVISION = "rollout.argoproj.io/revision"
+
+
+@pytest.mark.parametrize("busy_s", [0, 4, 1000])
+def test_annotations_wait_while_the_queue_is_behind_but_no_release_does_and_not_for_ever(
+    monkeypatch: pytest.MonkeyPatch, busy_s: float
+) -> None:
+    until_s = [0.0]
+    monkeypatch.setattr(WorkQueue, "is_behind", lambda _: asyncio.get_running_loop().time() < until_s[0])
+
+    async def scene(server: Server, team: Team, process: Process) -> None:
+        await asyncio.sleep(30)
+        old, now = team.shows(NAME), asyncio.get_running_loop().time
+        until_s[0] = now() + (busy_s and 1000)
+        team.release(NAME)
+        while team.rollout(NAME)["status"]["stableRS"] == old:
+            await asyncio.sleep(0.1)
+        assert team.rollout(NAME)["status"]["phase"] == "Healthy"
+        until_s[0] = now() + busy_s
+        await asyncio.sleep(3)
+        assert notes(server, ROLLOUT, NAME)[REVISION] == ("1" if busy_s else "2")
+        await asyncio.sleep(min(busy_s, YIELD_S) + COUNTS_S - 2)
+        assert notes(server, ROLLOUT, NAME)[REVISION] == "2"
+        assert "scale-down-deadline" in notes(server, REPLICA_SET, f"{NAME}-{old}")
+
+    play(scene)
