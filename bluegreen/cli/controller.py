@@ -16,9 +16,9 @@ from bluegreen.cli.signals import StopSignal
 from bluegreen.manifests import read
 
 IMAGE = f"bluegreen:{version('bluegreen')}"
-YOUNG_OBJECTS = 20_000
-"""Garbage is looked for after so many new objects. After Python's 700, those of each call in flight are searched again
-and again, for a twentieth of the controller's time."""
+GC_THRESHOLDS = 10_000, 2, 2
+"""With Python's 700, 10, 10 the objects of each call in flight are searched for garbage again and again, for a
+twentieth of the controller's time. Old garbage is to be found about as soon as with those."""
 
 
 @click.command("controller")
@@ -56,7 +56,7 @@ def controller(form: str, debug: bool, **options: Any) -> None:
 
     start_logging(form)
     gc.freeze()
-    gc.set_threshold(YOUNG_OBJECTS)
+    gc.set_threshold(*GC_THRESHOLDS)
     raise SystemExit(run_to_exit_code(main, debug=debug))
 
 

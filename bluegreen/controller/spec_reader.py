@@ -37,7 +37,7 @@ class SpecReader:
     """Reads Rollout objects, and caches the last ones by everything that they were read from."""
 
     def __init__(self) -> None:
-        self._cache: LruDict[str, Loaded | SpecError] = LruDict(CACHED_MAX)
+        self._cache: LruDict[str, tuple[str, Loaded | SpecError]] = LruDict(CACHED_MAX)
 
     async def read(
         self, api: Api, declared: Object, defaults: Sequence[Object] = (), *, own_policy: bool = True
@@ -49,7 +49,8 @@ class SpecReader:
         answer.
         """
         policies = await _policies(api, declared) if own_policy else []
-        return self._parse([_plain(declared), *await _templates(api, declared), *policies, *defaults])
+        objects = [_plain(declared), *await _templates(api, declared), *policies, *defaults]
+        return self._parse(objects, declared["metadata"].get("uid", ""))
 
     def problems_of(self, defaults: Sequence[Object]) -> str:
         """What is wrong with policies that are defaults, in one line; empty if nothing is."""
@@ -71,9 +72,11 @@ class SpecReader:
         beside = [{**head, "spec": policy}] if routers else []
         return self._parse([_plain({**declared, "spec": spec}), *beside]).rollouts[0]
 
-    def _parse(self, objects: list[Object]) -> Loaded:
+    def _parse(self, objects: list[Object], uid: str = "") -> Loaded:
+        """With the `uid` of the object that is read, it takes the place of what that declared before."""
         text = json.dumps(objects, sort_keys=True)
-        found = self._cache.keep(text, self._cache.get(text) or _load(objects))
+        known = self._cache.get(uid or text)
+        _, found = self._cache.keep(uid or text, known if known and known[0] == text else (text, _load(objects)))
         if isinstance(found, SpecError):
             raise found.with_traceback(None)
         return found

@@ -198,6 +198,7 @@ class StatusRecords:
             self._object = await self._api.patch(self._kind, self._namespace, self._name, body, part="status")
         except (Conflict, NotFound) as error:
             raise RecordConflict("the object has changed since it was read") from error
+        self._object["metadata"].pop("managedFields", None)  # nobody reads them here, and they take memory
         if patch.get(DURATION) and DURATION not in self._object["status"]:
             self._missing_fields.add((self._kind, DURATION))
 

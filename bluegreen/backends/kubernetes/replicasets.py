@@ -173,6 +173,8 @@ class ReplicaSets:
         rollout = self._rollout = rollout or self._rollout  # another look may be for another declaration meanwhile
         name, namespace = rollout.name, rollout.namespace
         found, version = await self._api.list(REPLICA_SET, namespace, labels=f"{ROLLOUT_LABEL}={name}")
+        for one in found:
+            one["metadata"].pop("managedFields", None)  # half of the memory of a look, which is kept
         template, referenced = await self._workload_ref.read(rollout)
         return _Look([*([referenced] if referenced else []), *read_revisions(found)], template, version)
 
