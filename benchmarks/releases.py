@@ -76,12 +76,12 @@ class Figures:
 
 async def _quiet(cluster: ControlPlane, namespace: str) -> Counter[tuple[str, str]]:
     """What the controller has asked for in a namespace, once it asks no more."""
-    asked = cluster.asked(WHO, namespace)
-    while True:
+    with (cluster.folder / "audit.log").open() as log:
+        log.seek(0, os.SEEK_END)
         await asyncio.sleep(QUIET_S)
-        before, asked = asked, cluster.asked(WHO, namespace)
-        if before == asked:
-            return asked
+        while any(f'"username":"{WHO}"' in line and namespace in line for line in log.readlines()):
+            await asyncio.sleep(QUIET_S)
+    return cluster.asked(WHO, namespace)
 
 
 def _promote_calls(cluster: ControlPlane, namespace: str) -> dict[str, float]:
