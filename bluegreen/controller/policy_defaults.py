@@ -110,7 +110,7 @@ class AttemptDefaults:
         message = json.dumps(said, separators=(",", ":"), sort_keys=True)
         status, reason = ("False", "Unreadable") if used.unreadable else ("True", "Resolved")
         wanted = [Condition(DEFAULTS, status, reason, message)]
-        return merge_conditions({"status": {"conditions": list(conditions)}}, wanted, now, without=[DEFAULTS])
+        return merge_conditions({"status": {"conditions": list(conditions)}}, wanted, now, without=())
 
     async def _defaults(self, cache: CachedClient, declared: Object, record: Record | None) -> Defaults:
         remembered = remembered_defaults(declared, record) if record else Defaults()

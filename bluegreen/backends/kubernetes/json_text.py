@@ -1,4 +1,4 @@
-"""The API server's JSON, read and written by orjson where that is installed: it takes a third of the time.
+"""The API server's JSON, read and written by orjson where that is installed, since it is faster.
 
 Only for what the server has sent. What is hashed or stored is written by `json`: orjson writes NaN as null.
 """

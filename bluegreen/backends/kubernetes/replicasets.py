@@ -174,7 +174,7 @@ class ReplicaSets:
         name, namespace = rollout.name, rollout.namespace
         found, version = await self._api.list(REPLICA_SET, namespace, labels=f"{ROLLOUT_LABEL}={name}")
         for one in found:
-            one["metadata"].pop("managedFields", None)  # half of the memory of a look, which is kept
+            one["metadata"].pop("managedFields", None)  # nobody reads them here, and the look is kept in memory
         template, referenced = await self._workload_ref.read(rollout)
         return _Look([*([referenced] if referenced else []), *read_revisions(found)], template, version)
 

@@ -24,7 +24,7 @@ from bluegreen.errors import BackendError, PermanentBackendError
 SLICE_S: Final = 0.005
 """Other tasks wait no longer than this for a list to be decoded. (In a thread it would keep the interpreter's lock.)"""
 AT_ONCE_BYTES: Final = 256 * 1024
-"""A longer list is decoded object by object: as a whole it would take ten times its size in memory."""
+"""A longer list is decoded object by object: as a whole it would take many times its size in memory."""
 MESSAGE_LENGTH: Final = 500
 _DECODER: Final = json.JSONDecoder()
 _Kept = TypeVar("_Kept")

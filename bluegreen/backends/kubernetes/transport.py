@@ -1,7 +1,7 @@
 """HTTP to the API server: what a kubeconfig's cluster and user come to, and the connections that are made with it.
 
-It is aiohttp's client and no more. The client of `kubernetes_asyncio` takes 40 MB and a third of a second to import,
-for classes that JSON does not need.
+It is aiohttp's client and no more. The client of `kubernetes_asyncio` takes some 30 MB to import, for classes that JSON
+does not need.
 """
 
 from __future__ import annotations
@@ -46,8 +46,7 @@ class ClusterAccess:
     def of(cls, cluster: Mapping[str, Any], user: Mapping[str, Any]) -> ClusterAccess:
         """From the fields of a kubeconfig. Raises ValueError, TypeError, LookupError or OSError for what cannot be
         used; their texts may have secrets in them."""
-        server = str(cluster["server"]).rstrip("/")
-        url = URL(server)
+        url = URL(str(cluster["server"]))
         if not url.host:
             raise ValueError("no host")
         # Looked up once: aiohttp's `trust_env` would do so at each call, which takes longer than the call.

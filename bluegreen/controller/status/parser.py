@@ -12,7 +12,7 @@ from typing import Any, Final
 from bluegreen.backends.kubernetes.kinds import Object
 
 _MAPPING: Final = (dict, Mapping)
-"""Nearly all are dicts, and `isinstance` finds that five times as fast."""
+"""Nearly all are dicts, and `isinstance` finds that much sooner than that they are a Mapping."""
 _TEXT: Final = "phase message currentPodHash stableRS selector abortedAt restartedAt"
 _RUN: Final = dict.fromkeys(("name", "status", "message"), str)
 _STATUS: Final[Mapping[str, Any]] = {
