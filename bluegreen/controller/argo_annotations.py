@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from datetime import timedelta
+from datetime import datetime, timedelta
 
 from bluegreen.backends.kubernetes.api import Api
 from bluegreen.backends.kubernetes.api_errors import Forbidden, NotFound
@@ -32,8 +32,8 @@ class ArgoAnnotations:
     """Those of one rollout: `revision` and, with a `workloadRef`, `workload-generation` (of `rollout.argoproj.io`) on
     the Rollout object, `scale-down-deadline` on its ReplicaSets."""
 
-    def __init__(self, api: Api, cache: Api, kind: Kind) -> None:
-        self._api, self._cache, self._kind = api, cache, kind
+    def __init__(self, api: Api, cache: Api, kind: Kind, now: Callable[[], datetime]) -> None:
+        self._api, self._cache, self._kind, self._now = api, cache, kind, now
         self._allowed = True
         self._noted: Mapping[str, str] = {}
 
@@ -59,7 +59,7 @@ class ArgoAnnotations:
         if current := next((one for one in revisions if one.id == record.current), None):
             notes[ARGO_REVISION] = str(current.number)
         wanted: list[tuple[Kind, Object, Mapping[str, str | None]]] = [(self._kind, declared, notes)]
-        wanted += [(REPLICA_SET, one.body, {DEADLINE: _deadline(one, record)}) for one in revisions]
+        wanted += [(REPLICA_SET, one.body, {DEADLINE: _deadline(one, record, self._now())}) for one in revisions]
         if any(_changes(one, some) for _, one, some in wanted) and later():
             return False
         try:
@@ -94,8 +94,10 @@ async def _workload_generation(cache: Api, rollout: Rollout) -> dict[str, str]:
     return {}
 
 
-def _deadline(one: ReplicaSetRevision, record: Record) -> str | None:
+def _deadline(one: ReplicaSetRevision, record: Record, now: datetime) -> str | None:
+    """One that is over already is not worth a write."""
     kept = next((kept for kept in record.retained if kept.revision == one.id and one.replicas), None)
     if kept is None or kept.since is None or kept.delay_s is None:
         return None
-    return format_time(kept.since + timedelta(seconds=kept.delay_s))
+    deadline = kept.since + timedelta(seconds=kept.delay_s)
+    return format_time(deadline) if deadline > now or DEADLINE in annotations_of(one.body) else None

@@ -12,14 +12,18 @@ from typing import Final
 
 from attrs import frozen
 
+from bluegreen.actions import Ensure
 from bluegreen.backends.kubernetes.api import Api
 from bluegreen.backends.kubernetes.informer import Informers
 from bluegreen.backends.kubernetes.replicasets import ReplicaSets
 from bluegreen.backends.kubernetes.routers import routers_of
 from bluegreen.controller.record_condition import needs_write
 from bluegreen.decide import Decision, decide
+from bluegreen.engine import Engine, Step
+from bluegreen.engine.look import Look
 from bluegreen.engine.tasks import Tasks
 from bluegreen.ports import Stored
+from bluegreen.record import Healthy, Progressing
 from bluegreen.snapshot import LayerSeen, Observed, Snapshot
 from bluegreen.spec import Rollout
 
@@ -35,6 +39,26 @@ class CachedDecision:
     decision: Decision
     settled: bool
     """There is nothing to do before `decision.wake_at`."""
+    look: Look
+    workloads: ReplicaSets
+    followed: bool
+
+    def stands(self) -> bool:
+        """Whether there is something to do, and it may be done without a live look."""
+        before, after, actions = self.look.stored.record, self.decision.record, self.decision.actions
+        if self.settled or not self.followed or not (actions or after is not before):
+            return False
+        if self.snapshot.outcomes or self.snapshot.running or not isinstance(after.phase, Progressing | Healthy):
+            return False
+        return all(isinstance(one, Ensure) for one in actions) and self.workloads.is_up_to_date()
+
+    async def carry_out(self, engine: Engine) -> Step:
+        """Has the engine save a decision that `stands`, and act on it. Raises as `Engine.step` does."""
+        workloads = engine.backend.workloads
+        assert isinstance(workloads, ReplicaSets), "the controller's engines have no others"
+        workloads.continue_from(self.workloads)
+        await engine.backend.records.load()  # what was offered: the save is made from it
+        return await engine.step((self.look, self.decision))
 
 
 def is_cached(rollout: Rollout) -> bool:
@@ -60,20 +84,22 @@ async def decide_from_cache(
     """
     rollout = stored.rollout
     assert rollout is not None, "a Rollout object declares one"
-    workloads = await ReplicaSets(cache, caches, rollout, drives=False).observe(rollout)
+    workloads = ReplicaSets(cache, caches, rollout, drives=False)
+    state = await workloads.observe(rollout)
     layers = [
         LayerSeen(router.name, Observed(await router.observe(), now, live=followed))
         for router in routers_of(rollout, cache, caches)
     ]
     snapshot = Snapshot(
-        Observed(workloads, now, live=followed),
+        Observed(state, now, live=followed),
         tuple(layers),
         since,
         outcomes=tasks.outcomes() if tasks else (),
         running=tasks.running() if tasks else frozenset(),
     )
     decision = decide(rollout, stored.record, snapshot, now)
-    return CachedDecision(snapshot, decision, _is_settled(stored, decision, now))
+    settled = _is_settled(stored, decision, now)
+    return CachedDecision(snapshot, decision, settled, Look(stored, rollout, snapshot), workloads, followed)
 
 
 def _is_settled(stored: Stored, decision: Decision, now: datetime) -> bool:

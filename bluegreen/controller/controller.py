@@ -32,9 +32,11 @@ from bluegreen.backends.kubernetes.kinds import (
 from bluegreen.backends.kubernetes.service_selector import MANAGED_BY
 from bluegreen.controller.analysis_runs.standalone import StandaloneRun, needs_no_reconcile
 from bluegreen.controller.argo_presence import ArgoPresence
+from bluegreen.controller.dependencies import Dependencies, ObjectKey, OnEvent
 from bluegreen.controller.dry_run import DryRun
+from bluegreen.controller.expectations import NONE, PUT_OFF_S, Expectations
 from bluegreen.controller.handover_to_argo import is_canary
-from bluegreen.controller.reconciler import STALE_CACHE_S, Dependencies, ObjectKey, OnEvent, Reconciler
+from bluegreen.controller.reconciler import STALE_CACHE_S, Reconciler
 from bluegreen.controller.record_condition import has_record
 from bluegreen.controller.released_routes import ReleasedRoutes
 from bluegreen.controller.released_services import ReleasedService, owner_in
@@ -109,6 +111,7 @@ class Controller:
         self._uids: dict[ObjectKey, str] = {}
         self._dependents: dict[Mark, set[ObjectKey]] = {}
         """Which objects to reconcile when something changes."""
+        self._changed_meanwhile: dict[ObjectKey, CachedObject] = {}
         self._canaries = set[str]()
         """The canary rollouts that the log has mentioned."""
         self._clock = clock or Clock()
@@ -169,6 +172,8 @@ class Controller:
             error, again_s = failed, failed.retry_after_s if isinstance(failed, BackendError) else None
         finally:
             timing = self.queue.done(key, again_s, failed=error is not None)
+            if changed := self._changed_meanwhile.pop(key, None):
+                self._on_own_change(key, changed)
         self._report(key, timing, error)
 
     def _report(self, key: ObjectKey, timing: WorkTiming, error: Exception | None) -> None:
@@ -279,7 +284,19 @@ class Controller:
 
     def _on_change(self, informer: Informer, one: CachedObject, marks: Iterable[Mark]) -> None:
         if informer.kind in self._kinds:
-            self._enqueue(informer.kind, one)
+            key = ObjectKey(informer.kind, one.namespace, one.name)
+            if self.queue.is_out(key):  # the watch may bring a write back before its answer comes
+                self._changed_meanwhile[key] = one
+            else:
+                self._on_own_change(key, one)
         for mark in marks:
             for key in self._dependents.get(mark, ()):
-                self.queue.add(key)
+                expected = self._expectations(key).has_revision(informer, one, key.name)
+                self.queue.add(key, PUT_OFF_S if expected else 0.0)
+
+    def _on_own_change(self, key: ObjectKey, one: CachedObject) -> None:
+        self._enqueue(key.kind, one, PUT_OFF_S if one.version == self._expectations(key).version else 0.0)
+
+    def _expectations(self, key: ObjectKey) -> Expectations:
+        reconciler = self._reconcilers.get(key)
+        return reconciler.expectations if isinstance(reconciler, Reconciler) else NONE

@@ -12,8 +12,8 @@ from bluegreen.backends.kubernetes.informer import Mark
 from bluegreen.backends.kubernetes.kinds import Object
 from bluegreen.controller.cached_client import CachedClient
 from bluegreen.controller.cached_decision import decide_from_cache, is_cached
+from bluegreen.controller.dependencies import Dependencies, ObjectKey
 from bluegreen.controller.policy_defaults import AttemptDefaults
-from bluegreen.controller.reconciler import Dependencies, ObjectKey
 from bluegreen.controller.record_condition import record_in
 from bluegreen.controller.status_records import StatusRecords
 from bluegreen.decide import Decision

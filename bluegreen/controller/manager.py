@@ -16,16 +16,15 @@ from bluegreen.backends.kubernetes.kinds import Object
 from bluegreen.backends.kubernetes.request_info import ApiRequest
 from bluegreen.conditions import compiled
 from bluegreen.controller.controller import WORKERS, Controller
+from bluegreen.controller.dependencies import ObjectKey
 from bluegreen.controller.leader_election import LeaderElector
 from bluegreen.controller.lru_dict import LruDict
-from bluegreen.controller.observability.event_recorder import QPS as EVENTS_QPS
 from bluegreen.controller.observability.event_recorder import EventRecorder
 from bluegreen.controller.observability.http_server import PORT, serve
 from bluegreen.controller.observability.log import RolloutLogger
 from bluegreen.controller.observability.metrics import ControllerMetrics
 from bluegreen.controller.observability.release_durations import DurationTracker
 from bluegreen.controller.observability.rollout_events import RolloutTracker
-from bluegreen.controller.reconciler import ObjectKey
 from bluegreen.controller.workqueue import WorkTiming
 from bluegreen.engine.events import Event
 from bluegreen.errors import BackendError
@@ -119,7 +118,6 @@ async def run_manager(options: ManagerOptions) -> None:
     for_events = connect(
         context=options.context,
         kubeconfig=options.kubeconfig,
-        qps=EVENTS_QPS,
         minded=RequestCounter(metrics.on_request),
     )
     async with connection as opened, for_events as api, EventRecorder(api) as recorder:

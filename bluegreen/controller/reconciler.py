@@ -2,34 +2,34 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from functools import partial
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
-from attrs import evolve, field, frozen
+from attrs import evolve
 
-from bluegreen.backends.kubernetes import Connection
+from bluegreen.actions import Ensure, Point, Retire
 from bluegreen.backends.kubernetes.flow_control import urgent
-from bluegreen.backends.kubernetes.informer import CacheLags, Informers, Mark
+from bluegreen.backends.kubernetes.informer import CacheLags, Mark
 from bluegreen.backends.kubernetes.informer_entry import is_newer
-from bluegreen.backends.kubernetes.kinds import Kind, Object
+from bluegreen.backends.kubernetes.kinds import Object
 from bluegreen.controller.analysis_runs.sync import AnalysisRunSync
 from bluegreen.controller.argo_annotations import ArgoAnnotations
 from bluegreen.controller.cached_client import CachedClient
 from bluegreen.controller.cached_decision import CachedDecision, decide_from_cache, is_cached
+from bluegreen.controller.dependencies import Dependencies, ObjectKey
 from bluegreen.controller.engine_lifecycle import BackgroundContext, open_engine
+from bluegreen.controller.expectations import NONE, Expectations
 from bluegreen.controller.fallback_rollout import fallback_rollout
 from bluegreen.controller.handover_to_argo import hand_over, is_canary, rollout_for_handoff
 from bluegreen.controller.pod_restarts import PodRestarts
 from bluegreen.controller.policy_defaults import AttemptDefaults
 from bluegreen.controller.record_condition import record_text
 from bluegreen.controller.rollout_warnings import RolloutWarnings
-from bluegreen.controller.spec_reader import SpecReader, format_problems
+from bluegreen.controller.spec_reader import format_problems
 from bluegreen.controller.status import RECORD, status_in
 from bluegreen.controller.status_records import StatusRecords
 from bluegreen.controller.write_pace import COUNTS_S, WritePace, is_awaited
 from bluegreen.engine import Engine, Step
-from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import Event, Finished, Observer
 from bluegreen.errors import BackendError, RecordConflict, SpecError
 from bluegreen.ports import Stored
@@ -44,37 +44,6 @@ GRACE_S: Final = 1.0
 IDLE_S: Final = 60.0
 """The engine of a healthy rollout is closed when nothing is due for longer than this."""
 
-OnEvent: TypeAlias = Callable[[Object, Event], None]
-
-
-@frozen(cache_hash=True)
-class ObjectKey:
-    """Names an object that is reconciled: a Rollout, or an AnalysisRun."""
-
-    kind: Kind
-    namespace: str
-    name: str
-
-    def __str__(self) -> str:
-        return f"{self.namespace}/{self.name}"
-
-
-@frozen
-class Dependencies:
-    """What all reconcilers share."""
-
-    connection: Connection
-    informers: Informers
-    specs: SpecReader
-    clock: Clock
-    on_event: OnEvent
-    enqueue: Callable[[ObjectKey], None]
-    """Has an object reconciled at once."""
-    missing_fields: set[tuple[Kind, str]] = field(factory=set[tuple[Kind, str]])
-    """See `StatusRecords`."""
-    busy: Callable[[], bool] = bool
-    """Whether objects wait for a worker."""
-
 
 class Reconciler:
     """Reconciles one Rollout object. Its calls must not overlap."""
@@ -84,11 +53,13 @@ class Reconciler:
         api = shared.connection.api
         self._cache = CachedClient(shared.informers)
         where = key.kind, key.namespace, key.name
-        self._records = StatusRecords(api, *where, self._read_spec, self._clock.now, shared.missing_fields)
+        self._records = StatusRecords(
+            api, *where, self._read_spec, self._clock.now, shared.missing_fields, shared.statuses
+        )
         self._restarts = PodRestarts(api, self._records, self._clock)
         self._warnings = RolloutWarnings()
         self._runs = AnalysisRunSync(api, self._cache, key.kind, self._clock)
-        self._annotations = ArgoAnnotations(api, self._cache, key.kind)
+        self._annotations = ArgoAnnotations(api, self._cache, key.kind, self._clock.now)
         self._records.apply_other_requests = self._runs.apply_terminations
         self._defaults = AttemptDefaults(shared.informers, shared.specs, key.namespace, key.name, api.namespace)
         self._records.defaults = self._defaults
@@ -107,6 +78,7 @@ class Reconciler:
         self._pace = WritePace(self._clock, shared.busy)
         self._generation: int | None = None
         """The newest one that a step has seen."""
+        self.expectations = NONE
 
     @property
     def marks(self) -> set[Mark]:
@@ -119,6 +91,7 @@ class Reconciler:
         Raises `BackendError` when the cluster refuses or does not answer.
         """
         body = self._shared.informers.of(self._key.kind).get(self._key.namespace, self._key.name)
+        self.expectations = NONE
         if body is None:
             await self.close()
             return None
@@ -146,8 +119,7 @@ class Reconciler:
             return STALE_CACHE_S  # or as soon as the watch has the object with it
         if self._retries or stored.unsaved or not is_cached(rollout):
             return await self._step(body, rollout, stored)
-        if self._is_new_generation(body):  # some fields are for ReplicaSets alone, and decide nothing
-            return _soonest(await self._step(body, rollout, stored), 0.0)
+        new = self._is_new_generation(body)  # some fields are for ReplicaSets alone, and decide nothing
         now, since, engine = self._clock.now(), self._clock.started_at, self._engine.value
         tasks, followed = engine.tasks if engine else None, self._followed == record_text(body)
         lags_since_s, self._lags_since_s = self._lags_since_s, None
@@ -157,13 +129,17 @@ class Reconciler:
             )
         except CacheLags:
             lived_s = self._clock.lived_s()
-            if lags_since_s is None or lived_s < lags_since_s + STALE_CACHE_S:
+            if not new and (lags_since_s is None or lived_s < lags_since_s + STALE_CACHE_S):
                 self._lags_since_s = lived_s if lags_since_s is None else lags_since_s
                 return STALE_CACHE_S  # or as soon as the watch has caught up
-            return await self._step(body, rollout, stored)
+            seen = None
         except BackendError:
-            return await self._step(body, rollout, stored)
-        if not seen.settled:  # if the step finds nothing to do, the cache was stale, and the status needs another look
+            seen = None
+        if seen is None:
+            return _soonest(await self._step(body, rollout, stored), 0.0 if new else None)
+        if seen.stands() and not self._lost_a_save:
+            return _soonest(await self._step(body, rollout, stored, seen), COUNTS_S)
+        if new or not seen.settled:  # if the step finds nothing to do, the status needs another look
             return _soonest(await self._step(body, rollout, stored), COUNTS_S)
         if seen.decision.record is not stored.record:
             self._records.keep(body, seen.decision.record)
@@ -174,14 +150,16 @@ class Reconciler:
         generation = body["metadata"].get("generation")
         return generation != self._generation and str(status_in(body).get("observedGeneration")) != str(generation)
 
-    async def _step(self, body: Object, rollout: Rollout, stored: Stored) -> float | None:
-        """Has the engine observe live, decide, save and act."""
+    async def _step(
+        self, body: Object, rollout: Rollout, stored: Stored, seen: CachedDecision | None = None
+    ) -> float | None:
+        """Has the engine observe live and decide, unless what was `seen` in the cache stands; then save and act."""
         self._generation = body["metadata"].get("generation")
         engine, lost, self._lost_a_save = await self._open_engine(body, rollout), self._lost_a_save, False
         if not lost:
             self._records.offer(body, stored)
         with urgent(stored.record is not None and isinstance(stored.record.phase, Degraded)):  # traffic goes back
-            step = await engine.step()
+            step = await (seen.carry_out(engine) if seen else engine.step())
         if self._records.version != stored.version:
             self._pace.stepped()
         self._retries = step.again_s is not None
@@ -189,6 +167,8 @@ class Reconciler:
         runs_s = await self._runs.sync(body, rollout, step.decision.record, step.look.snapshot)
         if not is_cached(rollout):  # else they follow once it rests
             await self._annotations.sync(body, rollout, step.decision.record)
+        if not self._retries and any(isinstance(one, Ensure | Point | Retire) for one in step.decision.actions):
+            self.expectations = Expectations.of(self._records.version, step.look.snapshot)  # what was done is news
         wait_s = step.wait_s(self._clock.now(), watched=step.settled or is_cached(rollout))
         return _soonest(wait_s, runs_s, await self._update_stale_status(body, step))
 
@@ -227,13 +207,16 @@ class Reconciler:
         due_s = None if wake_at is None else (wake_at - self._clock.now()).total_seconds()
         if is_canary(body):
             return await hand_over(self._shared.connection.api, self._records, body, seen.snapshot)
-        if not await self._write_status(body, rollout, record, seen.snapshot):
-            return _soonest(COUNTS_S, due_s)
+        written = await self._write_status(body, rollout, record, seen.snapshot)
+        self.expectations = Expectations.of(self._records.version, seen.snapshot)
+        if not written:
+            return _soonest(self._pace.again_s, due_s)
         noted = await self._annotations.sync(body, rollout, record, self._pace.yields)
         if isinstance(record.phase, Healthy) and (due_s is None or due_s > IDLE_S):
             await self.close()
             self._records.rest()
-        return _soonest(due_s, None if noted else COUNTS_S, await self._runs.sync(body, rollout, record, seen.snapshot))
+        runs_s = await self._runs.sync(body, rollout, record, seen.snapshot)
+        return _soonest(due_s, None if noted else self._pace.again_s, runs_s)
 
     async def _write_status(self, body: Object, rollout: Rollout, record: Record, snapshot: Snapshot) -> bool:
         return await self._write(body, self._records.status_of(body, rollout, record, snapshot))

@@ -14,7 +14,7 @@ from bluegreen.backends.kubernetes.informer import Mark
 from bluegreen.backends.kubernetes.kinds import CONFIG_MAP, REPLICA_SET, ROLLOUT_POLICY, ROLLOUTS, Kind, Object
 from bluegreen.backends.kubernetes.revisions import revision_of
 from bluegreen.controller.cached_client import CachedClient
-from bluegreen.controller.reconciler import Dependencies, ObjectKey
+from bluegreen.controller.dependencies import Dependencies, ObjectKey
 from bluegreen.errors import BackendError
 
 SOON_S: Final = 0.2

@@ -33,8 +33,8 @@ from bluegreen.backends.kubernetes.kinds import (
 )
 from bluegreen.backends.kubernetes.pods import ready_since
 from bluegreen.backends.kubernetes.service_selector import MANAGED_BY, released
+from bluegreen.controller.dependencies import Dependencies, ObjectKey
 from bluegreen.controller.handover_to_argo import is_canary
-from bluegreen.controller.reconciler import Dependencies, ObjectKey
 from bluegreen.controller.record_condition import has_record
 from bluegreen.controller.released_objects import AGAIN_S, SOON_S, ReleasedObject
 from bluegreen.controller.spec_reader import rollout_name

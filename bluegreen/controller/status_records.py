@@ -18,6 +18,7 @@ from bluegreen.controller.status import RECORD, WARNINGS, invalid, status_of
 from bluegreen.controller.status.client_requests import apply_client_requests
 from bluegreen.controller.status.kstatus import other_types, status_for_kind
 from bluegreen.controller.status.parser import conditions_in
+from bluegreen.controller.status_writer import StatusWriter
 from bluegreen.engine.events import Event, Looked
 from bluegreen.errors import Conflict, PermanentBackendError, RecordConflict
 from bluegreen.ports import Stored
@@ -48,9 +49,10 @@ class StatusRecords:
         read_spec: Callable[[Object], Awaitable[Rollout]],
         now: Callable[[], datetime],
         missing_fields: set[tuple[Kind, str]] | None = None,
+        writer: StatusWriter | None = None,
     ) -> None:
         self._api, self._kind, self._namespace, self._name = api, kind, namespace, name
-        self._read_spec, self._now = read_spec, now
+        self._read_spec, self._now, self._writer = read_spec, now, writer or StatusWriter()
         self._missing_fields = set[tuple[Kind, str]]() if missing_fields is None else missing_fields
         self._snapshot: Snapshot | None = None
         self._object: Object = {}
@@ -185,31 +187,17 @@ class StatusRecords:
             conditions.append(condition_of(text, self._now()))
         status = {**status, "conditions": conditions}
         try:
-            await self._patch(status, version)
+            await self._replace(status, version)
         except Refused as error:
             if not (typed := other_types(status, str(error))):
                 raise
-            await self._patch({**status, **typed}, version)
+            await self._replace({**status, **typed}, version)
 
-    async def _patch(self, status: dict[str, Any], version: str) -> None:
-        patch = merge_patch(self._object.get("status") or {}, status)
-        body = {"metadata": {"resourceVersion": version}, "status": patch}
+    async def _replace(self, status: dict[str, Any], version: str) -> None:
         try:
-            self._object = await self._api.patch(self._kind, self._namespace, self._name, body, part="status")
+            self._object = await self._writer.write(self._api, self._kind, self._object, status, version)
         except (Conflict, NotFound) as error:
             raise RecordConflict("the object has changed since it was read") from error
         self._object["metadata"].pop("managedFields", None)  # nobody reads them here, and they take memory
-        if patch.get(DURATION) and DURATION not in self._object["status"]:
+        if status.get(DURATION) and DURATION not in self._object["status"]:
             self._missing_fields.add((self._kind, DURATION))
-
-
-def merge_patch(before: Object, after: Object) -> dict[str, Any]:
-    """The merge patch that turns the one into the other."""
-    patch: dict[str, Any] = dict.fromkeys(key for key in before if key not in after)
-    for key, value in after.items():
-        if isinstance(value, dict) and isinstance(before.get(key), dict):
-            if inner := merge_patch(before[key], value):
-                patch[key] = inner
-        elif key not in before or before[key] != value:
-            patch[key] = value
-    return patch

@@ -72,6 +72,10 @@ class WorkQueue(Generic[K]):
         now = asyncio.get_running_loop().time()
         return [now - since for _, since in self._in_hand.values()]
 
+    def is_out(self, key: K) -> bool:
+        """Whether it was taken, and is not done yet."""
+        return key in self._in_hand
+
     def add(self, key: K, after_s: float = 0.0, *, urgent: bool = False) -> None:
         """Makes the key due after so many seconds, unless it is due earlier already. An urgent one goes first."""
         if urgent:

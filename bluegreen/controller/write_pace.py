@@ -33,6 +33,13 @@ class WritePace:
         self._written_s = 0.0
         self._yields_since_s: float | None = None
 
+    @property
+    def again_s(self) -> float:
+        """How soon to ask again about a write that was left for later."""
+        if self._yields_since_s is None:
+            return COUNTS_S
+        return min(YIELD_S / 2, self._yields_since_s + YIELD_S - self._clock.lived_s())
+
     def wrote_status(self) -> None:
         """The status is written now."""
         self._written_s = self._clock.lived_s()

@@ -123,18 +123,18 @@ class Driver:
         self._stopping = False
         self._lost_at_s: list[float] = []
 
-    async def step(self) -> Step:
-        """One look, decide, save, act.
+    async def step(self, decided: tuple[Look, Decision] | None = None) -> Step:
+        """One look, decide, save, act; with `decided`, only the last two.
 
         Raises `RecordConflict` when somebody else saved first (nothing was done), what loading the record raises, and
         `RuntimeError` when a gate has work to do and `tasks` was not entered.
         """
         self._begun += 1
         number = self._begun
-        look = await self.looker.look(self._actor.troubles())
+        look = decided[0] if decided else await self.looker.look(self._actor.troubles())
         now, before = self.clock.now(), look.stored.record
         self.emit(Looked(before, look.snapshot, now, look.rollout))
-        decision = decide(look.rollout, before, look.snapshot, now)
+        decision = decided[1] if decided else decide(look.rollout, before, look.snapshot, now)
         if any(isinstance(one, Measure | RunHook) for one in decision.actions):
             self.tasks.require_home()
         for what, error in decision.errors:

@@ -10,10 +10,12 @@ from types import TracebackType
 from typing import Any, Self, TypeVar, overload
 
 from bluegreen import commands
+from bluegreen.decide import Decision
 from bluegreen.decide.gates import gates_of
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.driver import Driver, Step
 from bluegreen.engine.events import Observer
+from bluegreen.engine.look import Look
 from bluegreen.engine.tasks import Tasks
 from bluegreen.errors import IllegalCommand, Problem, RecordConflict, RolloutDegraded, SpecError, WaitTimedOut
 from bluegreen.gates import PROMOTION, Stage
@@ -98,12 +100,12 @@ class Engine:
         """Ends driving after the step in hand."""
         self._driver.stop()
 
-    async def step(self) -> Step:
-        """One look, decide, save, act.
+    async def step(self, decided: tuple[Look, Decision] | None = None) -> Step:
+        """One look, decide, save, act. `decided`: a look of the caller's own, and what `decide` has made of it.
 
         Raises `RecordConflict` when somebody else saved first (nothing was done), and what loading the record raises.
         """
-        return await self._driver.step()
+        return await self._driver.step(decided)
 
     # Asking for something.
 

@@ -24,10 +24,10 @@ from bluegreen.backends.kubernetes.kinds import (
     Object,
 )
 from bluegreen.backends.memory import World, over
+from bluegreen.controller.dependencies import ObjectKey
 from bluegreen.controller.manager import ControllerObserver
 from bluegreen.controller.observability.metrics import ControllerMetrics
 from bluegreen.controller.observability.rollout_events import RolloutEvent, RolloutTracker
-from bluegreen.controller.reconciler import ObjectKey
 from bluegreen.controller.workqueue import WorkQueue, WorkTiming
 from bluegreen.engine.events import Event
 from bluegreen.errors import RolloutDegraded

@@ -10,7 +10,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from bluegreen import Engine, Healthy, Paused, Rollout
 from bluegreen.backends.kubernetes.kinds import OWN_ROLLOUT, ROLLOUT
 from bluegreen.backends.memory import World, over
-from bluegreen.controller.reconciler import ObjectKey
+from bluegreen.controller.dependencies import ObjectKey
 from tests.controller.stories import Errors, Telling, declared
 from tests.support.engines import driving, virtual
 from tests.support.worlds import Does, measuring, rollout

@@ -15,8 +15,8 @@ from prometheus_client.parser import text_string_to_metric_families
 from bluegreen import Engine, Healthy
 from bluegreen.backends.kubernetes.kinds import ANALYSIS_RUN
 from bluegreen.backends.memory import World, over
+from bluegreen.controller.dependencies import ObjectKey
 from bluegreen.controller.observability.http_server import serve
-from bluegreen.controller.reconciler import ObjectKey
 from bluegreen.controller.workqueue import WorkTiming
 from bluegreen.engine.events import Event
 from bluegreen.errors import RolloutDegraded

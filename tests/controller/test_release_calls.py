@@ -69,7 +69,7 @@ def asked() -> list[ApiRequest]:
 
 def test_a_release_takes_few_calls(asked: list[ApiRequest]) -> None:
     count = Counter("reads" if one.verb in READS else "writes" for one in asked)
-    assert count["reads"] <= 9, [f"{one.verb} {one.what}" for one in asked]
+    assert count["reads"] <= 4, [f"{one.verb} {one.what}" for one in asked]
     assert count["writes"] <= 10, [f"{one.verb} {one.what}" for one in asked]
 
 
@@ -79,7 +79,7 @@ def test_traffic_moves_and_revisions_retire_on_a_live_look_and_after_a_save(aske
         if one.verb == "patch" and (one.kind is SERVICE or (one.kind is REPLICA_SET and "spec" in one.body)):
             *look, save = asked[last:number][-3:]
             assert {(before.verb, before.kind) for before in look} == LOOK
-            assert (save.verb, save.kind, save.part) == ("patch", ROLLOUT, "status")
+            assert (save.verb, save.kind, save.part) == ("update", ROLLOUT, "status")
             assert all(write.body["metadata"]["resourceVersion"] for write in (save, one))
             moved.append(one.kind.name)
             last = number + 1

@@ -131,8 +131,8 @@ class Api:
 
     async def create(self, kind: Kind, namespace: str, body: Object) -> Object:
         """A new object. Raises `AlreadyExists` when one of its name exists."""
-        typed = {"apiVersion": kind.version, "kind": kind.name, **body}
-        return self._answered(kind, await self._call(ApiRequest("create", kind, namespace, body=typed), _object))
+        request = ApiRequest("create", kind, namespace, body=_typed(kind, body))
+        return self._answered(kind, await self._call(request, _object))
 
     async def patch(self, kind: Kind, namespace: str, name: str, body: Any, *, part: str = "") -> Object:
         """Changes an object: by a merge patch, or by a JSON patch when `body` is a list.
@@ -140,6 +140,11 @@ class Api:
         With `metadata.resourceVersion` in a merge patch it raises `Conflict` once the object has changed since.
         """
         request = ApiRequest("patch", kind, namespace, name, part, body=body)
+        return self._answered(kind, await self._call(request, _object))
+
+    async def update(self, kind: Kind, namespace: str, name: str, body: Object, *, part: str = "") -> Object:
+        """Replaces an object, or a part of it. Raises `Conflict` unless it still has the resourceVersion of `body`."""
+        request = ApiRequest("update", kind, namespace, name, part, body=_typed(kind, body))
         return self._answered(kind, await self._call(request, _object))
 
     async def apply(self, kind: Kind, namespace: str, name: str, body: Object) -> Object:
@@ -260,6 +265,10 @@ class Api:
                 if ready.status != 200:
                     return BackendError(f"{error}; but the server does not say that it is ready")
         return error
+
+
+def _typed(kind: Kind, body: Object) -> Object:
+    return {"apiVersion": kind.version, "kind": kind.name, **body}
 
 
 async def _object(reply: ClientResponse) -> Any:

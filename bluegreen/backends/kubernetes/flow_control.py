@@ -47,6 +47,11 @@ def rank_of(ask: ApiRequest) -> Rank:
     return Rank.URGENT if ask.kind is SERVICE or ask.kind.group in TRAFFIC_GROUPS else Rank.WRITE
 
 
+def is_urgent() -> bool:
+    """Whether the calls of this task go first."""
+    return _urgent.get()
+
+
 @contextmanager
 def urgent(wanted: bool = True) -> Iterator[None]:
     """All calls of this block, and of the tasks that it starts, go first."""

@@ -24,6 +24,7 @@ from bluegreen.backends.kubernetes.informer_entry import INDEXED_LABELS, CachedO
 from bluegreen.backends.kubernetes.kinds import HASH_LABEL, POD, Kind, Object, labels_of
 from bluegreen.backends.kubernetes.label_selector import Term, parse_selector
 from bluegreen.backends.kubernetes.reflector import reflect
+from bluegreen.backends.kubernetes.shared_lists import SharedLists
 from bluegreen.backends.kubernetes.unseen_versions import UnseenVersions
 from bluegreen.errors import BackendError
 
@@ -163,7 +164,7 @@ class Informer:
             self.changed("DELETED", gone, version)
         self.version = version
         self.known.set()
-        self._unseen.clear()
+        self._unseen.listed(version, restored=is_newer(known, version))
         self._wake(
             [waiter for some in self._waiting.values() for waiter, seen in some.items() if is_newer(seen, known)]
         )
@@ -246,8 +247,9 @@ class Informers:
         self._api, self._namespace, self._heard = api, namespace, heard
         self._informers: dict[tuple[Kind, str], Informer] = {}
         api.on_answer = self._on_answer
-        self.in_force: dict[tuple[str, str], str] = {}
-        """By namespace and name: the version of a Service whose selector was seen live to be in force."""
+        self.in_force: dict[tuple[str, str], tuple[str, object]] = {}
+        """By namespace and name: the last version of a Service that was seen to be in force, and what it selected."""
+        self.lists = SharedLists()
         self._tasks: list[asyncio.Task[None]] = []
 
     def of(self, kind: Kind, namespace: str = "") -> Informer:
@@ -283,7 +285,7 @@ class Informers:
     async def __aexit__(self, *_: object) -> None:
         for task in self._tasks:
             task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await asyncio.gather(*self._tasks, self.lists.close(), return_exceptions=True)
 
 
 async def first_of(*waits: Coroutine[Any, Any, None]) -> None:

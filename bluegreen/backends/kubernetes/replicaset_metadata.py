@@ -9,7 +9,7 @@ from bluegreen.backends.kubernetes.api import Api
 from bluegreen.backends.kubernetes.informer import Informers
 from bluegreen.backends.kubernetes.kinds import REPLICA_SET, Object, new_write
 from bluegreen.backends.kubernetes.pod_metadata import sync_ephemeral_metadata
-from bluegreen.backends.kubernetes.revisions import ARGO_REVISION, ReplicaSetRevision
+from bluegreen.backends.kubernetes.revisions import ARGO_REVISION, ReplicaSetRevision, ephemeral_metadata_in
 from bluegreen.backends.kubernetes.workload_ref import ReferencedWorkload
 from bluegreen.errors import BackendError
 from bluegreen.spec import RevisionId, Rollout
@@ -47,11 +47,10 @@ class ReplicaSetSync:
         return wrote
 
     async def _sync_min_ready_seconds(self, rollout: Rollout, one: ReplicaSetRevision) -> bool:
-        seconds = rollout.min_ready_seconds
-        if not one.replicas or one.body["spec"].get("minReadySeconds", 0) == seconds:
+        if _has_min_ready_seconds(rollout, one):
             return False
         notes = {"annotations": new_write()}
-        body = {"metadata": notes, "spec": {"minReadySeconds": seconds}}
+        body = {"metadata": notes, "spec": {"minReadySeconds": rollout.min_ready_seconds}}
         await self._api.patch(REPLICA_SET, rollout.namespace, one.name, body)
         return True
 
@@ -59,11 +58,9 @@ class ReplicaSetSync:
         self, rollout: Rollout, own: Sequence[ReplicaSetRevision], declared: RevisionId
     ) -> bool:
         """Gives the declared revision the highest number, as Argo does: `undo` goes to the one that has the next."""
-        mine = next((one for one in own if one.id == declared), None)
-        highest = max((one.number for one in own if one is not mine), default=0)
-        if mine is None or mine.number > highest:
+        if (mine := _overtaken(own, declared)) is None:
             return False
-        notes = {"annotations": {ARGO_REVISION: str(highest + 1)}}
+        notes = {"annotations": {ARGO_REVISION: str(max(one.number for one in own) + 1)}}
         await self._api.patch(REPLICA_SET, rollout.namespace, mine.name, {"metadata": notes})
         return True
 
@@ -76,3 +73,25 @@ class ReplicaSetSync:
         except BackendError as error:
             self.trouble = f"its metadata is not as declared: {error}"
             return False
+
+
+def is_up_to_date(
+    caches: Informers, rollout: Rollout, found: Sequence[ReplicaSetRevision], declared: RevisionId
+) -> bool:
+    """Whether `ReplicaSetSync` surely has nothing to do. With ephemeral metadata or a `workloadRef` it takes more than
+    these ReplicaSets to know that."""
+    strategy = rollout.strategy
+    if not found or rollout.workload_ref or strategy.active_metadata or strategy.preview_metadata:
+        return False
+    right = all(_has_min_ready_seconds(rollout, one) and not ephemeral_metadata_in(one.body) for one in found)
+    return right and _overtaken(found, declared) is None and not may_find_any(caches, rollout)
+
+
+def _has_min_ready_seconds(rollout: Rollout, one: ReplicaSetRevision) -> bool:
+    return not one.replicas or bool(one.body["spec"].get("minReadySeconds", 0) == rollout.min_ready_seconds)
+
+
+def _overtaken(own: Sequence[ReplicaSetRevision], declared: RevisionId) -> ReplicaSetRevision | None:
+    """The declared revision, if it exists and its number is not the highest."""
+    mine = next((one for one in own if one.id == declared), None)
+    return mine if mine and mine.number <= max((one.number for one in own if one is not mine), default=0) else None

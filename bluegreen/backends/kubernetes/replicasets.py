@@ -23,7 +23,7 @@ from bluegreen.backends.kubernetes.pod_template import (
     with_hash_label,
 )
 from bluegreen.backends.kubernetes.pods import container_port, pods_of, ready_addresses, unready_reasons
-from bluegreen.backends.kubernetes.replicaset_metadata import ReplicaSetSync
+from bluegreen.backends.kubernetes.replicaset_metadata import ReplicaSetSync, is_up_to_date
 from bluegreen.backends.kubernetes.replicaset_template import add_anti_affinity, create_replicaset
 from bluegreen.backends.kubernetes.revisions import DEADLINE, ORDINAL, ROLLOUT_LABEL, ReplicaSetRevision, read_revisions
 from bluegreen.backends.kubernetes.workload_ref import KINDS, ReferencedWorkload, scaled_down
@@ -105,6 +105,15 @@ class ReplicaSets:
             states = tuple(evolve(one, reasons=(*one.reasons, trouble)) if one.replicas else one for one in states)
         return WorkloadsState(look.declared, states)
 
+    def is_up_to_date(self) -> bool:
+        """Whether `drives` would have changed nothing of what was observed."""
+        look = self._observed
+        return look is not None and is_up_to_date(self._caches, self._rollout, look.found, look.declared)
+
+    def continue_from(self, other: ReplicaSets) -> None:
+        """The next write begins with what the other one has observed."""
+        self._rollout, self._observed = other._rollout, other._observed
+
     async def ensure(self, rollout: Rollout, revision: RevisionId, replicas: int) -> None:
         for attempt in range(TRIES):
             look = await self._look_for_write(rollout, attempt)
@@ -172,7 +181,7 @@ class ReplicaSets:
     async def _look(self, rollout: Rollout | None = None) -> _Look:
         rollout = self._rollout = rollout or self._rollout  # another look may be for another declaration meanwhile
         name, namespace = rollout.name, rollout.namespace
-        found, version = await self._api.list(REPLICA_SET, namespace, labels=f"{ROLLOUT_LABEL}={name}")
+        found, version = await self._caches.lists.labelled(self._api, REPLICA_SET, namespace, ROLLOUT_LABEL, name)
         for one in found:
             one["metadata"].pop("managedFields", None)  # nobody reads them here, and the look is kept in memory
         template, referenced = await self._workload_ref.read(rollout)

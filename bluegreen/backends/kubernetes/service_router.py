@@ -68,9 +68,11 @@ class ServiceRouter:
         shows, version = selected_revision(service, self._rollout), service["metadata"]["resourceVersion"]
         # Once in force it stays so, whatever its pods do.
         key, in_force = (self._rollout.namespace, self._services[Slot.ACTIVE]), self._caches.in_force
-        problem = "" if version == in_force.get(key) else await self._convergence_problem(shows)
-        if not problem and self._api.live:
-            in_force[key] = version
+        known, showed = in_force.get(key, ("", shows))
+        problem = "" if version == known else await self._convergence_problem(shows)
+        # A cache that has had another revision in force has followed the switch. Else it may not have left this one.
+        if not problem and (self._api.live or showed != shows):
+            in_force[key] = version, shows
         note = "; ".join(filter(None, (problem, preview[2])))
         return RouterState(shows, version, *preview[:2], converged=not problem, note=note)
 
@@ -126,7 +128,7 @@ class ServiceRouter:
         if not isinstance(shows, str):
             return ""
         namespace, name = self._rollout.namespace, self._services[Slot.ACTIVE]
-        slices, version = await self._api.list(ENDPOINT_SLICE, namespace, labels=f"{SERVICE_LABEL}={name}")
+        slices, version = await self._caches.lists.labelled(self._api, ENDPOINT_SLICE, namespace, SERVICE_LABEL, name)
         labels, wanted = f"{HASH_LABEL}={shows}", self._rollout.replicas > 0
         known = self._caches.synced(POD, namespace) if self._api.live else None
         # The pods only say which revision an address is of, and that stays: a cache can lack one, but not be wrong.

@@ -21,6 +21,7 @@ from aiohttp import ClientResponse, ClientSession, ClientTimeout, DummyCookieJar
 from attrs import field, frozen
 from yarl import URL
 
+from bluegreen.backends.kubernetes import json_text
 from bluegreen.backends.kubernetes.request_info import WireRequest
 
 if TYPE_CHECKING:
@@ -81,7 +82,7 @@ class Transport:
             request.method,
             URL(f"{access.server}{quote(request.path)}{query}", encoded=True),
             headers={**request.headers, "User-Agent": "bluegreen", **access.headers},
-            data=None if request.body is None else _ENCODER.encode(request.body).encode(),
+            data=_body(request),
             timeout=within,
             ssl=access.tls or True,
             server_hostname=access.server_name if access.tls else None,
@@ -135,6 +136,13 @@ def _as_text(value: object) -> str:
 
 
 _ENCODER: Final = json.JSONEncoder(separators=(",", ":"), default=_as_text)
+
+
+def _body(request: WireRequest) -> bytes | None:
+    """What replaces an object is made of what the server has sent, and is large: that is for `json_text`."""
+    if request.body is None:
+        return None
+    return (json_text.dumps if request.method == "PUT" else _ENCODER.encode)(request.body).encode()
 
 
 def _login(user: Mapping[str, Any]) -> dict[str, str]:

@@ -10,7 +10,7 @@ from bluegreen.backends.kubernetes.informer_entry import is_newer
 class UnseenVersions:
     """The newest resourceVersion that this process has read or written of each object, until the watch gets there.
 
-    Versions are only compared with others of the same object.
+    Versions are only compared with others of the same kind.
     """
 
     def __init__(self) -> None:
@@ -33,10 +33,12 @@ class UnseenVersions:
         if key in self._versions and not is_newer(self._versions[key][0], version):
             self._drop(key)
 
-    def clear(self) -> None:
-        """The cache has everything."""
-        self._versions.clear()
-        self._marks.clear()
+    def listed(self, version: str, *, restored: bool = False) -> None:
+        """The cache has everything up to this version: a long list may be older than answers that came meanwhile.
+        `restored`: the cluster's versions have gone back, so that those from before will never arrive."""
+        for key, (unseen, _) in list(self._versions.items()):
+            if restored or not (unseen.isdecimal() and is_newer(unseen, version)):
+                self._drop(key)
 
     def any(self, marks: Iterable[str]) -> bool:
         """Whether an answer with these marks would be older than one that this process has had."""

@@ -18,11 +18,12 @@ from bluegreen.backends.kubernetes.informer_entry import CachedObject, is_newer
 from bluegreen.backends.kubernetes.kinds import ANALYSIS_RUN, Object
 from bluegreen.backends.kubernetes.revisions import ROLLOUT_LABEL
 from bluegreen.controller.analysis_runs.status import NO_REVISION, phase_in, run_from_status, run_status
+from bluegreen.controller.dependencies import Dependencies, ObjectKey
 from bluegreen.controller.engine_lifecycle import BackgroundContext, restricted_providers
-from bluegreen.controller.reconciler import STALE_CACHE_S, Dependencies, ObjectKey
+from bluegreen.controller.reconciler import STALE_CACHE_S
 from bluegreen.controller.spec_reader import format_problems
 from bluegreen.controller.status.parser import parse_time
-from bluegreen.controller.status_records import merge_patch
+from bluegreen.controller.status_writer import merge_patch
 from bluegreen.engine.tasks import Tasks
 from bluegreen.errors import SpecError
 from bluegreen.manifests import read_run

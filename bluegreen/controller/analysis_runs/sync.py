@@ -22,7 +22,7 @@ from bluegreen.controller.cached_client import CachedClient
 from bluegreen.controller.handover_to_argo import is_canary
 from bluegreen.controller.status import run_name
 from bluegreen.controller.status.parser import format_time
-from bluegreen.controller.status_records import merge_patch
+from bluegreen.controller.status_writer import merge_patch
 from bluegreen.engine.clock import Clock
 from bluegreen.errors import BackendError, CommandError
 from bluegreen.record import Record

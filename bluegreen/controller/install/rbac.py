@@ -36,7 +36,7 @@ def _part(kind: Kind, part: str) -> Kind:
 
 _CONTROLLER: Final[Rights] = {
     **dict.fromkeys(_ROLLOUTS, f"{READ} patch: what is declared; the annotations that Argo's clients read"),
-    **{_part(kind, "status"): "patch: the record, and what clients read" for kind in _ROLLOUTS},
+    **{_part(kind, "status"): "update patch: the record, and what clients read" for kind in _ROLLOUTS},
     **{_part(kind, "finalizers"): "update: to own what it makes, in clusters that ask for it" for kind in _ROLLOUTS},
     **dict.fromkeys((ROLLOUT_POLICY, ANALYSIS_TEMPLATE, CLUSTER_ANALYSIS_TEMPLATE), "list watch: what is declared"),
     ANALYSIS_RUN: "list watch create patch delete: one for each analysis, and those of people",

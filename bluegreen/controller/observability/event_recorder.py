@@ -29,8 +29,9 @@ log = logging.getLogger("bluegreen")
 
 EVENT: Final = Kind("v1", "Event", "events")
 COMPONENT: Final = "bluegreen-controller"
-QPS: Final = 50.0
-"""The rate limit for Events, beside that for releases."""
+AT_ONCE, EVERY_S = 50, 1.0
+"""The rate limit for Events, beside that for releases. One after the other they take half the processor time that they
+would at even intervals, here and in the API server."""
 QUEUED_MAX: Final = 20_000
 """So many Events wait to be written at most, those of 3,000 releases; further ones are dropped."""
 KEPT_MAX: Final = 4000
@@ -109,7 +110,10 @@ class EventRecorder:
 
     async def _write_queued(self) -> None:
         clock = asyncio.get_running_loop().time
+        left, refill_s = AT_ONCE, 0.0
         while self._queue or not self._ending:
+            if not left and not self._ending:
+                await asyncio.sleep(refill_s - clock())
             self._wake.clear()
             entry = self._next(clock())
             wait_s = entry.due_s - clock() if entry else math.inf
@@ -117,6 +121,9 @@ class EventRecorder:
                 with suppress(TimeoutError):
                     await asyncio.wait_for(self._wake.wait(), wait_s if entry else None)
                 continue
+            if clock() >= refill_s:
+                left, refill_s = AT_ONCE, clock() + EVERY_S
+            left = max(left - 1, 0)
             del self._queue[entry.name]
             await self._try(entry)
 

@@ -16,6 +16,7 @@ from attrs import frozen
 from bluegreen.backends.kubernetes.kinds import POD, REPLICA_SET, ROLLOUT, Kind, Object
 from bluegreen.backends.kubernetes.label_selector import parse_selector
 from bluegreen.backends.kubernetes.request_info import ApiRequest
+from bluegreen.controller.status_writer import merge_patch
 
 REMEMBERED: Final = 2000
 """So many changes back may a watch begin."""
@@ -71,6 +72,10 @@ class Server:
                 return self.create(ask.kind, ask.namespace, ask.body)
             case "patch":
                 return self.patch(ask.kind, ask.namespace, ask.name, ask.body, part=ask.part)
+            case "update":
+                before = self.get(ask.kind, ask.namespace, ask.name).get(ask.part) or {}
+                change = {"metadata": ask.body["metadata"], ask.part: merge_patch(before, ask.body[ask.part])}
+                return self.patch(ask.kind, ask.namespace, ask.name, change, part=ask.part)
             case "delete":
                 version = (ask.body.get("preconditions") or {}).get("resourceVersion")
                 return self.delete(ask.kind, ask.namespace, ask.name, version)
