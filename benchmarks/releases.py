@@ -39,7 +39,7 @@ ROUNDS: Final = 3
 """Of the table, whose seconds are medians: one round differs from the next by a tenth and more."""
 QUIET_S: Final = 10.0
 """Old replicas stay for some seconds, whatever the delay: requests may be on their way to them."""
-CALLS: Final = {"patch rollouts/status": "saving", "patch services/": "switch"}
+CALLS: Final = {"update rollouts/status": "saving", "patch rollouts/status": "saving", "patch services/": "switch"}
 _Start: TypeAlias = Callable[[ControlPlane], AbstractAsyncContextManager[Program]]
 HEADER: Final = (
     f"{'':28}{'seconds':>9}{'Deployments':>13}{'ratio':>7}{'processor':>11}{'reads':>7}{'writes':>8}{'Events':>8}"

@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Collection
 from typing import Any
 
-from aiohttp import ClientResponse
-
 from bluegreen.backends.kubernetes.api import Api, keep_all
 from bluegreen.backends.kubernetes.api_errors import NotFound
 from bluegreen.backends.kubernetes.informer import CacheLags, CacheMiss, Informer, Informers, Mark
@@ -57,7 +55,7 @@ class CachedClient(Api):
             found = list(informer.select(namespace, selector))
         return [keep(one) for one in found], informer.version
 
-    async def _call(self, ask: ApiRequest, read: Callable[[ClientResponse], Awaitable[Any]]) -> Any:
+    async def _call(self, ask: ApiRequest, read: Callable[[bytes], Awaitable[Any]]) -> Any:
         raise CacheMiss(f"{ask.verb} {ask.what}: that takes a live look")
 
     def _depend(self, informer: Informer, marks: Collection[Mark]) -> None:

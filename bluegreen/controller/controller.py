@@ -33,6 +33,7 @@ from bluegreen.backends.kubernetes.service_selector import MANAGED_BY
 from bluegreen.controller.analysis_runs.standalone import StandaloneRun, needs_no_reconcile
 from bluegreen.controller.argo_presence import ArgoPresence
 from bluegreen.controller.dependencies import Dependencies, ObjectKey, OnEvent
+from bluegreen.controller.dependents import Dependents
 from bluegreen.controller.dry_run import DryRun
 from bluegreen.controller.expectations import NONE, PUT_OFF_S, Expectations
 from bluegreen.controller.handover_to_argo import is_canary
@@ -109,8 +110,7 @@ class Controller:
         self._kinds = ROLLOUTS if dry_run else RECONCILED
         self._reconcilers: dict[ObjectKey, AnyReconciler] = {}
         self._uids: dict[ObjectKey, str] = {}
-        self._dependents: dict[Mark, set[ObjectKey]] = {}
-        """Which objects to reconcile when something changes."""
+        self._dependents = Dependents()
         self._changed_meanwhile: dict[ObjectKey, CachedObject] = {}
         self._canaries = set[str]()
         """The canary rollouts that the log has mentioned."""
@@ -159,7 +159,7 @@ class Controller:
         finally:
             self.leads = False
             reconcilers, self._reconcilers = self._reconcilers, {}
-            self._dependents.clear()
+            self._dependents = Dependents()
             await asyncio.gather(*(one.close() for one in reconcilers.values()), return_exceptions=True)
 
     async def _work(self, key: ObjectKey, shared: Dependencies) -> None:
@@ -209,7 +209,7 @@ class Controller:
         try:
             return await reconciler.reconcile()
         finally:
-            self._update_dependents(key, before, reconciler.marks)
+            self._dependents.update(key, before, reconciler.marks)
 
     async def _stand_by(self, key: ObjectKey, body: Object) -> float | None:
         """For how long the object is left to Argo's controller; None: it is this one's."""
@@ -251,17 +251,8 @@ class Controller:
 
     async def _close(self, key: ObjectKey) -> None:
         if reconciler := self._reconcilers.pop(key, None):
-            self._update_dependents(key, reconciler.marks, set())
+            self._dependents.update(key, reconciler.marks, set())
             await reconciler.close()
-
-    def _update_dependents(self, key: ObjectKey, before: set[Mark], after: set[Mark]) -> None:
-        for mark in before - after:
-            if dependents := self._dependents.get(mark):
-                dependents.discard(key)
-                if not dependents:
-                    del self._dependents[mark]
-        for mark in after - before:
-            self._dependents.setdefault(mark, set()).add(key)
 
     def _enqueue(self, kind: Kind, one: CachedObject, after_s: float = 0.0) -> None:
         key = ObjectKey(kind, one.namespace, one.name)
@@ -289,10 +280,9 @@ class Controller:
                 self._changed_meanwhile[key] = one
             else:
                 self._on_own_change(key, one)
-        for mark in marks:
-            for key in self._dependents.get(mark, ()):
-                expected = self._expectations(key).has_revision(informer, one, key.name)
-                self.queue.add(key, PUT_OFF_S if expected else 0.0)
+        for key in self._dependents.of(marks):
+            expected = self._expectations(key).has_revision(informer, one, key.name)
+            self.queue.add(key, PUT_OFF_S if expected else 0.0)
 
     def _on_own_change(self, key: ObjectKey, one: CachedObject) -> None:
         self._enqueue(key.kind, one, PUT_OFF_S if one.version == self._expectations(key).version else 0.0)

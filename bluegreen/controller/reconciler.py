@@ -184,7 +184,7 @@ class Reconciler:
     async def _open_engine(self, body: Object, rollout: Rollout) -> Engine:
         """The engine that is open, unless it was opened for another spec."""
         before, engine = self._engine_rollout, self._engine.value
-        if engine and before and _with_scale(before, rollout) == rollout:
+        if engine and before and (before is rollout or _with_scale(before, rollout) == rollout):
             return engine
         await self.close()
         kind, shared = self._key.kind, self._shared

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any, Final
@@ -10,6 +9,7 @@ from typing import Any, Final
 from attrs import evolve
 
 from bluegreen.backends import kubernetes
+from bluegreen.backends.kubernetes import json_text
 from bluegreen.backends.kubernetes.api import Api
 from bluegreen.backends.kubernetes.api_errors import NotFound, NotInstalled
 from bluegreen.backends.kubernetes.kinds import (
@@ -74,7 +74,7 @@ class SpecReader:
 
     def _parse(self, objects: list[Object], uid: str = "") -> Loaded:
         """With the `uid` of the object that is read, it takes the place of what that declared before."""
-        text = json.dumps(objects, sort_keys=True)
+        text = json_text.dumps(objects)
         known = self._cache.get(uid or text)
         _, found = self._cache.keep(uid or text, known if known and known[0] == text else (text, _load(objects)))
         if isinstance(found, SpecError):

@@ -100,7 +100,7 @@ async def test_what_went_while_nothing_could_be_watched_is_noticed(
 async def test_a_watch_that_is_half_open_is_noticed_and_begun_anew(
     api: Api, faults: Faults, disturbed: Informers, namespace: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setitem(transport.TIMEOUTS, "watch", ClientTimeout(sock_read=0.5))
+    monkeypatch.setattr(transport, "WATCH_TIMEOUT", ClientTimeout(sock_read=0.5))
     maps = disturbed.of(CONFIG_MAP, namespace)
     assert await rung(maps.newer("", namespace))
     _, seen = await api.list(CONFIG_MAP, namespace)

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import AsyncGenerator, Awaitable, Callable
-from contextlib import asynccontextmanager
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
+from contextlib import asynccontextmanager, contextmanager
+from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar, overload
 
@@ -15,12 +16,20 @@ from yarl import URL
 from bluegreen import deprecated_names
 from bluegreen.backends.kubernetes import json_text
 from bluegreen.backends.kubernetes.api_errors import DisruptionBudgetExceeded, Gone, Unauthorized, error_for_status
+from bluegreen.backends.kubernetes.connection_pool import CONNECT_S
 from bluegreen.backends.kubernetes.credentials import Credentials
 from bluegreen.backends.kubernetes.flow_control import FlowControl, RateLimiter, rank_of
 from bluegreen.backends.kubernetes.kinds import POD, Kind, Object
 from bluegreen.backends.kubernetes.request_info import JSON_PATCH, MERGE, ApiRequest, RequestInterceptor, WireRequest
-from bluegreen.backends.kubernetes.responses import error_for_exception, parse_refusal, read_list
-from bluegreen.backends.kubernetes.transport import BorrowedTransport, Transport
+from bluegreen.backends.kubernetes.responses import (
+    Response,
+    error_for_exception,
+    error_for_response,
+    read_list,
+    read_object,
+    read_text,
+)
+from bluegreen.backends.kubernetes.transport import TIMEOUT_S, BorrowedTransport, Transport
 from bluegreen.errors import BackendError
 
 if TYPE_CHECKING:
@@ -28,9 +37,6 @@ if TYPE_CHECKING:
 
 __all__ = ["JSON_PATCH", "MERGE", "TIMEOUT_S", "Api", "RequestInterceptor", "connect"]
 
-TIMEOUT_S: Final = 8.0
-"""How long one call may take."""
-CONNECT_S: Final = 4.0
 LOG_BYTES: Final = 256 * 1024
 """So much of a log is read at most."""
 PAGE: Final = 500
@@ -43,8 +49,7 @@ PATIENCE_S, TRIES = 2.0, 3
 """A read waits for a server that is busy, if that wants no more time than this, and asks so many times in all."""
 QPS, BURST = 0.0, 0
 """No limit of our own: the server shares its time out by itself, and `FlowControl` heeds what it says."""
-_TIMEOUT: Final = ClientTimeout(total=TIMEOUT_S, sock_connect=CONNECT_S)
-TIMEOUTS: Final = {"watch": ClientTimeout(sock_connect=CONNECT_S, sock_read=SILENCE_S)}
+WATCH_TIMEOUT: Final = ClientTimeout(sock_connect=CONNECT_S, sock_read=SILENCE_S)
 if not TYPE_CHECKING:
     __getattr__ = deprecated_names.attributes(__name__)
 _Read = TypeVar("_Read")
@@ -86,7 +91,7 @@ class Api:
 
     async def get(self, kind: Kind, namespace: str, name: str, part: str = "") -> Object:
         """One object, read live."""
-        return self._answered(kind, await self._call(ApiRequest("get", kind, namespace, name, part), _object))
+        return await self._object(ApiRequest("get", kind, namespace, name, part))
 
     @overload
     async def list(
@@ -111,18 +116,16 @@ class Api:
         """
         query = {"labelSelector": labels, "fieldSelector": fields, "limit": str(PAGE)}
 
-        async def read(reply: ClientResponse) -> tuple[list[Any], Object]:
-            return await read_list(await reply.read(), keep)
+        def page(which: dict[str, str]) -> Awaitable[tuple[list[Any], Object]]:
+            return self._call(ApiRequest("list", kind, namespace, query=query | which), partial(read_list, keep=keep))
 
-        found, meta = await self._call(ApiRequest("list", kind, namespace, query=query), read)
+        found, meta = await page({})
         while rest := meta.get("continue"):
             try:
-                more, meta = await self._call(
-                    ApiRequest("list", kind, namespace, query={**query, "continue": rest}), read
-                )
+                more, meta = await page({"continue": rest})
             except Gone:  # the rest is too old by now: all of it anew, and at once
                 found.clear()
-                more, meta = await self._call(ApiRequest("list", kind, namespace, query={**query, "limit": ""}), read)
+                more, meta = await page({"limit": ""})
             found += more
         if keep is keep_all:
             for one in found:
@@ -131,25 +134,22 @@ class Api:
 
     async def create(self, kind: Kind, namespace: str, body: Object) -> Object:
         """A new object. Raises `AlreadyExists` when one of its name exists."""
-        request = ApiRequest("create", kind, namespace, body=_typed(kind, body))
-        return self._answered(kind, await self._call(request, _object))
+        return await self._object(ApiRequest("create", kind, namespace, body=_typed(kind, body)))
 
     async def patch(self, kind: Kind, namespace: str, name: str, body: Any, *, part: str = "") -> Object:
         """Changes an object: by a merge patch, or by a JSON patch when `body` is a list.
 
         With `metadata.resourceVersion` in a merge patch it raises `Conflict` once the object has changed since.
         """
-        request = ApiRequest("patch", kind, namespace, name, part, body=body)
-        return self._answered(kind, await self._call(request, _object))
+        return await self._object(ApiRequest("patch", kind, namespace, name, part, body=body))
 
     async def update(self, kind: Kind, namespace: str, name: str, body: Object, *, part: str = "") -> Object:
         """Replaces an object, or a part of it. Raises `Conflict` unless it still has the resourceVersion of `body`."""
-        request = ApiRequest("update", kind, namespace, name, part, body=_typed(kind, body))
-        return self._answered(kind, await self._call(request, _object))
+        return await self._object(ApiRequest("update", kind, namespace, name, part, body=_typed(kind, body)))
 
     async def apply(self, kind: Kind, namespace: str, name: str, body: Object) -> Object:
         """Makes an object as the manifest has it, server-side: what it does not name stays as others have it."""
-        return self._answered(kind, await self._call(ApiRequest("apply", kind, namespace, name, body=body), _object))
+        return await self._object(ApiRequest("apply", kind, namespace, name, body=body))
 
     async def delete(
         self, kind: Kind, namespace: str, name: str, *, if_version: str = "", propagation: str = "Background"
@@ -158,13 +158,13 @@ class Api:
         body: dict[str, Any] = {"propagationPolicy": propagation}
         if if_version:
             body["preconditions"] = {"resourceVersion": if_version}
-        await self._call(ApiRequest("delete", kind, namespace, name, body=body), _object)
+        await self._call(ApiRequest("delete", kind, namespace, name, body=body), read_object)
 
     async def evict(self, namespace: str, pod: str, uid: str) -> None:
         """Ends a pod, if it is still the one with this uid. `DisruptionBudgetExceeded`: not now."""
         named = {"metadata": {"name": pod, "namespace": namespace}, "deleteOptions": {"preconditions": {"uid": uid}}}
         body = {"apiVersion": "policy/v1", "kind": "Eviction", **named}
-        await self._call(ApiRequest("create", POD, namespace, pod, "eviction", body=body), _object)
+        await self._call(ApiRequest("create", POD, namespace, pod, "eviction", body=body), read_object)
 
     async def log(self, namespace: str, pod: str, *, container: str = "", lines: int | None = 20, **more: str) -> str:
         """The last lines (None: all) of what a pod's container wrote; it has to be named where there are several.
@@ -173,7 +173,7 @@ class Api:
         """
         tail = {"tailLines": str(lines)} if lines is not None else {}
         query = {**tail, "container": container, "limitBytes": str(LOG_BYTES), **more}
-        return await self._call(ApiRequest("get", POD, namespace, pod, "log", query=query), ClientResponse.text)
+        return await self._call(ApiRequest("get", POD, namespace, pod, "log", query=query), read_text)
 
     async def watch(
         self, kind: Kind, namespace: str, version: str, *, labels: str = "", fields: str = ""
@@ -186,21 +186,20 @@ class Api:
         selected = {"labelSelector": labels, "fieldSelector": fields}
         query = {"watch": "true", "resourceVersion": version, "allowWatchBookmarks": "true", **selected}
         request = ApiRequest("watch", kind, namespace, query={**query, "timeoutSeconds": str(WATCH_S)})
-        async with self._answer(request) as reply:
+        async with self._stream(request) as reply:
             async for line in reply.content:
                 event = json_text.loads(line)
                 if event["type"] == "ERROR":
                     status = event["object"]
-                    raise error_for_status(
-                        status.get("code", 500), request.verb, request.what, status.get("message", "")
-                    )
+                    raise error_for_status(status.get("code", 500), "watch", request.what, status.get("message", ""))
                 yield event["type"], event["object"]
 
-    def _answered(self, kind: Kind, one: Object) -> Object:
-        self.on_answer(kind, one)
+    async def _object(self, request: ApiRequest) -> Object:
+        one: Object = await self._call(request, read_object)
+        self.on_answer(request.kind, one)
         return one
 
-    async def _call(self, request: ApiRequest, read: Callable[[ClientResponse], Awaitable[_Read]]) -> _Read:
+    async def _call(self, request: ApiRequest, read: Callable[[bytes], Awaitable[_Read]]) -> _Read:
         """Retries with new credentials where the old ones are refused, and reads also while the server is busy."""
         tries = TRIES
         while True:
@@ -219,7 +218,7 @@ class Api:
                     raise
                 await asyncio.sleep(wait_s)
 
-    async def _ask(self, request: ApiRequest, read: Callable[[ClientResponse], Awaitable[_Read]]) -> _Read:
+    async def _ask(self, request: ApiRequest, read: Callable[[bytes], Awaitable[_Read]]) -> _Read:
         """One call, when its turn has come."""
         await self._flow.enter(rank_of(request))
         began_s = monotonic()
@@ -228,8 +227,12 @@ class Api:
                 await self._limit.acquire()
                 began_s = monotonic()
             self._minded.sends(request)
-            async with self._answer(request) as reply:
-                return await read(reply)
+            with self._translated(request):
+                reply = await self._transport.call(request.as_http())
+                self._minded.answered(request, reply.status)
+                if reply.status > 299:
+                    raise await self._refusal(request, reply)
+                return await read(reply.body)
         except BackendError as error:
             if error.retry_after_s and not isinstance(error, DisruptionBudgetExceeded):
                 self._flow.refused(error.retry_after_s)
@@ -238,41 +241,36 @@ class Api:
             self._flow.leave(monotonic() - began_s)
 
     @asynccontextmanager
-    async def _answer(self, request: ApiRequest) -> AsyncGenerator[ClientResponse]:
+    async def _stream(self, request: ApiRequest) -> AsyncGenerator[ClientResponse]:
         """The server's answer if it is a success, else the error for it. The connection is always released."""
-        try:
-            async with await self._transport.send(request.as_http(), TIMEOUTS.get(request.verb, _TIMEOUT)) as reply:
+        with self._translated(request):
+            async with await self._transport.send(request.as_http(), WATCH_TIMEOUT) as reply:
                 self._minded.answered(request, reply.status)
                 if reply.status > 299:
-                    raise await self._refusal(request, reply)
+                    raise await self._refusal(request, await Response.of(reply))
                 try:
                     yield reply
                 finally:
                     reply.close()
+
+    @contextmanager
+    def _translated(self, request: ApiRequest) -> Iterator[None]:
+        try:
+            yield
         except (ClientError, OSError, ValueError, LookupError) as error:
             server = URL(self._transport.server)
             raise error_for_exception(f"{request.verb} {request.what}", f"{server.host}:{server.port}", error) from None
 
-    async def _refusal(self, request: ApiRequest, reply: ClientResponse) -> BackendError:
+    async def _refusal(self, request: ApiRequest, reply: Response) -> BackendError:
         """A server that has just started does not know its roles yet: until it is ready, no refusal is for good."""
-        said, after_s = parse_refusal(await reply.text())
-        asked_s = reply.headers.get("Retry-After", "")
-        after_s = float(asked_s) if asked_s.isdecimal() else after_s
-        said = said or str(reply.reason)
-        error = error_for_status(reply.status, request.verb, request.what, said, after_s, permission=request.permission)
-        if error.permanent:
-            async with await self._transport.send(WireRequest("GET", "/readyz"), _TIMEOUT) as ready:
-                if ready.status != 200:
-                    return BackendError(f"{error}; but the server does not say that it is ready")
+        error = error_for_response(request, reply)
+        if error.permanent and (await self._transport.call(WireRequest("GET", "/readyz"))).status != 200:
+            return BackendError(f"{error}; but the server does not say that it is ready")
         return error
 
 
 def _typed(kind: Kind, body: Object) -> Object:
     return {"apiVersion": kind.version, "kind": kind.name, **body}
-
-
-async def _object(reply: ClientResponse) -> Any:
-    return json_text.loads(await reply.read())
 
 
 @asynccontextmanager

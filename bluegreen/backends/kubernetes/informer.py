@@ -165,9 +165,7 @@ class Informer:
         self.version = version
         self.known.set()
         self._unseen.listed(version, restored=is_newer(known, version))
-        self._wake(
-            [waiter for some in self._waiting.values() for waiter, seen in some.items() if is_newer(seen, known)]
-        )
+        self._wake([one for some in self._waiting.values() for one, seen in some.items() if is_newer(seen, known)])
 
     def changed(self, what: str, one: CachedObject, version: str) -> None:
         """Notifies those who depend on the object, as it is or as it was."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Callable, Iterator, Mapping
+from http.client import responses
 from time import monotonic
 from typing import Any, Final, TypeVar
 
@@ -13,12 +14,16 @@ from aiohttp import (
     ClientConnectorDNSError,
     ClientConnectorError,
     ClientPayloadError,
+    ClientResponse,
     ClientSSLError,
     ServerDisconnectedError,
 )
+from attrs import frozen
 
 from bluegreen.backends.kubernetes import json_text
+from bluegreen.backends.kubernetes.api_errors import error_for_status
 from bluegreen.backends.kubernetes.kinds import Object
+from bluegreen.backends.kubernetes.request_info import ApiRequest
 from bluegreen.errors import BackendError, PermanentBackendError
 
 SLICE_S: Final = 0.005
@@ -28,6 +33,33 @@ AT_ONCE_BYTES: Final = 256 * 1024
 MESSAGE_LENGTH: Final = 500
 _DECODER: Final = json.JSONDecoder()
 _Kept = TypeVar("_Kept")
+
+
+@frozen
+class Response:
+    """A whole answer. `retry_after` is that header of a refusal, empty where there is none."""
+
+    status: int
+    body: bytes
+    retry_after: str = ""
+
+    @staticmethod
+    async def of(reply: ClientResponse) -> Response:
+        """Reads it to its end, and releases its connection. Raises what aiohttp does."""
+        try:
+            return Response(reply.status, await reply.read(), reply.headers.get("Retry-After", ""))
+        finally:
+            reply.close()
+
+
+async def read_object(body: bytes) -> Any:
+    """What an answer says. Raises ValueError for what is no JSON."""
+    return json_text.loads(body)
+
+
+async def read_text(body: bytes) -> str:
+    """An answer as text, whatever bytes it has: a log may be cut in the middle of a character."""
+    return body.decode(errors="replace")
 
 
 async def read_list(text: str | bytes, keep: Callable[[Object], _Kept]) -> tuple[list[_Kept], Mapping[str, Any]]:
@@ -88,6 +120,14 @@ def _skip_spaces(text: str, at: int) -> int:
     while text[at : at + 1].isspace():
         at += 1
     return at
+
+
+def error_for_response(request: ApiRequest, reply: Response) -> BackendError:
+    """What an answer that is no success means for what was asked."""
+    said, after_s = parse_refusal(reply.body.decode(errors="replace"))
+    after_s = float(reply.retry_after) if reply.retry_after.isdecimal() else after_s
+    said = said or responses.get(reply.status, "")
+    return error_for_status(reply.status, request.verb, request.what, said, after_s, permission=request.permission)
 
 
 def parse_refusal(text: str) -> tuple[str, float | None]:

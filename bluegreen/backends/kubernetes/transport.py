@@ -1,11 +1,12 @@
 """HTTP to the API server: what a kubeconfig's cluster and user come to, and the connections that are made with it.
 
-It is aiohttp's client and no more. The client of `kubernetes_asyncio` takes some 30 MB to import, for classes that JSON
-does not need.
+Watches go by aiohttp's client, and calls by `connection_pool` where that can make them. The client of
+`kubernetes_asyncio` takes some 30 MB to import, for classes that JSON does not need.
 """
 
 from __future__ import annotations
 
+import asyncio
 import json
 import ssl
 from base64 import b64decode, b64encode
@@ -22,11 +23,16 @@ from attrs import field, frozen
 from yarl import URL
 
 from bluegreen.backends.kubernetes import json_text
+from bluegreen.backends.kubernetes.connection_pool import CONNECT_S, ConnectionPool, is_plain
 from bluegreen.backends.kubernetes.request_info import WireRequest
+from bluegreen.backends.kubernetes.responses import Response
 
 if TYPE_CHECKING:
     from kubernetes_asyncio.client import ApiClient
 
+TIMEOUT_S: Final = 8.0
+"""How long one call may take."""
+_TIMEOUT: Final = ClientTimeout(total=TIMEOUT_S, sock_connect=CONNECT_S)
 BUFFER_BYTES: Final = 2**21
 """A watch sends an object as one line, and etcd takes objects of up to 1.5 MiB."""
 
@@ -62,6 +68,7 @@ class Transport:
     its certificate is another, while those under way finish."""
 
     def __init__(self, access: ClusterAccess) -> None:
+        self._pool: ConnectionPool | None = None
         self.access = access
         self._session = ClientSession(
             connector=TCPConnector(limit=0),  # each watch keeps a connection: they must not use up those of the calls
@@ -71,17 +78,40 @@ class Transport:
         )
 
     @property
+    def access(self) -> ClusterAccess:
+        """What calls go with from now on."""
+        return self._access
+
+    @access.setter
+    def access(self, access: ClusterAccess) -> None:
+        self._access, self._headers = access, {"User-Agent": "bluegreen", **access.headers}
+        place = URL(access.server, encoded=True), access.tls, access.server_name
+        plain = access.proxy is None and is_plain(place[0], self._headers)
+        if self._pool and not (plain and self._pool.place == place):
+            self._pool.close()
+            self._pool = None
+        if plain and self._pool is None:
+            self._pool = ConnectionPool(*place)
+
+    @property
     def server(self) -> str:
         """The API server's URL."""
         return self.access.server
 
+    async def call(self, request: WireRequest) -> Response:
+        """The whole answer, within `TIMEOUT_S`. Raises what aiohttp does, `OSError` and `ValueError`."""
+        async with asyncio.timeout(TIMEOUT_S):
+            pool, headers = self._pool, {**request.headers, **self._headers}
+            found = pool and await pool.call(request.method, _target(request), headers, _body(request))
+            return found or await Response.of(await self.send(request, _TIMEOUT))
+
     async def send(self, request: WireRequest, within: ClientTimeout) -> ClientResponse:
         """The answer, with its body still to be read. Raises what aiohttp does."""
-        access, query = self.access, f"?{urlencode(request.query)}" if request.query else ""
+        access = self.access
         return await self._session.request(
             request.method,
-            URL(f"{access.server}{quote(request.path)}{query}", encoded=True),
-            headers={**request.headers, "User-Agent": "bluegreen", **access.headers},
+            URL(access.server + _target(request), encoded=True),
+            headers={**request.headers, **self._headers},
             data=_body(request),
             timeout=within,
             ssl=access.tls or True,
@@ -91,6 +121,8 @@ class Transport:
 
     async def close(self) -> None:
         """Closes all connections."""
+        if self._pool:
+            self._pool.close()
         await self._session.close()
 
 
@@ -104,6 +136,10 @@ class BorrowedTransport:
     def server(self) -> str:
         """The API server's URL."""
         return str(self.client.configuration.host)
+
+    async def call(self, request: WireRequest) -> Response:
+        """As `Transport.call`."""
+        return await Response.of(await self.send(request, _TIMEOUT))
 
     async def send(self, request: WireRequest, within: ClientTimeout) -> ClientResponse:
         """As `Transport.send`."""
@@ -136,6 +172,10 @@ def _as_text(value: object) -> str:
 
 
 _ENCODER: Final = json.JSONEncoder(separators=(",", ":"), default=_as_text)
+
+
+def _target(request: WireRequest) -> str:
+    return f"{quote(request.path)}?{urlencode(request.query)}" if request.query else quote(request.path)
 
 
 def _body(request: WireRequest) -> bytes | None:

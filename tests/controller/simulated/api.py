@@ -17,19 +17,6 @@ from tests.controller.simulated.server import Refusal, Server
 TAKES_S = 0.002
 
 
-class Reply:
-    """What the server says, as the real connection would hand it on."""
-
-    def __init__(self, said: Any) -> None:
-        self._text = json.dumps(said)
-
-    async def read(self) -> str:
-        """All of it."""
-        return self._text
-
-    text = read
-
-
 class SimulatedApi(Api):
     """Each call takes a moment before the server hears it, and one before the answer is there. `gone`: whoever has this
     connection was killed, and nothing that it sends arrives any more."""
@@ -56,7 +43,7 @@ class SimulatedApi(Api):
         if self._server.away or self.gone:
             raise BackendError("the API server does not answer")
         try:
-            reply = Reply(self._server.answer(ask))
+            reply = json.dumps(self._server.answer(ask)).encode()
         except Refusal as no:
             raise error_for_status(no.status, ask.verb, ask.what, str(no)) from None
         await asyncio.sleep(TAKES_S / 2)

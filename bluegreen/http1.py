@@ -1,10 +1,10 @@
-"""HTTP/1.1 as a load generator needs it: nothing is sent twice, no redirect is followed and no time is lost.
+"""HTTP/1.1 for those who make thousands of calls: nothing is sent twice, no redirect is followed and no time is lost.
 
-A client library costs several times what a request itself costs, and a load generator that is busy with itself measures
-itself. So requests are written once, as bytes, and answers are read no further than their status and their end
-(RFC 9112, section 6).
+A client library costs several times what a request itself costs. A load generator that is busy with itself measures
+itself, and a controller falls behind. So requests are written as bytes, and answers are read no further than their
+status, their body and their end (RFC 9112, section 6).
 
-It imports the standard library alone: `sender` says why.
+It imports the standard library alone: `metrics.load.sender` says why.
 """
 
 from __future__ import annotations
@@ -34,14 +34,16 @@ class MalformedResponse(ValueError):
 class HttpResponse:
     """One answer. `done` once all of it is there; then `reusable` says whether its connection may be used again.
 
-    `bodiless`: it answers a HEAD, and has no body whatever its headers say.
+    `bodiless`: it answers a HEAD, and has no body whatever its headers say. `kept`: `body` has it; else it is dropped.
     """
 
-    def __init__(self, *, bodiless: bool = False) -> None:
+    def __init__(self, *, bodiless: bool = False, kept: bool = False) -> None:
         self.status = 0
+        self.body = bytearray()
         self.done = False
         self.reusable = False
-        self._bodiless = bodiless
+        self._bodiless, self._kept = bodiless, kept
+        self._headers = b""
         self._buffer = bytearray()
         self._left = 0
         self._step = self._head
@@ -59,6 +61,11 @@ class HttpResponse:
         self.reusable = False
         self.done = self.done or self._step == self._rest
 
+    def header(self, name: str) -> str:
+        """The value of the first header of this name, which is given in small letters; empty when there is none."""
+        at = self._headers.lower().find(f"\r\n{name}:".encode())
+        return "" if at < 0 else self._headers[at + len(name) + 3 :].partition(b"\r\n")[0].strip().decode("latin-1")
+
     def _head(self) -> bool:
         head = self._until(b"\r\n\r\n")
         if head is None:
@@ -73,7 +80,7 @@ class HttpResponse:
             return True  # the answer itself is still to come
         connection = b",".join(_CONNECTION.findall(head)).lower()
         self.reusable = b"close" not in connection if line[1] == b"1" else b"keep-alive" in connection
-        self._step = self._body(head)
+        self._headers, self._step = head, self._body(head)
         return True
 
     def _body(self, head: bytes) -> Step:
@@ -108,6 +115,7 @@ class HttpResponse:
     def _chunk(self) -> bool:
         if not self._skipped():
             return False
+        del self.body[-2:]
         self._step = self._size
         return True
 
@@ -117,7 +125,8 @@ class HttpResponse:
         return bool(line)
 
     def _rest(self) -> bool:
-        self._buffer.clear()
+        self._left = len(self._buffer)
+        self._skipped()
         return False
 
     def _until(self, end: bytes) -> bytes | None:
@@ -132,8 +141,10 @@ class HttpResponse:
         return found
 
     def _skipped(self) -> bool:
-        """Drops what is there of the `_left` bytes; whether all of them have been."""
+        """Takes what is there of the `_left` bytes; whether all of them have been."""
         taken = min(self._left, len(self._buffer))
+        if self._kept:
+            self.body += self._buffer[:taken]
         del self._buffer[:taken]
         self._left -= taken
         return self._left == 0
@@ -176,16 +187,22 @@ class HttpConnection(asyncio.Protocol):
         return made
 
     async def ask(self, one: TargetedRequest) -> int:
-        """Sends the request once and waits for the end of its answer; the status.
+        """As `exchange`; the status."""
+        answer = HttpResponse(bodiless=one.bodiless)
+        await self.exchange(one.request, answer)
+        return answer.status
+
+    async def exchange(self, request: bytes, answer: HttpResponse) -> None:
+        """Sends the request once, and waits until all of `answer` is there.
 
         Raises `ConnectionError` when it breaks off, `MalformedResponse` for what is no answer. Cut short, it is not
         usable.
         """
         assert self._transport is not None
-        answer = self._answer = HttpResponse(bodiless=one.bodiless)
+        self._answer = answer
         done = self._done = asyncio.get_running_loop().create_future()
         self.usable = False
-        self._transport.write(one.request)
+        self._transport.write(request)
         try:
             await done
             self.usable = answer.reusable
@@ -193,7 +210,6 @@ class HttpConnection(asyncio.Protocol):
             self._answer = self._done = None
             if not self.usable:
                 self._transport.abort()
-        return answer.status
 
     def close(self) -> None:
         """Closes it at once."""
