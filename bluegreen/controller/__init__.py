@@ -1,8 +1,8 @@
 """The Kubernetes controller: reconciles the Rollout objects of a cluster, each with an engine of its own.
 
 What always holds
-    1. The cache only ever says that there is nothing to do. Whatever moves traffic or scales down is decided on a live
-       look of the engine, by the rules in `bluegreen.decide`.
+    1. Nothing moves traffic or scales down unless the rules in `bluegreen.decide` ask for it on a live look of the
+       engine. `cached_decision` says what the cache is good for.
     2. The record is in the status of the Rollout object, in the condition `bluegreen.dev/Record`, and is saved before
        anything acts, unless a look at the cluster would give it again. A write names the resourceVersion that it was
        made from; whoever loses the race looks again.
@@ -17,9 +17,9 @@ How one change of a Rollout object travels
     -> `Reconciler.reconcile`:
         `status_records` reads the spec (`spec_reader`), the record, and what clients have requested through the status
         `cached_decision` decides from the cache. If nothing is to be done, only the status is updated (`write_pace`)
-        else the engine (`engine_lifecycle`) takes a live step: observe, decide, save the record with the status, act
+        else the engine (`engine_lifecycle`) takes a step: observe, decide, save the record with the status, act
         `analysis_runs.sync` writes the AnalysisRun objects, `pod_restarts` evicts pods for `spec.restartAt`
-    -> requeue after so many seconds, or with the next change.
+    -> requeue after so many seconds, or with the next change; a little later for one that is no news (`expectations`).
     The engine's events become Events, metrics and log lines (`observability`).
 
 Leader election: `manager` starts everything. Every process fills its cache; `leader_election` says which one leads, and

@@ -1,18 +1,21 @@
-"""Reconciles from the informer's cache, at no cost for the API server: it can only find that nothing is to be done.
+"""Decides from the informer's cache, at no cost for the API server. Mostly it finds that nothing is to be done.
 
-What it finds may still change what is remembered of the world: since when a layer has followed, that a write has ended.
-That is kept in memory, and counts only if the cache is not older than a live look that this process has taken since the
-record was saved. Whatever moves traffic, scales, or has to be saved, is decided anew on a live look.
+The cache counts only while it is *followed*: no older than the look that this process has decided the record on, or
+has taken since. Then what it shows may be remembered, and the steps of a release that goes well may be saved, as a
+`Draft`: that an attempt begins, that traffic is to move, that it has moved. Traffic moves only when a live look gives
+the same decision. Whatever scales down, gives a release up, takes it back, or has to do with the work of a gate is
+decided anew on a live look.
 """
 
 from __future__ import annotations
 
+from collections.abc import Collection, Mapping
 from datetime import datetime
 from typing import Final
 
 from attrs import frozen
 
-from bluegreen.actions import Ensure
+from bluegreen.actions import Ensure, Point
 from bluegreen.backends.kubernetes.api import Api
 from bluegreen.backends.kubernetes.informer import Informers
 from bluegreen.backends.kubernetes.replicasets import ReplicaSets
@@ -20,37 +23,53 @@ from bluegreen.backends.kubernetes.routers import routers_of
 from bluegreen.controller.record_condition import needs_write
 from bluegreen.decide import Decision, decide
 from bluegreen.engine import Engine, Step
+from bluegreen.engine.draft import Draft
 from bluegreen.engine.look import Look
 from bluegreen.engine.tasks import Tasks
 from bluegreen.ports import Stored
-from bluegreen.record import Healthy, Progressing
+from bluegreen.record import Healthy, Progressing, Promoting
 from bluegreen.snapshot import LayerSeen, Observed, Snapshot
 from bluegreen.spec import Rollout
 
 CACHED_ROUTERS: Final = frozenset({"service", "istio", "gatewayApi", "ingressWeights"})
 """The routers whose state is in objects of the cluster. For any other it has to be requested."""
+STANDING: Final[Mapping[type, Collection[type]]] = {
+    Progressing: {Ensure},
+    Promoting: {Ensure, Point},
+    Healthy: {Ensure},
+}
+"""The phases that a decision on the cache may lead to, each with what it may ask for."""
 
 
 @frozen
 class CachedDecision:
     """The snapshot from the cache, and what was decided on it."""
 
-    snapshot: Snapshot
-    decision: Decision
+    draft: Draft
     settled: bool
     """There is nothing to do before `decision.wake_at`."""
-    look: Look
     workloads: ReplicaSets
     followed: bool
 
+    @property
+    def snapshot(self) -> Snapshot:
+        """What the cache has shown."""
+        return self.draft.look.snapshot
+
+    @property
+    def decision(self) -> Decision:
+        """What was made of it."""
+        return self.draft.decision
+
     def stands(self) -> bool:
-        """Whether there is something to do, and it may be done without a live look."""
-        before, after, actions = self.look.stored.record, self.decision.record, self.decision.actions
+        """Whether there is something to do, and it may be saved without waiting for a live look."""
+        before, after, actions = self.draft.look.stored.record, self.decision.record, self.decision.actions
         if self.settled or not self.followed or not (actions or after is not before):
             return False
-        if self.snapshot.outcomes or self.snapshot.running or not isinstance(after.phase, Progressing | Healthy):
+        if self.snapshot.outcomes or self.snapshot.running:
             return False
-        return all(isinstance(one, Ensure) for one in actions) and self.workloads.is_up_to_date()
+        allowed = STANDING.get(type(after.phase))
+        return allowed is not None and all(type(one) in allowed for one in actions) and self.workloads.is_up_to_date()
 
     async def carry_out(self, engine: Engine) -> Step:
         """Has the engine save a decision that `stands`, and act on it. Raises as `Engine.step` does."""
@@ -58,7 +77,7 @@ class CachedDecision:
         assert isinstance(workloads, ReplicaSets), "the controller's engines have no others"
         workloads.continue_from(self.workloads)
         await engine.backend.records.load()  # what was offered: the save is made from it
-        return await engine.step((self.look, self.decision))
+        return await engine.step(self.draft)
 
 
 def is_cached(rollout: Rollout) -> bool:
@@ -98,8 +117,8 @@ async def decide_from_cache(
         running=tasks.running() if tasks else frozenset(),
     )
     decision = decide(rollout, stored.record, snapshot, now)
-    settled = _is_settled(stored, decision, now)
-    return CachedDecision(snapshot, decision, settled, Look(stored, rollout, snapshot), workloads, followed)
+    draft = Draft(Look(stored, rollout, snapshot), decision, now)
+    return CachedDecision(draft, _is_settled(stored, decision, now), workloads, followed)
 
 
 def _is_settled(stored: Stored, decision: Decision, now: datetime) -> bool:

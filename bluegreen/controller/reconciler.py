@@ -1,4 +1,4 @@
-"""Reconciles one Rollout object: first from the cache, then with a live step of its engine if that may be needed."""
+"""Reconciles one Rollout object: first from the cache, then with a step of its engine if that may be needed."""
 
 from __future__ import annotations
 
@@ -117,33 +117,31 @@ class Reconciler:
     async def _reconcile(self, body: Object, stored: Stored, rollout: Rollout) -> float | None:
         if await self._annotations.note_workload(body, rollout):
             return STALE_CACHE_S  # or as soon as the watch has the object with it
-        if self._retries or stored.unsaved or not is_cached(rollout):
+        if self._retries or not is_cached(rollout):
             return await self._step(body, rollout, stored)
         new = self._is_new_generation(body)  # some fields are for ReplicaSets alone, and decide nothing
-        now, since, engine = self._clock.now(), self._clock.started_at, self._engine.value
-        tasks, followed = engine.tasks if engine else None, self._followed == record_text(body)
         lags_since_s, self._lags_since_s = self._lags_since_s, None
         try:
-            seen = await decide_from_cache(
-                self._cache, self._shared.informers, stored, now, since, tasks, followed=followed
-            )
-        except CacheLags:
+            seen = await self._decide_from_cache(body, stored)
+        except BackendError as error:
             lived_s = self._clock.lived_s()
-            if not new and (lags_since_s is None or lived_s < lags_since_s + STALE_CACHE_S):
-                self._lags_since_s = lived_s if lags_since_s is None else lags_since_s
+            since_s = lived_s if lags_since_s is None else lags_since_s
+            if isinstance(error, CacheLags) and not (new or stored.unsaved) and lived_s < since_s + STALE_CACHE_S:
+                self._lags_since_s = since_s
                 return STALE_CACHE_S  # or as soon as the watch has caught up
-            seen = None
-        except BackendError:
-            seen = None
-        if seen is None:
             return _soonest(await self._step(body, rollout, stored), 0.0 if new else None)
-        if seen.stands() and not self._lost_a_save:
-            return _soonest(await self._step(body, rollout, stored, seen), COUNTS_S)
         if new or not seen.settled:  # if the step finds nothing to do, the status needs another look
-            return _soonest(await self._step(body, rollout, stored), COUNTS_S)
+            stands = not self._lost_a_save and seen.stands()
+            return _soonest(await self._step(body, rollout, stored, seen if stands else None), COUNTS_S)
         if seen.decision.record is not stored.record:
             self._records.keep(body, seen.decision.record)
         return await self._settle(body, rollout, seen.decision.record, seen)
+
+    async def _decide_from_cache(self, body: Object, stored: Stored) -> CachedDecision:
+        now, since, engine = self._clock.now(), self._clock.started_at, self._engine.value
+        tasks, followed = engine.tasks if engine else None, self._followed == record_text(body)
+        informers = self._shared.informers
+        return await decide_from_cache(self._cache, informers, stored, now, since, tasks, followed=followed)
 
     def _is_new_generation(self, body: Object) -> bool:
         """Whether neither this process nor the status has seen the spec as it is now."""

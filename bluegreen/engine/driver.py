@@ -13,6 +13,7 @@ from bluegreen.actions import Measure, RunHook
 from bluegreen.decide import Decision, decide
 from bluegreen.engine.act import Actor
 from bluegreen.engine.clock import Clock
+from bluegreen.engine.draft import Draft
 from bluegreen.engine.events import (
     Decided,
     Event,
@@ -123,35 +124,44 @@ class Driver:
         self._stopping = False
         self._lost_at_s: list[float] = []
 
-    async def step(self, decided: tuple[Look, Decision] | None = None) -> Step:
-        """One look, decide, save, act; with `decided`, only the last two.
+    async def step(self, draft: Draft | None = None) -> Step:
+        """One look, decide, save, act; a `draft` takes the place of the first two.
 
         Raises `RecordConflict` when somebody else saved first (nothing was done), what loading the record raises, and
         `RuntimeError` when a gate has work to do and `tasks` was not entered.
         """
         self._begun += 1
         number = self._begun
-        look = decided[0] if decided else await self.looker.look(self._actor.troubles())
+        look = draft.look if draft else await self.looker.look(self._actor.troubles())
         now, before = self.clock.now(), look.stored.record
         self.emit(Looked(before, look.snapshot, now, look.rollout))
-        decision = decided[1] if decided else decide(look.rollout, before, look.snapshot, now)
+        decision = draft.decision if draft else decide(look.rollout, before, look.snapshot, now)
         if any(isinstance(one, Measure | RunHook) for one in decision.actions):
             self.tasks.require_home()
         for what, error in decision.errors:
             self._unexpected.log(what, error)
         self.emit(Decided(decision, now))
         saved_at_s = self.clock.lived_s()
-        contended = False
-        if decision.record is not before or look.stored.rollout is None or look.stored.unsaved:
-            contended = self._version not in (None, look.stored.version)
-            await self._save(look, decision)
+        saves = decision.record is not before or look.stored.rollout is None or look.stored.unsaved
+        contended = saves and self._version not in (None, look.stored.version)
+        checking = asyncio.create_task(self._confirm(draft)) if draft and draft.needs_live_look else None
+        try:
+            if saves:
+                await self._save(look, decision)
+            confirmed = checking is None or await checking
+        finally:
+            if checking:
+                checking.cancel()
         self.tasks.acknowledge(look.snapshot.outcomes)
-        lost_a_write = await self._actor.carry_out(look.rollout, decision.actions, saved_at_s)
+        lost_a_write = not confirmed or await self._actor.carry_out(look.rollout, decision.actions, saved_at_s)
         step = Step(look, decision, 0.0 if lost_a_write else self._actor.again_in_s(), contended)
         async with self._stepped:
             self.last, self._done, self.failure = step, number, None
             self._stepped.notify_all()
         return step
+
+    async def _confirm(self, draft: Draft) -> bool:
+        return draft.is_confirmed_by(await self.looker.look_with(draft.look.stored, self._actor.troubles()))
 
     async def _save(self, look: Look, decision: Decision) -> None:
         try:

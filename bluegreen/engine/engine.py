@@ -10,12 +10,11 @@ from types import TracebackType
 from typing import Any, Self, TypeVar, overload
 
 from bluegreen import commands
-from bluegreen.decide import Decision
 from bluegreen.decide.gates import gates_of
 from bluegreen.engine.clock import Clock
+from bluegreen.engine.draft import Draft
 from bluegreen.engine.driver import Driver, Step
 from bluegreen.engine.events import Observer
-from bluegreen.engine.look import Look
 from bluegreen.engine.tasks import Tasks
 from bluegreen.errors import IllegalCommand, Problem, RecordConflict, RolloutDegraded, SpecError, WaitTimedOut
 from bluegreen.gates import PROMOTION, Stage
@@ -100,12 +99,12 @@ class Engine:
         """Ends driving after the step in hand."""
         self._driver.stop()
 
-    async def step(self, decided: tuple[Look, Decision] | None = None) -> Step:
-        """One look, decide, save, act. `decided`: a look of the caller's own, and what `decide` has made of it.
+    async def step(self, draft: Draft | None = None) -> Step:
+        """One look, decide, save, act. A `draft` takes the place of the first two.
 
         Raises `RecordConflict` when somebody else saved first (nothing was done), and what loading the record raises.
         """
-        return await self._driver.step(decided)
+        return await self._driver.step(draft)
 
     # Asking for something.
 

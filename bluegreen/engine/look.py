@@ -57,7 +57,10 @@ class Looker:
 
         Raises what loading the record raises; a part of the world that cannot be read is `Unobserved` instead.
         """
-        stored = await self._backend.records.load()
+        return await self.look_with(await self._backend.records.load(), troubles)
+
+    async def look_with(self, stored: Stored, troubles: tuple[Trouble, ...] = ()) -> Look:
+        """Reads the world, for a record that was loaded before."""
         rollout = stored.rollout or self.rollout
         outcomes, running = self._tasks.outcomes(), self._tasks.running()
         routers = self._backend.routers

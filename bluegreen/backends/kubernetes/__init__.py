@@ -11,8 +11,8 @@ What always holds
     - A write that moves traffic or scales down names the version that it was decided on. If the object has changed
       since, that is a `Conflict`, and the engine looks again. It also sets `bluegreen.dev/write` anew, so that the
       version changes even where nothing else does.
-    - Such decisions are made on live reads. The informer cache only tells when to look again, and lets the controller
-      see that there is nothing to do.
+    - Such a write needs a decision on live reads (`shared_lists` makes one list of many). The informer cache tells when
+      to look again, and spares the controller the other reads.
     - What the API server refuses is an error of `api_errors`, which names the object, the verb and the remedy.
 
 How a release travels through
