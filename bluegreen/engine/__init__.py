@@ -7,8 +7,8 @@
 - Measurements and hooks are tasks beside the loop. Their outcomes are kept until a saved record has taken them in.
 
 Where to read on: `engine` (`Engine`: what programs use), `driver` (the loop), `look`, `act` and `rest` (its steps),
-`tasks` and `secrets` (measurements and hooks), `events` (what observers are told), `clock`,
-`unexpected_errors` (mistakes in adapters), `release_job` (a whole release, for scripts).
+`draft` (a decision from a cache), `tasks` and `secrets` (measurements and hooks), `events` (what observers are told),
+`clock`, `unexpected_errors` (mistakes in adapters), `release_job` (a whole release, for scripts).
 """
 
 from __future__ import annotations

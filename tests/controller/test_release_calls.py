@@ -10,6 +10,7 @@ import pytest
 
 from bluegreen.backends.kubernetes.kinds import REPLICA_SET, ROLLOUT, SERVICE
 from bluegreen.backends.kubernetes.request_info import ApiRequest
+from bluegreen.controller.reconciler import Reconciler
 from bluegreen.testing import virtual_time
 from tests.controller.simulated.life import Process, Team
 from tests.controller.simulated.server import Server
@@ -77,10 +78,22 @@ def test_traffic_moves_and_revisions_retire_on_a_live_look_and_after_a_save(aske
     last, moved = 0, list[str]()
     for number, one in enumerate(asked):
         if one.verb == "patch" and (one.kind is SERVICE or (one.kind is REPLICA_SET and "spec" in one.body)):
-            *look, save = asked[last:number][-3:]
+            *look, save = sorted(asked[last:number][-3:], key=lambda before: before.verb not in READS)
             assert {(before.verb, before.kind) for before in look} == LOOK
             assert (save.verb, save.kind, save.part) == ("update", ROLLOUT, "status")
             assert all(write.body["metadata"]["resourceVersion"] for write in (save, one))
             moved.append(one.kind.name)
             last = number + 1
     assert moved == ["Service", "ReplicaSet"]
+
+
+def test_its_own_writes_and_pods_that_end_take_few_reconciles(monkeypatch: pytest.MonkeyPatch) -> None:
+    times, reconcile = list[float](), Reconciler.reconcile
+
+    async def counted(self: Reconciler) -> float | None:
+        times.append(asyncio.get_running_loop().time())
+        return await reconcile(self)
+
+    monkeypatch.setattr(Reconciler, "reconcile", counted)
+    virtual_time.run(released())
+    assert sum(one >= 100 for one in times) <= 11

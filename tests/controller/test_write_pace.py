@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 
 import pytest
 
 from bluegreen.backends.kubernetes.kinds import REPLICA_SET, ROLLOUT
+from bluegreen.controller.observability.event_recorder import EventRecorder
+from bluegreen.controller.observability.rollout_events import RolloutEvent
 from bluegreen.controller.workqueue import WorkQueue
 from bluegreen.controller.write_pace import COUNTS_S, YIELD_S
+from bluegreen.testing import virtual_time
 from tests.controller.simulated.life import Process, Team
 from tests.controller.simulated.server import Server
 from tests.controller.test_argo_annotations import NAME, notes, play
@@ -39,3 +43,21 @@ def test_annotations_wait_while_the_queue_is_behind_but_no_release_does_and_not_
         assert "scale-down-deadline" in notes(server, REPLICA_SET, f"{NAME}-{old}")
 
     play(scene)
+
+
+def test_events_are_written_fifty_a_second_one_after_the_other() -> None:
+    seconds = Counter[int]()
+
+    class Listener:
+        async def create(self, *_: object) -> None:
+            seconds[round(asyncio.get_running_loop().time())] += 1
+
+    async def run() -> None:
+        async with EventRecorder(Listener()) as recorder:
+            for number in range(120):
+                about = {"metadata": {"namespace": "shop", "name": "shop", "uid": "1"}}
+                recorder.record(about, RolloutEvent(f"Reason{number}", "it happened"))
+            await asyncio.sleep(10)
+
+    virtual_time.run(run())
+    assert seconds == {0: 50, 1: 50, 2: 20}

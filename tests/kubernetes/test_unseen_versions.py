@@ -82,3 +82,14 @@ async def test_only_what_the_cache_lacks_counts(
     assert await versions(cache) == known
     informer.listed([informer.kept(replica_set(10))], "10")
     assert await versions(cache) == ["10"]
+
+
+async def test_a_list_that_took_long_is_behind_what_was_seen_meanwhile(
+    cached: tuple[Api, Informer, CachedClient],
+) -> None:
+    api, informer, cache = cached
+    api.on_answer(REPLICA_SET, replica_set(9))
+    informer.listed([informer.kept(replica_set(7))], "8")
+    assert await versions(cache) is None
+    informer.listed([informer.kept(replica_set(2))], "3")  # the cluster was restored from a backup
+    assert await versions(cache) == ["2"]

@@ -32,7 +32,7 @@ _Answer: TypeAlias = "asyncio.Future[Listed | None]"
 
 
 @frozen
-class _Scope:
+class _ListScope:
     """What lists must have in common to be one."""
 
     api: Api
@@ -54,13 +54,13 @@ class SharedLists:
     """Those of one connection."""
 
     def __init__(self) -> None:
-        self._gatherings: dict[_Scope, _Gathering] = {}
+        self._gatherings: dict[_ListScope, _Gathering] = {}
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def labelled(self, api: Api, kind: Kind, namespace: str, label: str, value: str) -> Listed:
         """As `Api.list` with the selector `LABEL=VALUE`. What is urgent waits for nobody, and nobody gets an error
         that is another's."""
-        scope = _Scope(api, kind, namespace, label)
+        scope = _ListScope(api, kind, namespace, label)
         if not api.live or is_urgent():
             return await _list(scope, [value])
         if scope in self._gatherings:
@@ -78,7 +78,7 @@ class SharedLists:
                 one.cancel()
             await asyncio.wait(self._tasks)
 
-    def _join(self, scope: _Scope, value: str) -> _Answer:
+    def _join(self, scope: _ListScope, value: str) -> _Answer:
         loop, gathering = asyncio.get_running_loop(), self._gatherings[scope]
         answer: _Answer = loop.create_future()
         gathering.waiting[answer] = value
@@ -87,7 +87,7 @@ class SharedLists:
             self._send(scope)
         return answer
 
-    def _send(self, scope: _Scope) -> None:
+    def _send(self, scope: _ListScope) -> None:
         """Sends a list for all who wait: in a task of its own, since each of them may stop waiting."""
         gathering = self._gatherings[scope]
         if gathering.timer:
@@ -109,7 +109,7 @@ class SharedLists:
         self._tasks.add(task)
         task.add_done_callback(ended)
 
-    def _ended(self, scope: _Scope) -> None:
+    def _ended(self, scope: _ListScope) -> None:
         gathering = self._gatherings[scope]
         gathering.under_way -= 1
         self._send(scope)
@@ -117,7 +117,7 @@ class SharedLists:
             del self._gatherings[scope]
 
 
-async def _share(scope: _Scope, waiting: Mapping[_Answer, str]) -> None:
+async def _share(scope: _ListScope, waiting: Mapping[_Answer, str]) -> None:
     """Gives each what has its value, and after a failure nothing."""
     with suppress(BackendError):
         found, version = await _list(scope, set(waiting.values()))
@@ -129,7 +129,7 @@ async def _share(scope: _Scope, waiting: Mapping[_Answer, str]) -> None:
                 answer.set_result((list(by_value[value]), version))
 
 
-async def _list(scope: _Scope, values: Collection[str]) -> Listed:
+async def _list(scope: _ListScope, values: Collection[str]) -> Listed:
     listed = ",".join(sorted(values))
     labels = f"{scope.label}={listed}" if len(values) == 1 else f"{scope.label} in ({listed})"
     return await scope.api.list(scope.kind, scope.namespace, labels=labels)
