@@ -23,14 +23,14 @@ class Expectations:
 
     version: str = ""
     """Of the object itself."""
-    revisions: tuple[tuple[str, int], ...] = ()
-    """The token of each ReplicaSet, and how many of its replicas are available."""
+    revisions: tuple[int, ...] = ()
+    """Of each ReplicaSet the hash of its token and of how many of its replicas are available: thousands are kept."""
 
     @staticmethod
     def of(version: str, snapshot: Snapshot) -> Expectations:
         """After a decision on this snapshot."""
         seen = snapshot.workloads.value.revisions if isinstance(snapshot.workloads, Observed) else ()
-        return Expectations(version, tuple((one.version, one.available) for one in seen))
+        return Expectations(version, tuple(hash((one.version, one.available)) for one in seen))
 
     def has_revision(self, informer: Informer, one: CachedObject, rollout: str) -> bool:
         """Whether a changed object is a ReplicaSet of this rollout that is still there, and as it was seen."""
@@ -41,7 +41,7 @@ class Expectations:
         found = ReplicaSetRevision(RevisionId(""), 1, "", body)
         if found.deleting or found.status.get("conditions"):
             return False
-        return (found.token, found.count("availableReplicas")) in self.revisions
+        return hash((found.token, found.count("availableReplicas"))) in self.revisions
 
 
 NONE: Final = Expectations()

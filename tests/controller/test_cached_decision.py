@@ -19,6 +19,7 @@ from bluegreen.backends.kubernetes.kinds import (
 from bluegreen.backends.kubernetes.revisions import ARGO_REVISION
 from bluegreen.testing import virtual_time
 from tests.controller.simulated.life import Process, Team
+from tests.controller.simulated.server import Change
 from tests.controller.test_release_calls import READS, Listening, declared
 
 NAME = "shop"
@@ -101,20 +102,28 @@ def test_a_revision_that_an_outsider_has_given_traffic_unseen_is_not_scaled_down
 
 
 def test_a_way_back_is_not_in_force_since_the_cache_has_never_seen_traffic_leave() -> None:
+    """The addresses follow the switch only when it has been taken back."""
+
     async def scene(server: Silent, team: Team) -> None:
         old = team.shows(NAME)
-        server.silent = {ENDPOINT_SLICE}
         declare(team, "v2")
-        while team.shows(NAME) == old:
-            await asyncio.sleep(0.1)
-        new = team.shows(NAME)
+        await asyncio.sleep(10)
+        new = team.rollout(NAME)["status"]["currentPodHash"]
+        late = [{"targetRef": one["metadata"]} for one in server.select(POD, NAME, f"{HASH_LABEL}={new}")]
+
+        def follow_late(change: Change) -> None:
+            if change.kind is SERVICE and team.shows(NAME) == old:
+                server.patch(ENDPOINT_SLICE, NAME, NAME, {"endpoints": late})
+
+        server.silent, server.heard[:] = {ENDPOINT_SLICE}, [follow_late]
+        team.promote(NAME)
         await asyncio.sleep(1)
-        server.heard.clear()  # no address follows a selector any more
+        assert team.shows(NAME) == new
         team.abort(NAME)
         await asyncio.sleep(100)
         assert (team.shows(NAME), server.replicas(new)) == (old, 2)
 
-    play(scene, abortScaleDownDelaySeconds=1)
+    play(scene, autoPromotionEnabled=False, abortScaleDownDelaySeconds=1)
 
 
 @pytest.mark.parametrize("restarted", [False, True])

@@ -16,7 +16,6 @@ from yarl import URL
 from bluegreen import deprecated_names
 from bluegreen.backends.kubernetes import json_text
 from bluegreen.backends.kubernetes.api_errors import DisruptionBudgetExceeded, Gone, Unauthorized, error_for_status
-from bluegreen.backends.kubernetes.connection_pool import CONNECT_S
 from bluegreen.backends.kubernetes.credentials import Credentials
 from bluegreen.backends.kubernetes.flow_control import FlowControl, RateLimiter, rank_of
 from bluegreen.backends.kubernetes.kinds import POD, Kind, Object
@@ -29,7 +28,7 @@ from bluegreen.backends.kubernetes.responses import (
     read_object,
     read_text,
 )
-from bluegreen.backends.kubernetes.transport import TIMEOUT_S, BorrowedTransport, Transport
+from bluegreen.backends.kubernetes.transport import CONNECT_S, TIMEOUT_S, BorrowedTransport, Transport
 from bluegreen.errors import BackendError
 
 if TYPE_CHECKING:

@@ -13,6 +13,7 @@ import ssl
 import zlib
 from collections import deque
 from collections.abc import Mapping
+from math import inf
 from typing import Final
 
 from yarl import URL
@@ -20,11 +21,12 @@ from yarl import URL
 from bluegreen.backends.kubernetes.responses import Response
 from bluegreen.http1 import HttpConnection, HttpResponse, MalformedResponse
 
-CONNECT_S: Final = 4.0
+CONNECT_S: Final = 2.0
 IDLE_S: Final = 15.0
 """A connection that was not used for so long is closed: what stands before a server may have forgotten it."""
-NEXT_ADDRESS_S: Final = 0.25
-"""Of a name with several addresses, the next one is tried after so long (RFC 8305)."""
+LEFT_S: Final = 60.0
+"""After a connection that could not be made, none is tried for so long. aiohttp tries the addresses of a name side by
+side; where asyncio does that, it leaves sockets open when it is cancelled."""
 _PLAIN: Final = re.compile(r"[ -~]*")
 
 
@@ -41,7 +43,7 @@ class ConnectionPool:
         self._prefix, self._host = server.raw_path.rstrip("/"), server.host_port_subcomponent
         self._idle = deque[tuple[float, HttpConnection]]()
         """Those that were used last come last, each with the time of that."""
-        self._closed = False
+        self._closed, self._left_until_s = False, -inf
 
     async def call(self, method: str, target: str, headers: Mapping[str, str], body: bytes | None) -> Response | None:
         """The answer; None where the call is to be made by other means. `target` is path and query, escaped.
@@ -83,21 +85,18 @@ class ConnectionPool:
         return None
 
     async def _connect(self) -> HttpConnection | None:
-        server, tls, name = self.place
-        host, port = server.raw_host or "", server.port or 0
+        (server, tls, name), loop = self.place, asyncio.get_running_loop()
+        if loop.time() < self._left_until_s:
+            return None
+        place = server.raw_host or "", server.port or 0
+        name = (name or place[0].rstrip(".")) if tls else None
         try:
             async with asyncio.timeout(CONNECT_S):
-                _, made = await asyncio.get_running_loop().create_connection(
-                    lambda: HttpConnection((host, port)),
-                    host,
-                    port,
-                    ssl=tls,
-                    server_hostname=(name or host.rstrip(".")) if tls else None,
-                    happy_eyeballs_delay=NEXT_ADDRESS_S,
+                _, made = await loop.create_connection(
+                    lambda: HttpConnection(place), *place, ssl=tls, server_hostname=name
                 )
-        except TimeoutError:
-            raise
         except OSError:
+            self._left_until_s = loop.time() + LEFT_S
             return None
         return made
 

@@ -23,7 +23,7 @@ from attrs import field, frozen
 from yarl import URL
 
 from bluegreen.backends.kubernetes import json_text
-from bluegreen.backends.kubernetes.connection_pool import CONNECT_S, ConnectionPool, is_plain
+from bluegreen.backends.kubernetes.connection_pool import ConnectionPool, is_plain
 from bluegreen.backends.kubernetes.request_info import WireRequest
 from bluegreen.backends.kubernetes.responses import Response
 
@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 
 TIMEOUT_S: Final = 8.0
 """How long one call may take."""
+CONNECT_S: Final = 4.0
 _TIMEOUT: Final = ClientTimeout(total=TIMEOUT_S, sock_connect=CONNECT_S)
 BUFFER_BYTES: Final = 2**21
 """A watch sends an object as one line, and etcd takes objects of up to 1.5 MiB."""
