@@ -1,5 +1,5 @@
-"""Calls to the API server on connections that are kept open, by `bluegreen.http1`: at less than half of what they cost
-by aiohttp.
+"""Calls to the API server on connections that are kept open, by `bluegreen.http1`, for less processor time than aiohttp
+takes.
 
 It takes the plain case alone. What needs a proxy, is redirected, or cannot connect is left to aiohttp, which also has
 the words for what is wrong.
