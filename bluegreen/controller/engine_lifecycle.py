@@ -33,19 +33,20 @@ class BackgroundContext(Generic[T]):
     def __init__(self) -> None:
         self.value: T | None = None
         """What the context manager gave; None while it is not open."""
-        self._closing = asyncio.Event()
+        self._closing: asyncio.Event | None = None
+        """Only while it is open: one takes 800 bytes, and thousands are closed."""
         self._task: asyncio.Task[None] | None = None
 
     async def open(self, context: AbstractAsyncContextManager[T], name: str) -> T:
         """Enters the context manager in a task of this name. Returns what it gives, and raises what it raises."""
         opened: asyncio.Future[T] = asyncio.get_running_loop().create_future()
-        self._closing.clear()
+        closing = self._closing = asyncio.Event()
 
         async def hold() -> None:
             try:
                 async with context as value:
                     opened.set_result(value)
-                    await self._closing.wait()
+                    await closing.wait()
             except BaseException as error:
                 if opened.done():
                     raise
@@ -59,7 +60,9 @@ class BackgroundContext(Generic[T]):
         """Leaves the context manager, if it is open. Cancelling this call does not cancel that: the next call waits for
         it."""
         self.value = None
-        self._closing.set()
+        if self._closing is not None:
+            self._closing.set()
+            self._closing = None
         if self._task is not None:
             await asyncio.wait([self._task])
             if not self._task.cancelled():

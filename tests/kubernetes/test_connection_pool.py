@@ -38,9 +38,12 @@ async def test_a_connection_is_used_again_until_it_is_closed_or_idle_for_long(
 ) -> None:
     async with answered(tmp_path, peer) as (api, _):
         ports = [(await api.get(SERVICE, "shop", name))["port"] for name in ("a", "last", "b", "c")]
-        monkeypatch.setattr(connection_pool, "IDLE_S", 0.0)
-        ports.append((await api.get(SERVICE, "shop", "d"))["port"])
-    assert [ports.index(one) for one in ports] == [0, 0, 2, 2, 4]
+    assert [ports.index(one) for one in ports] == [0, 0, 2, 2]
+    monkeypatch.setattr(connection_pool, "IDLE_S", 0.01)
+    async with answered(tmp_path, peer) as (api, _):
+        first = await api.get(SERVICE, "shop", "a")
+        await asyncio.sleep(0.05)
+        assert (await api.get(SERVICE, "shop", "a"))["port"] != first["port"]
 
 
 async def test_answers_may_be_compressed_or_elsewhere_and_text_stays_whole(tmp_path: Path) -> None:

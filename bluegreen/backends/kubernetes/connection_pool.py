@@ -42,7 +42,8 @@ class ConnectionPool:
         self.place = server, tls, server_name
         self._prefix, self._host = server.raw_path.rstrip("/"), server.host_port_subcomponent
         self._idle = deque[tuple[float, HttpConnection]]()
-        """Those that were used last come last, each with the time of that."""
+        """Those that were used last come last, each with the time at which it is closed."""
+        self._timer: asyncio.TimerHandle | None = None
         self._closed, self._left_until_s = False, -inf
 
     async def call(self, method: str, target: str, headers: Mapping[str, str], body: bytes | None) -> Response | None:
@@ -66,19 +67,26 @@ class ConnectionPool:
         if self._closed:
             connection.close()
         elif connection.usable:
-            self._idle.append((asyncio.get_running_loop().time(), connection))
+            loop = asyncio.get_running_loop()
+            self._idle.append((loop.time() + IDLE_S, connection))
+            self._timer = self._timer or loop.call_at(self._idle[0][0], self._close_unused)
         return None if 300 <= answer.status < 400 else _response(answer)
 
     def close(self) -> None:
         """Closes those that are idle, and the others when their calls are over."""
         self._closed = True
+        if self._timer:
+            self._timer.cancel()
         while self._idle:
             self._idle.pop()[1].close()
 
-    def _kept(self) -> HttpConnection | None:
-        oldest_s = asyncio.get_running_loop().time() - IDLE_S
-        while self._idle and self._idle[0][0] < oldest_s:
+    def _close_unused(self) -> None:
+        loop = asyncio.get_running_loop()
+        while self._idle and self._idle[0][0] <= loop.time():
             self._idle.popleft()[1].close()
+        self._timer = loop.call_at(self._idle[0][0], self._close_unused) if self._idle else None
+
+    def _kept(self) -> HttpConnection | None:
         while self._idle:
             if (connection := self._idle.pop()[1]).usable:
                 return connection
