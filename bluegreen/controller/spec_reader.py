@@ -12,6 +12,7 @@ from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes import json_text
 from bluegreen.backends.kubernetes.api import Api
 from bluegreen.backends.kubernetes.api_errors import NotFound, NotInstalled
+from bluegreen.backends.kubernetes.informer_entry import LAST_APPLIED
 from bluegreen.backends.kubernetes.kinds import (
     ANALYSIS_TEMPLATE,
     CLUSTER_ANALYSIS_TEMPLATE,
@@ -130,8 +131,8 @@ def _load(objects: list[Object]) -> Loaded | SpecError:
 def _plain(one: Object) -> dict[str, Any]:
     """The object as its author wrote it, without its status and what the API server has added."""
     metadata = {key: value for key, value in one["metadata"].items() if key not in _IGNORED}
-    if ARGO_REVISION in (notes := metadata.get("annotations") or {}):  # ours: it changes with each release
-        metadata["annotations"] = {key: value for key, value in notes.items() if key != ARGO_REVISION}
+    if notes := metadata.get("annotations"):  # the revision is ours: it changes with each release
+        metadata["annotations"] = {key: one for key, one in notes.items() if key not in (ARGO_REVISION, LAST_APPLIED)}
     return {key: value for key, value in {**one, "metadata": metadata}.items() if key != "status"}
 
 

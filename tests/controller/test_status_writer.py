@@ -51,12 +51,11 @@ def without_status(one: Object) -> tuple[Any, ...]:
 
 @pytest.mark.real
 @pytest.mark.cluster
-async def test_what_the_cache_leaves_out_of_an_object_stays_and_stays_its_authors(api: Api, namespace: str) -> None:
+async def test_all_else_of_a_cached_object_stays_and_stays_its_authors(api: Api, namespace: str) -> None:
     metadata = {"name": "shop", "annotations": {APPLIED: "{}"}, "labels": {INSTANCE: "nobody"}}
     await api.create(ROLLOUT, namespace, {"metadata": metadata, "spec": {"replicas": 3}})
     before = await api.patch(ROLLOUT, namespace, "shop", {"status": {"message": "old"}}, part="status")
     cached = CachedObject.of(ROLLOUT, await api.get(ROLLOUT, namespace, "shop"), None)
-    assert APPLIED not in cached.text
     after = await StatusWriter().write(api, ROLLOUT, cached.body, {"phase": "Healthy"}, cached.version)
     assert (after["status"], without_status(after)) == ({"phase": "Healthy"}, without_status(before))
     with pytest.raises(Conflict):

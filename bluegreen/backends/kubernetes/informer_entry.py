@@ -18,6 +18,7 @@ from bluegreen.backends.kubernetes.kinds import (
     REPLICA_SET,
     ROLLOUT,
     ROLLOUT_POLICY,
+    ROLLOUTS,
     SERVICE,
     SERVICE_LABEL,
     Kind,
@@ -37,6 +38,7 @@ INDEXED_LABELS: Final = {
     ROLLOUT_POLICY: ROLLOUT_LABEL,
 }
 """The label by which objects of a kind are found without looking at all of them."""
+LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
 _DATA: Final = frozenset({"data", "binaryData"})
 """Of ConfigMaps and Secrets. It is only read live."""
 _POD_STATUS: Final = ("phase", "reason", "message", "podIP", "conditions", "containerStatuses", "initContainerStatuses")
@@ -68,7 +70,8 @@ class CachedObject:
         written = last_controller(one) if kind == ROLLOUT else []
         metadata.pop("managedFields", None)
         metadata |= {"managedFields": written} if written else {}
-        (metadata.get("annotations") or {}).pop("kubectl.kubernetes.io/last-applied-configuration", None)
+        if kind not in ROLLOUTS:  # without it, an update of the status ends kubectl's ownership in Kubernetes 1.22
+            (metadata.get("annotations") or {}).pop(LAST_APPLIED, None)
         owner = _rollout_of(one) if kind == ANALYSIS_RUN else _policy_for(one) if kind == ROLLOUT_POLICY else None
         if owner:  # no such label is on it: people write policies, and Argo's runs have none
             metadata["labels"] = {**(metadata.get("labels") or {}), ROLLOUT_LABEL: owner}
