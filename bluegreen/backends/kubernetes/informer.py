@@ -1,7 +1,7 @@
 """The informer cache: all objects of a kind in memory, kept up to date by one list and one watch (see `reflector`).
 
 There are two kinds of listener: a handler (`heard`) is called with each object that has changed; `newer` returns once
-something is newer than what its caller has seen. Decisions are made on live looks, so both may be notified once too
+something is newer than what its caller has seen. Whoever is notified looks again, so both may be notified once too
 often, but never once too seldom: after a watch that failed everything is listed anew, and what is missing then has been
 deleted.
 
