@@ -4,12 +4,12 @@ import asyncio
 
 import pytest
 
-from bluegreen import Degraded, Healthy
+from bluegreen import Degraded, Healthy, Paused
 from bluegreen.backends.memory import NEVER, World
 from bluegreen.errors import RolloutDegraded, WaitTimedOut
-from bluegreen.record import Reason
+from bluegreen.record import Progressing, Reason
 from tests.support.engines import driving, engine_on, virtual
-from tests.support.worlds import V3, rollout
+from tests.support.worlds import V2, V3, rollout
 
 WAITING = rollout(auto_promotion_enabled=False)
 
@@ -69,6 +69,44 @@ async def test_a_retry_that_has_not_begun_is_not_told_of_the_failure_before_it()
         bystander = engine_on(world, rollout("v2"))
         await bystander.retry(revision, by="ann")
         assert (await bystander.wait_for(Healthy)).revision == revision
+
+
+@virtual
+async def test_who_drives_is_not_told_of_a_failure_that_somebody_else_has_just_put_behind() -> None:
+    async with driving() as (engine, world):
+        await engine.apply(rollout("v2"))
+        await engine.wait_for(Healthy)
+        await engine.abort(V2, by="ann")
+        await engine.wait_for(Degraded)
+        await asyncio.sleep(100)
+        await engine_on(world, rollout()).apply(rollout("v3"))
+        assert (await engine.wait_for(Healthy)).revision == V3
+
+
+@virtual
+async def test_who_drives_is_not_told_of_the_release_before_the_one_that_somebody_else_has_just_declared() -> None:
+    async with driving() as (engine, world):
+        await asyncio.sleep(100)
+        await engine_on(world, rollout()).apply(rollout("v3"))
+        assert (await engine.wait_for(Healthy)).revision == V3
+
+
+@virtual
+async def test_who_drives_is_not_told_of_a_pause_that_somebody_else_has_just_ended() -> None:
+    async with driving(WAITING) as (engine, world):
+        revision = await engine.apply(WAITING.with_image("v2"))
+        await engine.wait_for(Paused)
+        await asyncio.sleep(100)
+        await engine_on(world, WAITING).promote(revision, by="ann")
+        assert isinstance(await engine.wait_for(Paused, Healthy), Healthy)
+
+
+@virtual
+async def test_a_phase_that_passes_at_once_is_not_missed_by_who_waits_for_it_right_after_apply() -> None:
+    async with driving() as (engine, world):
+        world.set_ready_after("v2", 0)
+        await engine.apply(rollout("v2"))
+        assert (await engine.wait_for(Progressing, timeout_s=60)).revision == V2
 
 
 @virtual

@@ -117,8 +117,9 @@ class Driver:
         self._all_watched = all(watched(port) for port in ports)
         self._version: str | None = None
         self.ended = False
-        self._begun = 0
-        self._done = 0
+        self.begun = 0
+        """The number of the last step that was begun."""
+        self.done = 0
         """The number of the last step that was taken to its end."""
         self._stepped = asyncio.Condition()
         self._stopping = False
@@ -130,8 +131,8 @@ class Driver:
         Raises `RecordConflict` when somebody else saved first (nothing was done), what loading the record raises, and
         `RuntimeError` when a gate has work to do and `tasks` was not entered.
         """
-        self._begun += 1
-        number = self._begun
+        self.begun += 1
+        number = self.begun
         look = draft.look if draft else await self.looker.look(self._actor.troubles())
         now, before = self.clock.now(), look.stored.record
         self.emit(Looked(before, look.snapshot, now, look.rollout))
@@ -156,7 +157,7 @@ class Driver:
         lost_a_write = not confirmed or await self._actor.carry_out(look.rollout, decision.actions, saved_at_s)
         step = Step(look, decision, 0.0 if lost_a_write else self._actor.again_in_s(), contended)
         async with self._stepped:
-            self.last, self._done, self.failure = step, number, None
+            self.last, self.done, self.failure = step, number, None
             self._stepped.notify_all()
         return step
 
@@ -239,18 +240,18 @@ class Driver:
 
     async def next(self) -> None:
         """Returns after the next step, or when there will be none. Raises what makes further steps useless."""
-        done = self._done
+        done = self.done
         async with self._stepped:
-            await self._stepped.wait_for(lambda: self._done != done or self.ended or self.failure is not None)
+            await self._stepped.wait_for(lambda: self.done != done or self.ended or self.failure is not None)
         if self.failure:
             raise self.failure
 
     async def included(self, seen: Callable[[Step], bool]) -> None:
         """Returns after a step that began after this call, and of which `seen` is true; at once when there is no driver
         any more. Raises as `next` does."""
-        before = self._begun  # the step in hand may have loaded the record before
+        before = self.begun  # the step in hand may have loaded the record before
         self.wake.set()
-        while not self.ended and (self._done <= before or self.last is None or not seen(self.last)):
+        while not self.ended and (self.done <= before or self.last is None or not seen(self.last)):
             await self.next()
 
     # Telling.

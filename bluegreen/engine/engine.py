@@ -19,7 +19,7 @@ from bluegreen.engine.tasks import Tasks
 from bluegreen.errors import IllegalCommand, Problem, RecordConflict, RolloutDegraded, SpecError, WaitTimedOut
 from bluegreen.gates import PROMOTION, Stage
 from bluegreen.ports import Backend, Stored
-from bluegreen.record import Degraded, Healthy, Phase, Record
+from bluegreen.record import Degraded, Healthy, Paused, Phase, Record
 from bluegreen.snapshot import Observed, RevisionState
 from bluegreen.spec import RevisionId, Rollout
 
@@ -245,6 +245,7 @@ class Engine:
         """Waits until `reached` finds something in the record of the declared revision, and returns that. `wanted` says
         in words what it is. Raises as `wait_for` does, but no `RolloutDegraded` unless it `fails` then."""
         last: Phase | None = None
+        asked_after = self._driver.begun
         limit = asyncio.timeout(timeout_s)
         try:
             async with limit:
@@ -252,15 +253,24 @@ class Engine:
                     record, template = await self._peek()
                     last = self._phase = record.phase if record else None
                     if record is not None and template is not None and record.request is None:
-                        if record.current == template and (found := reached(record)) is not None:
+                        found = reached(record) if record.current == template else None
+                        failed = last if fails and isinstance(last, Degraded) and last.revision == template else None
+                        if (found is not None or failed) and self._may_be_outdated(record.phase, asked_after):
+                            self._driver.wake.set()
+                        elif found is not None:
                             return found
-                        if fails and isinstance(record.phase, Degraded) and record.phase.revision == template:
-                            raise RolloutDegraded(record.phase, earlier=record.phase.since == self._failed_at)
+                        elif failed:
+                            raise RolloutDegraded(failed, earlier=failed.since == self._failed_at)
                     await (self._driver.next() if self._driven else asyncio.sleep(PEEK_S))
         except TimeoutError:
             if not limit.expired():
                 raise
             raise WaitTimedOut(f"not {wanted} within {timeout_s:g} s", self.stands(last)) from None
+
+    def _may_be_outdated(self, phase: Phase, asked_after: int) -> bool:
+        """The driver rests in such a phase, and learns late that somebody else has ended it. A step that began before
+        the question does not answer it then. The other phases pass by themselves: one more step might miss them."""
+        return self._driven and self._driver.done <= asked_after and isinstance(phase, Healthy | Degraded | Paused)
 
     def stands(self, phase: Phase | None = None) -> str:
         """How the rollout stands, in words: by the last look, unless a phase is given."""
