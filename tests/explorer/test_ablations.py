@@ -18,6 +18,7 @@ from tests.explorer.scopes import explored, quick
 pytestmark = [pytest.mark.property, pytest.mark.search]
 
 ROLLOUT = quick(scale_down_delay_seconds=0, abort_scale_down_delay_seconds=1)
+ONE_LAYER = quick(layers=("edge",), scale_down_delay_seconds=0, abort_scale_down_delay_seconds=1)
 RETRIED: dict[str, Any] = {"commands": ("abort", "retry")}
 ABORTED: dict[str, Any] = {"commands": ("abort",)}
 Case = tuple[Callable[[], AbstractContextManager[Any]], Guards, dict[str, Any], str]
@@ -94,3 +95,17 @@ def test_with_all_rules_a_crash_does_no_harm_either() -> None:
 def test_a_cache_that_says_so_does_no_harm() -> None:
     found = explored(ROLLOUT, guards=Guards(caches="marked"), limit_states=10_000, **ABORTED)
     assert found.violation is None, found.violation.script()
+
+
+def test_drafts_from_a_followed_cache_do_no_harm_in_any_interleaving() -> None:
+    found = explored(ONE_LAYER, drafts=True, **RETRIED)
+    assert found.violation is None, found.violation.script()
+    assert found.complete
+    assert found.exercised["saved: a draft"] > 1000
+
+
+def test_drafts_do_harm_once_another_engine_has_saved() -> None:
+    found = explored(ONE_LAYER, drafts=True, guards=Guards(drafts_are_followed=False), **RETRIED)
+    assert found.violation is not None, f"nothing in {found.states} states"
+    assert "invariant 3" in found.violation.harm
+    assert " saves a draft from its cache of " in found.violation.script()

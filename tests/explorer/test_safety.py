@@ -11,7 +11,8 @@ from bluegreen.engine.events import Looked
 from bluegreen.record import Degraded
 from bluegreen.snapshot import NOTHING
 from bluegreen.testing.explorer import Check
-from bluegreen.testing.explorer.safety import InvariantChecker
+from bluegreen.testing.explorer.safety import InvariantChecker, check_landing
+from bluegreen.testing.explorer.states import LayerState, PendingAction, WorldState
 from bluegreen.testing.trace import TrueLayer, TrueRevision, Truth, Turn
 from tests.support.worlds import V1, V2, Play, healthy
 
@@ -32,6 +33,15 @@ def test_what_a_layer_shows_may_be_written_anew_without_a_look_at_the_workloads(
     decision, broken = judged(play)
     assert [one.revision for one in decision.actions if isinstance(one, Point)] == [V2]
     assert broken == ""
+
+
+def test_what_a_layer_shows_may_be_written_anew_though_it_was_scaled_down() -> None:
+    def harm(shown: int) -> str:
+        world = WorldState(((0, 0), (1, 1)), (LayerState(shown),), (0, 0, 0), emptied=1)
+        return check_landing(world, PendingAction("point", 0, revision=0), None, (V1, V2), ("edge",))
+
+    assert harm(shown=0) == ""
+    assert f"pointed layer edge at {V1}, which was scaled down" in harm(shown=1)
 
 
 def test_an_attempt_that_was_asked_for_and_is_about_to_begin_needs_no_way_out() -> None:

@@ -14,6 +14,7 @@ How a state is expanded
     search                   takes the next state of the frontier, breadth first, until a counterexample or the bounds
     successors               gives its successors: transitions of the environment, and of each engine
     engine_transitions       an engine decides and saves, or carries out an action, or crashes
+    draft_transitions        with `drafts`, it also decides on a cache that lags
     decisions, safety        calls `decide` once for each different input, and checks what it decides
     state_tables             interns the new states, and says what other engines may have read just before the change
     liveness                 lets one engine go on from each new world without faults
@@ -31,7 +32,7 @@ after (`given_up` says how often). A save that is refused needs no step: the eng
 not looked yet is a state of its own already.
 
 What it leaves out: a save that is stored and whose reply is lost, and an action that is dropped for it was not begun in
-time (a crash between the two is there); looks at a stale cache (only `Guards.caches`); clocks that jump; layers that
+time (a crash between the two is there); looks at a cache (only with `drafts`); clocks that jump; layers that
 have yet to drain; slots that show something foreign; outsiders who edit the preview, add replicas or delete the record;
 people who pause, resume, scale or approve; and, of an analysis, all but what it comes to. Simulations do most of these.
 """

@@ -1,6 +1,7 @@
 """Searches a rollout of two layers from the command line, and prints what it finds.
 
 python -m bluegreen.testing.explorer                  a million states, shared among three beginnings
+python -m bluegreen.testing.explorer --drafts         the same, with the controller's decisions on its cache
 python -m bluegreen.testing.explorer --diagram        writes the phase diagram into the docs
 
 The rollout has a gate before its promotion and one after, and a person may abort it.
@@ -52,6 +53,7 @@ def search_all(options: argparse.Namespace) -> list[Explored]:
             engines=options.engines,
             commands=tuple(options.commands),
             begins=one,
+            drafts=options.drafts,
             **{name: getattr(options, name) for name in FAULTS},
         )
         found = Search(scope).run(limit or None, options.seconds and options.seconds / len(begins), _print_progress)
@@ -77,6 +79,7 @@ def _options(arguments: list[str] | None) -> argparse.Namespace:
         parser.add_argument(f"--{name.replace('_', '-')}", type=int, default=default)
     parser.add_argument("--commands", nargs="*", choices=COMMANDS, default=["abort"], help="by people, once each")
     parser.add_argument("--begins", choices=(*BEGINS, "all"), default="all", help="where the search begins")
+    parser.add_argument("--drafts", action="store_true", help="engines also decide on a cache, as the controller's do")
     parser.add_argument("--diagram", nargs="?", type=Path, const=PAGE, help="write the phase diagram into this page")
     return parser.parse_args(arguments)
 

@@ -79,6 +79,8 @@ class Guards:
     """False: a look reads the world, and loads the record only then."""
     caches: str = ""
     """`marked`: what a look shows may be older than the record, and says so; `live`: it does not say so."""
+    drafts_are_followed: bool = True
+    """False: an engine goes on deciding on its cache after another one has saved."""
 
 
 @frozen
@@ -92,7 +94,7 @@ class Scope:
     how often time may pass (None: without end); `given_up` is for writes that their engine waits for no longer, and
     that may still land. `commands` may be named several times. `answers` is what a measurement may come back with; of a
     hook: True success, False failure, None that it did not begin. `preview`, `prepared` and `probed`: what the layers
-    are like.
+    are like. `drafts`: engines also decide on a cache that lags, as the controller's do.
     """
 
     rollout: Rollout = field(converter=replace_analyses)
@@ -112,6 +114,7 @@ class Scope:
     probed: bool = True
     begins: str = "applied"
     guards: Guards = Guards()
+    drafts: bool = False
 
     def __attrs_post_init__(self) -> None:
         """A misspelt bound would make a smaller search that calls itself complete."""

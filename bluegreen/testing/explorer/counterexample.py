@@ -31,7 +31,7 @@ class Counterexample:
     def script(self) -> str:
         """The path as a trace script: kept in a file it is played on real engines, and its end says what is broken.
 
-        The answers of a check that the search chose (`check of A says yes`) are no part of that language.
+        The answers of a check that the search chose (`check of A says yes`), and drafts, are no part of that language.
         """
         head = [f"# {line}" for line in (f"A search found: {self.harm}", *self.notes)]
         return "\n".join([*head, *self.settings, "", *(f"> {line}" for line in (*self.lines, "check"))]) + "\n"

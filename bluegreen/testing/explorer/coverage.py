@@ -12,6 +12,7 @@ from bluegreen.decide import Decision
 from bluegreen.decide.decision import Plan
 from bluegreen.record import Record
 from bluegreen.testing.explorer.bounds import COMMANDS
+from bluegreen.testing.explorer.draft_transitions import DRAFT
 from bluegreen.testing.explorer.engine_transitions import LATE
 from bluegreen.testing.invariants.trace_queries import has_failed
 
@@ -61,6 +62,8 @@ def _met(space: StateSpace, step: WorldTransition) -> Iterator[str]:
         record = space.records.record(space.worlds.values[step.world].record_id)
         if record is not None:
             yield f"saved: {type(record.phase).__name__}"
+    elif step.label.startswith(DRAFT):
+        yield "saved: a draft"
     elif step.label.startswith(LATE):
         yield "happened: a late landing"
     elif " of {} says " in step.label:

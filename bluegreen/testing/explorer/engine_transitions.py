@@ -83,7 +83,7 @@ class EngineTransitions:
         changed = after != world
         if not changed and not result.pending and tasks == engine.tasks:
             return
-        change = self._space.recorded(world) if changed else 0
+        change = self._space.recorded(world, decided=True) if changed else 0
         engines = [EngineState(engine.age, tasks, None, pending)]
         if self._scope.guards.caches and engine.observed and not pending:
             kept = tuple(one and one._replace(outstanding=None) for one in engine.observed)

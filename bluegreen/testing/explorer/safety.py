@@ -99,12 +99,11 @@ def check_landing(
     world: WorldState, action: PendingAction, now: Record | None, names: tuple[RevisionId, ...], layers: tuple[str, ...]
 ) -> str:
     """What is broken by this action, accepted by the world as it is just before; empty when nothing is."""
-    if action.kind == "point":
+    if action.kind == "point" and world.layers[action.on].active != action.revision:  # else it only ends another write
         work, name = world.workloads[action.revision], names[action.revision]
         if world.emptied >> action.revision & 1 and not (work and work[0]):
             return f"invariant 3: an engine pointed layer {layers[action.on]} at {name}, which was scaled down"
-        other = now is not None and action.attempt not in (0, now.attempt) and now.stable != name
-        if now is not None and other and world.layers[action.on].active != action.revision:
+        if now is not None and action.attempt not in (0, now.attempt) and now.stable != name:
             what = f"an engine promoted {name} on layer {layers[action.on]} in attempt {action.attempt}"
             return f"invariant 4: {what}, and the write landed in attempt {now.attempt}"
     if action.kind in ("retire", "forget"):

@@ -120,12 +120,12 @@ class StateSpace:
             return 0
         return self.changes.intern(Change(part, old, new, rewritten))
 
-    def recorded(self, before: WorldState) -> int:
-        """The number of the change: another record was saved."""
+    def recorded(self, before: WorldState, *, decided: bool = False) -> int:
+        """The number of the change: another record was saved, by an engine if it was `decided`."""
         loaded = None
         if not self.scope.guards.cas_record:
             loaded = LoadedRecord(before.record_id, before.outstanding, before.declared)
-        return self.changes.intern(Change(RECORD, loaded=loaded))
+        return self.changes.intern(Change(RECORD, loaded=loaded, decided=decided and self.scope.drafts))
 
     # What other engines make of it.
 
@@ -136,8 +136,25 @@ class StateSpace:
         found = self._known.get((engine, change))
         if found is None:
             made = self._affected(self.engines.values[engine], self.changes.values[change])
+            made = [lagging for one in made for lagging in self.lagging(one, change)]
             found = self._known[engine, change] = tuple(dict.fromkeys(self.engines.intern(one) for one in made))
         return found
+
+    def lagging(self, engine: EngineState, number: int) -> list[EngineState]:
+        """What may become of the engine's cache by this change: it stays as it is, or catches up until just before."""
+        cache, change = engine.cache, self.changes.values[number]
+        if cache is None or change is None:
+            return [engine]
+        if change.decided:
+            kept = tuple(one and one._replace(outstanding=None) for one in cache)
+            return [engine._replace(cache=None if self.scope.guards.drafts_are_followed else kept)]
+        if change.before is None:
+            return [engine]
+        at = change.part
+        shown = [one for one in (cache[at], change.before) if one and one.value is not None]
+        aged = [one._replace(fresh=one.fresh & ~change.rewritten) for one in shown]
+        parts = [None if one == change.after else one for one in aged]
+        return [engine._replace(cache=(*cache[:at], one, *cache[at + 1 :])) for one in parts] or [engine]
 
     def _affected(self, engine: EngineState, change: Change | None) -> list[EngineState]:
         assert change is not None  # number 0 is noticed by nobody

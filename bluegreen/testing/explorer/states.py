@@ -95,7 +95,8 @@ class EngineState(NamedTuple):
 
     `age` is how long its process has lived, in seconds; `tasks` are its measurements and hooks. `observed` are the
     parts of a look that were read and have changed since (a part that has not changed reads now as it did then);
-    `pending` is what it is about to do. It never has both.
+    `pending` is what it is about to do. It never has both. `cache` has the parts that a followed cache may still show
+    though they have changed; None: it has no such cache.
     """
 
     age: float
@@ -103,13 +104,14 @@ class EngineState(NamedTuple):
     observed: tuple[ObservedPart | None, ...] | None = None
     pending: tuple[PendingAction, ...] = ()
     loaded: LoadedRecord | None = None
+    cache: tuple[ObservedPart | None, ...] | None = None
 
 
 class Change(NamedTuple):
     """A change, as far as another engine may notice: it may have read `part` just before.
 
     `rewritten` are the bits of that part's objects whose tokens changed. A part of -1: the record changed, from
-    `loaded`. A part of -2: time passed, `seconds` of it.
+    `loaded`; by a person, unless it was `decided`. A part of -2: time passed, `seconds` of it.
     """
 
     part: int
@@ -118,6 +120,7 @@ class Change(NamedTuple):
     rewritten: int = 0
     loaded: LoadedRecord | None = None
     seconds: float = 0.0
+    decided: bool = False
 
 
 RECORD, TIME = -1, -2

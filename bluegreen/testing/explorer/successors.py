@@ -13,6 +13,7 @@ from attrs import frozen
 
 from bluegreen.record import Healthy
 from bluegreen.testing.explorer.bounds import Scope
+from bluegreen.testing.explorer.draft_transitions import DraftTransitions
 from bluegreen.testing.explorer.engine_transitions import EngineTransitions
 from bluegreen.testing.explorer.environment_transitions import EnvironmentTransitions
 from bluegreen.testing.explorer.liveness import LivenessCheck
@@ -40,6 +41,8 @@ class StateGraph:
         self.scope = scope
         self.space = StateSpace(scope)
         self._engine_transitions = EngineTransitions(self.space)
+        self._searched = DraftTransitions(self.space) if scope.drafts else self._engine_transitions
+        """Who is left alone looks live sooner or later."""
         self._environment = EnvironmentTransitions(self.space, self._engine_transitions)
         good = [number for number, answer in enumerate(scope.answers, 1) if answer is True] or [1]
         bad = [number for number, answer in enumerate(scope.answers, 1) if answer is False] or good
@@ -114,7 +117,7 @@ class StateGraph:
         return steps
 
     def _expand_engine(self, world: int, engine: int) -> tuple[WorldTransition, ...]:
-        steps = self._by_engine[world, engine] = self._engine_transitions.steps(world, engine)
+        steps = self._by_engine[world, engine] = self._searched.steps(world, engine)
         return steps
 
     def _pay(self, budget: int, cost: int) -> int:

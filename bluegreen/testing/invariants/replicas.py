@@ -35,7 +35,8 @@ def what_is_needed_keeps_running(facts: Facts) -> Iterator[Broken]:
             emptied.pop(action.revision, None)
         elif isinstance(action, Point) and is_active_point(action) and action.revision in emptied:
             what = f"{landed.turn.who} pointed layer {action.layer} at {action.revision}"
-            if not truth.replicas(action.revision):
+            moved = landed.before.layers[action.layer].active != action.revision  # else it only ends another write
+            if moved and not truth.replicas(action.revision):
                 yield Broken(landed.number, f"{what}, which was scaled down at moment {emptied[action.revision]}")
     for turn in facts.turns:
         yield from _not_restored(turn)
