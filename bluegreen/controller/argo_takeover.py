@@ -20,7 +20,7 @@ from bluegreen.commands import noted
 from bluegreen.controller.status import RECORD
 from bluegreen.controller.status.client_requests import BLUE_GREEN
 from bluegreen.controller.status.parser import conditions_in, parse_time, status_in
-from bluegreen.controller.status.phase import TIMED_OUT
+from bluegreen.controller.status.phase import FROZEN, TIMED_OUT
 from bluegreen.decide.gates import gates_of
 from bluegreen.gates import PROMOTION, Stage
 from bluegreen.record import (
@@ -115,12 +115,14 @@ class _ArgoStatus:
             return Healthy(self.current, self.now)
         if aborted_at := self.status.get("abortedAt"):
             return Degraded(self.current, parse_time(aborted_at, self.now), Reason.ABORTED, why or "aborted")
+        since = parse_time(progress.get("lastTransitionTime"), self.now)
+        if progress.get("reason") == FROZEN:  # our own status, whose record was lost
+            return Degraded(self.current, since, Reason.FROZEN, why, why)
         if self.active == self.current:
             if self._inconclusive_run(POST_ANALYSIS) is None:
                 return Promoting(self.current, self.now)
             return Promoting(self.current, self.now, reason=PauseReason.INCONCLUSIVE, gate=POST_ANALYSIS)
         if progress.get("reason") == TIMED_OUT:
-            since = parse_time(progress.get("lastTransitionTime"), self.now)
             return Degraded(self.current, since, Reason.PROGRESS_DEADLINE, why, why)
         return self._paused() or Progressing(self.current, self.now)
 

@@ -57,7 +57,7 @@ class ReleasedService(ReleasedObject):
 
     def __init__(self, key: ObjectKey, shared: Dependencies) -> None:
         super().__init__(key, shared)
-        self._live: frozenset[str] = frozenset()
+        self._live: tuple[str, ...] = ()
         """The revisions of its Rollout that had live traffic when that was last seen; empty when it never was."""
 
     async def reconcile(self) -> float | None:
@@ -121,12 +121,12 @@ class ReleasedService(ReleasedObject):
         has never had live traffic; None when it would not."""
         selector = {key: one for key, one in (service["spec"].get("selector") or {}).items() if key != HASH_LABEL}
         pinned, own = _revision(service), [one for one in rollouts if one["metadata"]["name"] == owner]
-        self._live = frozenset[str]().union(*map(_live_revisions, own)) or self._live
+        self._live = _live_revisions(*own) or self._live
         if not pinned or not selector or (self._live and pinned not in self._live):
             return None
-        live = self._live.union(*map(_live_revisions, rollouts))
+        live = {pinned, *self._live, *_live_revisions(*rollouts)}
         pods = await self._pods(selector)
-        others = [one for one in pods if labels_of(one)[HASH_LABEL] not in {pinned, *live}]
+        others = [one for one in pods if labels_of(one)[HASH_LABEL] not in live]
         if not others or not any(ready_since(one) for one in pods if labels_of(one)[HASH_LABEL] == pinned):
             return None
         driven = any("deletionTimestamp" not in one["metadata"] for one in own)
@@ -183,8 +183,9 @@ def _revision(service: Object) -> str:
     return str((service["spec"].get("selector") or {}).get(HASH_LABEL, ""))
 
 
-def _live_revisions(declared: Object) -> frozenset[str]:
+def _live_revisions(*declared: Object) -> tuple[str, ...]:
     """The revisions that have had live traffic, by the status of their Rollout: the stable one, and the active one."""
-    status = status_in(declared)
-    found = status.get("stableRS"), (status.get("blueGreen") or {}).get("activeSelector")
-    return frozenset(one for one in found if one)
+    found = set[str | None]()
+    for status in map(status_in, declared):
+        found |= {status.get("stableRS"), (status.get("blueGreen") or {}).get("activeSelector")}
+    return tuple(filter(None, found))

@@ -57,6 +57,8 @@ class StatusRecords:
         self._snapshot: Snapshot | None = None
         self._object: Object = {}
         """The object as it was last read or written."""
+        self._rested = "", ""
+        """Its version and the text of its record, in its place while it rests."""
         self._parsed: tuple[str, Record | None] = "", None
         """The last text of a record that was read or written, and that record."""
         self._offered: tuple[Object, Stored] | None = None
@@ -74,7 +76,7 @@ class StatusRecords:
     @property
     def version(self) -> str:
         """The object's version as it was last read or written; empty before that."""
-        return str(self._object["metadata"]["resourceVersion"]) if self._object else ""
+        return str(self._object["metadata"]["resourceVersion"]) if self._object else self._rested[0]
 
     @property
     def status_is_stale(self) -> bool:
@@ -84,7 +86,7 @@ class StatusRecords:
     @property
     def text(self) -> str:
         """The record as the object has it, in the version that was last read or written."""
-        return record_text(self._object) if self._object else ""
+        return record_text(self._object) if self._object else self._rested[1]
 
     def offer(self, one: Object, stored: Stored) -> None:
         """The next `load` returns what was read of this version of the object, from a cache. What is decided on it is
@@ -104,9 +106,7 @@ class StatusRecords:
     def rest(self) -> None:
         """Frees the memory of all that is had again by reading the object: thousands rest at a time."""
         self._parsed, self._snapshot = ("", None), None
-        if self._object:
-            conditions = [{"type": RECORD, "message": self.text}]
-            self._object = {"metadata": {"resourceVersion": self.version}, "status": {"conditions": conditions}}
+        self._rested, self._object = (self.version, self.text), {}
 
     async def load(self) -> Stored:
         offered, self._offered = self._offered, None

@@ -100,3 +100,21 @@ def test_an_account_that_may_not_write_them_releases_as_well(monkeypatch: pytest
         assert process.api.calls == calls
 
     play(scene)
+
+
+def test_a_deadline_that_is_over_is_not_written() -> None:
+    async def scene(server: Server, team: Team, process: Process) -> None:
+        await asyncio.sleep(30)
+        old = f"{NAME}-{team.shows(NAME)}"
+        team.release(NAME)
+        await asyncio.sleep(60)
+        await process.kill()
+        server.patch(REPLICA_SET, NAME, old, {"metadata": {"annotations": {"scale-down-deadline": None}}})
+        await asyncio.sleep(600)
+        successor = Process.start(server)
+        await asyncio.sleep(20)
+        assert server.get(REPLICA_SET, NAME, old)["spec"]["replicas"], "a new process lives through a delay first"
+        assert "scale-down-deadline" not in notes(server, REPLICA_SET, old)
+        await successor.kill()
+
+    play(scene)

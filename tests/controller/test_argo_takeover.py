@@ -212,6 +212,12 @@ def test_an_abort_that_argo_did_not_finish_is_finished() -> None:
     assert play.live() == {"edge": V1}
 
 
+def test_a_frozen_release_whose_record_was_lost_stays_frozen() -> None:
+    play = left(cut_over(), V2, active=V2, reason="RolloutFrozen")
+    play.go(1000)
+    assert (play.reason, play.live(), play.wanted()) == (Reason.FROZEN, {"edge": V2}, {V1: 2, V2: 2})
+
+
 # What was asked of Argo's controller at the last moment.
 
 

@@ -11,7 +11,8 @@ from bluegreen.backends.kubernetes.kinds import REPLICA_SET, ROLLOUT
 from bluegreen.controller.observability.event_recorder import EventRecorder
 from bluegreen.controller.observability.rollout_events import RolloutEvent
 from bluegreen.controller.workqueue import WorkQueue
-from bluegreen.controller.write_pace import COUNTS_S, YIELD_S
+from bluegreen.controller.write_pace import COUNTS_S, YIELD_S, WritePace
+from bluegreen.engine.clock import Clock
 from bluegreen.testing import virtual_time
 from tests.controller.simulated.life import Process, Team
 from tests.controller.simulated.server import Server
@@ -43,6 +44,19 @@ def test_annotations_wait_while_the_queue_is_behind_but_no_release_does_and_not_
         assert "scale-down-deadline" in notes(server, REPLICA_SET, f"{NAME}-{old}")
 
     play(scene)
+
+
+def test_a_write_that_yields_is_asked_about_seldom_and_no_later_than_it_is_due() -> None:
+    async def run() -> list[float]:
+        pace, waits_s = WritePace(Clock(), busy=lambda: True), list[float]()
+        pace.yields()
+        await asyncio.sleep(1)
+        while pace.yields():
+            waits_s.append(pace.again_s)
+            await asyncio.sleep(waits_s[-1])
+        return waits_s
+
+    assert virtual_time.run(run()) == pytest.approx([YIELD_S / 2, YIELD_S / 2 - 1])
 
 
 def test_events_are_written_fifty_a_second_one_after_the_other() -> None:

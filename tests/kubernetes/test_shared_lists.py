@@ -8,8 +8,9 @@ from typing import Any
 
 import pytest
 
+from bluegreen.backends.kubernetes.api import Api
 from bluegreen.backends.kubernetes.flow_control import urgent
-from bluegreen.backends.kubernetes.kinds import REPLICA_SET
+from bluegreen.backends.kubernetes.kinds import CONFIG_MAP, REPLICA_SET
 from bluegreen.backends.kubernetes.request_info import ApiRequest
 from bluegreen.backends.kubernetes.shared_lists import GATHER_S, VALUES_MAX, SharedLists
 from bluegreen.errors import BackendError
@@ -111,3 +112,24 @@ async def test_who_stops_waiting_takes_nobody_along(api: Slow) -> None:
         one.cancel()
     assert await last == ["mine"]
     assert api.selectors == ["owner=a", "owner in (b,c)"]
+
+
+@pytest.mark.real
+@pytest.mark.cluster
+async def test_a_real_server_takes_the_longest_shared_selector(
+    api: Api, namespace: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    owners = [f"{number:063}" for number in range(1 + VALUES_MAX)]
+    for owner in (*owners, "another"):
+        await api.create(CONFIG_MAP, namespace, {"metadata": {"name": owner, "labels": {"owner": owner}}})
+    lists, selectors, listed = SharedLists(), list[str](), api.list
+
+    async def noted(*where: Any, labels: str) -> Any:
+        selectors.append(labels)
+        return await listed(*where, labels=labels)
+
+    monkeypatch.setattr(api, "list", noted)
+    answers = await asyncio.gather(*(lists.labelled(api, CONFIG_MAP, namespace, "owner", one) for one in owners))
+    await lists.close()
+    assert [[one["metadata"]["name"] for one in found] for found, _ in answers] == [[one] for one in owners]
+    assert len(selectors) == 2

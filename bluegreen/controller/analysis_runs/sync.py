@@ -178,7 +178,7 @@ class AnalysisRunClient:
     def __init__(self, api: Api, cache: CachedClient) -> None:
         self._api, self._cache = api, cache
         self._written: dict[str, Object] = {}
-        self._deleted: set[str] = set()
+        self._deleted: tuple[str, ...] = ()
 
     async def owned_by(self, declared: Object) -> dict[str, Object]:
         """Those that the Rollout object owns, by name."""
@@ -190,7 +190,7 @@ class AnalysisRunClient:
         self._written = {
             name: one for name, one in self._written.items() if is_newer(one["metadata"]["resourceVersion"], version)
         }
-        self._deleted &= {one["metadata"]["uid"] for one in there.values()}
+        self._deleted = tuple({one["metadata"]["uid"] for one in there.values()}.intersection(self._deleted))
         there |= self._written
         return {name: one for name, one in there.items() if one["metadata"]["uid"] not in self._deleted}
 
@@ -215,7 +215,7 @@ class AnalysisRunClient:
         metadata = one["metadata"]
         with suppress(NotFound):
             await self._api.delete(ANALYSIS_RUN, metadata["namespace"], metadata["name"])
-        self._deleted.add(metadata["uid"])
+        self._deleted += (metadata["uid"],)
 
 
 def beyond_history(rollout: Rollout, runs: Iterable[Object], revisions: Collection[str]) -> Iterator[Object]:

@@ -15,6 +15,7 @@ from bluegreen.spec import Rollout
 ABORTED: Final = "RolloutAborted"
 """Argo's reason for a Degraded rollout whose attempt is over, whatever ended it."""
 TIMED_OUT: Final = "ProgressDeadlineExceeded"
+FROZEN: Final = "RolloutFrozen"
 PAUSED: Final = "RolloutPaused"
 RETRIED: Final = "RolloutRetry"
 AVAILABLE: Final = "NewReplicaSetAvailable"
@@ -70,7 +71,7 @@ def phase_status(
 
 def _degraded(phase: Degraded) -> PhaseStatus:
     detail = phase.message or phase.why
-    reasons = {Reason.PROGRESS_DEADLINE: TIMED_OUT, Reason.FROZEN: "RolloutFrozen", Reason.BACKEND: str(Reason.BACKEND)}
+    reasons = {Reason.PROGRESS_DEADLINE: TIMED_OUT, Reason.FROZEN: FROZEN, Reason.BACKEND: str(Reason.BACKEND)}
     reason = reasons.get(phase.reason, ABORTED)
     return PhaseStatus(ArgoPhase.DEGRADED, f"{reason}: {detail}", reason, detail)
 
