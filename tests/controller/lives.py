@@ -71,9 +71,9 @@ def lives(draw: st.DrawFn) -> Life:
 
 
 @st.composite
-def endings(draw: st.DrawFn) -> Play:
-    """Where one life has come to."""
-    return _lived(draw)[0]
+def lives_and_endings(draw: st.DrawFn) -> tuple[Play, Life]:
+    """Where one life has come to, and how."""
+    return _lived(draw)
 
 
 def _lived(draw: st.DrawFn) -> tuple[Play, Life]:

@@ -23,7 +23,7 @@ from bluegreen.record import Degraded, PauseReason, Reason
 from bluegreen.snapshot import EVERYTHING
 from bluegreen.spec import Hook, HookPoint
 from bluegreen.spec.check import PRE_ANALYSIS
-from tests.controller.lives import Life, endings, lives
+from tests.controller.lives import Life, lives, lives_and_endings
 from tests.controller.objects import argo_points, declared, status_now, stored
 from tests.support.analyses import analysis, answer, metric
 from tests.support.worlds import V1, V2, V3, Play, healthy, released
@@ -261,10 +261,14 @@ def test_the_record_is_out_of_date_once_argos_controller_has_done_something() ->
 
 
 @pytest.mark.property
-@given(endings())
-def test_without_its_record_a_rollout_moves_no_traffic_that_it_would_not_move_with_it(play: Play) -> None:
-    new = record_from_argo(declared(play.rollout, status_now(play)), play.rollout, play.now)
-    if new is not None:
+@given(lives_and_endings())
+def test_without_its_record_a_rollout_moves_no_traffic_that_it_would_not_move_with_it(lived: tuple[Play, Life]) -> None:
+    play, body = lived[0], declared(lived[0].rollout)
+    for one in lived[1]:  # a status keeps what it said of a layer that cannot be seen now
+        body = stored(body, one.rollout, one.record, one.snapshot, one.now)
+    new = record_from_argo(declared(play.rollout, status_now(play, body)), play.rollout, play.now)
+    retried = play.memory.request and play.memory.request.what == "retry"  # only the record knows what that waits for
+    if new is not None and not retried:
         look = play.look()
         known, adopting = (decide(play.rollout, record, look, play.now).actions for record in (play.memory, new))
         assert {one for one in adopting if isinstance(one, Point)} <= {one for one in known if isinstance(one, Point)}
