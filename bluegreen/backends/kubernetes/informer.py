@@ -22,6 +22,7 @@ from typing import Any, Final, TypeAlias
 from bluegreen.backends.kubernetes.api import Api
 from bluegreen.backends.kubernetes.informer_entry import INDEXED_LABELS, CachedObject, is_newer
 from bluegreen.backends.kubernetes.kinds import HASH_LABEL, POD, Kind, Object, labels_of
+from bluegreen.backends.kubernetes.label_index import LabelIndex
 from bluegreen.backends.kubernetes.label_selector import Term, parse_selector
 from bluegreen.backends.kubernetes.reflector import reflect
 from bluegreen.backends.kubernetes.shared_lists import SharedLists
@@ -68,7 +69,7 @@ class Informer:
         self._heard = heard
         self._label = INDEXED_LABELS.get(kind)
         self._objects: dict[str, dict[str, CachedObject]] = {}
-        self._labelled: dict[tuple[str, str], dict[str, CachedObject]] = {}
+        self._labelled = LabelIndex()
         self._left: deque[tuple[float, str, Collection[Mark]]] = deque()
         """Changes that today's objects do not show: when, in which resourceVersion, and their marks."""
         self._waiting: dict[Mark, dict[_Waiter, str]] = {}
@@ -105,7 +106,7 @@ class Informer:
     def has_strays(self, namespace: str, labels: Mapping[str, str]) -> bool:
         """Whether there may be objects with these labels that lack the one by which objects are found."""
         pairs = [f"{json.dumps(key)}:{json.dumps(value)}" for key, value in labels.items()]
-        return any(all(pair in one.text for pair in pairs) for one in self._labelled.get((namespace, ""), {}).values())
+        return any(all(pair in one.text for pair in pairs) for one in self._labelled.of(namespace, ""))
 
     def answered(self, one: Object) -> None:
         """A live answer has shown this object."""
@@ -173,13 +174,10 @@ class Informer:
         self._unseen.arrived((one.namespace, one.name), version)
         before = self._objects.get(one.namespace, {}).pop(one.name, None)
         if before is not None:
-            same = self._labelled[before.namespace, before.label or ""]
-            del same[before.name]
-            if not same:
-                del self._labelled[before.namespace, before.label or ""]
+            self._labelled.remove(before)
         if what != "DELETED":
             self._objects.setdefault(one.namespace, {})[one.name] = one
-            self._labelled.setdefault((one.namespace, one.label or ""), {})[one.name] = one
+            self._labelled.add(one)
         labels = {entry.label for entry in (before, one) if entry and entry.label is not None}
         by_label = (self._mark(one.namespace, f"={label}") for label in labels)
         marks = [self.mark(one.namespace, one.name), self._mark(one.namespace, ""), *by_label]
@@ -224,7 +222,7 @@ class Informer:
         values = self._values(selector)
         if values is None:
             return list(self._objects.get(namespace, {}).values())
-        return [one for value in sorted(values) for one in self._labelled.get((namespace, value), {}).values()]
+        return [one for value in sorted(values) for one in self._labelled.of(namespace, value)]
 
     def _values(self, selector: tuple[Term, ...]) -> frozenset[str] | None:
         """What the indexed label may be; None when the selector does not say."""
