@@ -201,9 +201,21 @@ async def _watch(api: Api, kind: Kind, namespace: str, seen: Witness) -> None:
             await asyncio.sleep(0.1)  # the server is being killed
 
 
+async def _listed(api: Api, kind: Kind, namespace: str) -> list[Object]:
+    """A server that has just started may take longer for its first answer about a kind than one call waits."""
+    async with asyncio.timeout(60):
+        while True:
+            try:
+                return (await api.list(kind, namespace))[0]
+            except BackendError as error:
+                if error.permanent:
+                    raise
+                await asyncio.sleep(0.1)
+
+
 async def _all_heard(api: Api, namespace: str, seen: Witness) -> None:
     for kind in KINDS:
-        found, _ = await api.list(kind, namespace)
+        found = await _listed(api, kind, namespace)
 
         async def heard(kind: Kind = kind, found: Collection[Object] = found) -> bool:
             return all(seen.knows(kind, body) for body in found)
