@@ -12,7 +12,7 @@ class LabelIndex:
 
     def __init__(self) -> None:
         self._objects: dict[tuple[str, str], CachedObject | dict[str, CachedObject]] = {}
-        """By namespace and value. Most have one object, which is kept without a dict: each rollout has several."""
+        """By namespace and value. Most have one object, which is kept without a dict: there are thousands."""
 
     def of(self, namespace: str, value: str) -> Iterable[CachedObject]:
         """The objects with this value, in the order in which they were added."""

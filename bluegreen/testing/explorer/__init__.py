@@ -32,9 +32,10 @@ after (`given_up` says how often). A save that is refused needs no step: the eng
 not looked yet is a state of its own already.
 
 What it leaves out: a save that is stored and whose reply is lost, and an action that is dropped for it was not begun in
-time (a crash between the two is there); looks at a cache (only with `drafts`); clocks that jump; layers that
-have yet to drain; slots that show something foreign; outsiders who edit the preview, add replicas or delete the record;
-people who pause, resume, scale or approve; and, of an analysis, all but what it comes to. Simulations do most of these.
+time (a crash between the two is there); looks at a cache (only with `drafts` or `Guards.caches`); clocks that
+jump; layers that have yet to drain; slots that show something foreign; outsiders who edit the preview, add replicas or
+delete the record; people who pause, resume, scale or approve; and, of an analysis, all but what it comes to.
+Simulations do most of these.
 """
 
 from __future__ import annotations
