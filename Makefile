@@ -50,13 +50,13 @@ programs: $(READY) ## build what the test cluster consists of: some minutes of G
 
 cluster: programs ## the tests on a real Kubernetes and Istio, as root
 	@echo "== tests on a real cluster"
-	@$(BIN)/python -m tests.cluster lend $(PYTEST) -n 6 -m "cluster and not alone" $(addprefix tests/,cluster kubernetes controller compat)
+	@$(BIN)/python -m tests.cluster lend $(PYTEST) -n 6 -m "cluster and not alone" $(addprefix tests/,cluster backends/kubernetes controller compat)
 	@$(BIN)/python -m tests.cluster lend $(PYTEST) -n 2 -m alone tests/controller
 
 oldest: programs ## the same on Kubernetes 1.22, as root: its programs come from conda-forge, by micromamba
 	@[ -d .venv/oldest ] || micromamba create --yes --quiet --prefix $(CURDIR)/.venv/oldest --channel conda-forge kubernetes-server=1.22
 	@KUBEBUILDER_ASSETS=$(CURDIR)/.venv/oldest/bin $(BIN)/python -m tests.cluster lend $(PYTEST) -n 6 \
-	  -m "cluster and not (alone or recent)" $(addprefix tests/,kubernetes controller compat)
+	  -m "cluster and not (alone or recent)" $(addprefix tests/,backends/kubernetes controller compat)
 
 argo-tests: programs ## Argo's own end-to-end tests with this controller, as root: some minutes, and more to build them once
 	@$(BIN)/python -m tests.cluster lend $(BIN)/python -m tests.controller.argo_tests $(TESTS)

@@ -6,11 +6,11 @@ import time
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 
-from bluegreen.analysis import About, advance, compare, definition_of
-from bluegreen.conditions import compiled
-from bluegreen.runs import AnalysisRun
-from bluegreen.snapshot import Outcome
-from bluegreen.spec import Analysis, Comparison, Metric, RevisionId
+from bluegreen.core.analysis import About, advance, compare, definition_of
+from bluegreen.core.conditions import compiled
+from bluegreen.core.runs import AnalysisRun
+from bluegreen.core.snapshot import Outcome
+from bluegreen.core.spec import Analysis, Comparison, Metric, RevisionId
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 ABOUT = About(RevisionId("new"), RevisionId("old"))

@@ -16,9 +16,9 @@ from benchmarks.crowds import all_are, by_turns, insist
 from bluegreen import Engine, Healthy, Paused, Rollout
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes import Connection
-from bluegreen.backends.kubernetes.kinds import CONFIG_MAP, DEPLOYMENT, SERVICE
+from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, DEPLOYMENT, SERVICE
+from bluegreen.core.spec import BlueGreen, RolloutPolicy
 from bluegreen.engine.events import Acted, Event
-from bluegreen.spec import BlueGreen, RolloutPolicy
 from tests.cluster.cluster import Cluster
 from tests.cluster.control_plane import control_plane
 from tests.cluster.network import new_network

@@ -18,14 +18,14 @@ from tempfile import TemporaryDirectory
 from time import monotonic
 from typing import Any, Final
 
-from bluegreen.backends.kubernetes.api import Api, connect
-from bluegreen.backends.kubernetes.kinds import DEPLOYMENT, INSTANCE, ROLLOUT, SERVICE
+from bluegreen.backends.kubernetes.client.api import Api, connect
+from bluegreen.backends.kubernetes.client.kinds import DEPLOYMENT, INSTANCE, ROLLOUT, SERVICE
 from bluegreen.controller.install import ours
 from tests.cluster.cluster import Cluster
 from tests.cluster.control_plane import control_plane
 from tests.cluster.network import Network, new_network
 from tests.cluster.process import Processes
-from tests.controller.argo import argo
+from tests.controller.argo.program import argo
 from tests.controller.plugin import ARGO, Command
 from tests.controller.program import bluegreen
 from tests.controller.shop import template

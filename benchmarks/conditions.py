@@ -7,8 +7,8 @@ from collections.abc import Callable
 
 from cel_expr_python import cel  # type: ignore[import-untyped]
 
-from bluegreen.conditions import VARIABLES, CelEngine
-from bluegreen.spec import JSON
+from bluegreen.core.conditions import VARIABLES, CelEngine
+from bluegreen.core.spec import JSON
 
 SECONDS = 0.5
 CASES: dict[str, JSON] = {

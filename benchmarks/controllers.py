@@ -14,8 +14,8 @@ from benchmarks.programs import Program, bluegreen
 from benchmarks.rollout_objects import all_reach, deploy, promotions, release
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes import Connection
-from bluegreen.backends.kubernetes.api import Api
-from bluegreen.backends.kubernetes.kinds import ENDPOINT_SLICE, REPLICA_SET, ROLLOUT, SERVICE, Object
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import ENDPOINT_SLICE, REPLICA_SET, ROLLOUT, SERVICE, Object
 from bluegreen.controller.install import ours
 from tests.cluster.control_plane import ControlPlane, control_plane
 from tests.cluster.network import new_network

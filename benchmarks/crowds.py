@@ -8,9 +8,9 @@ from collections.abc import Awaitable, Callable, Iterable
 from contextlib import aclosing, suppress
 from typing import Any, Final
 
-from bluegreen.backends.kubernetes.api import Api
-from bluegreen.backends.kubernetes.api_errors import AlreadyExists
-from bluegreen.backends.kubernetes.kinds import Kind
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import AlreadyExists
+from bluegreen.backends.kubernetes.client.kinds import Kind
 from bluegreen.errors import BackendError, PermanentBackendError
 
 AT_A_TIME: Final = 10

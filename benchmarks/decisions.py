@@ -8,8 +8,8 @@ from datetime import UTC, datetime, timedelta
 
 from bluegreen import Record, Rollout, RouterState, Snapshot, Target, decide
 from bluegreen.codec import dump_record
-from bluegreen.snapshot import LayerSeen, Observed, RevisionState, WorkloadsState
-from bluegreen.spec import BlueGreen, RevisionId
+from bluegreen.core.snapshot import LayerSeen, Observed, RevisionState, WorkloadsState
+from bluegreen.core.spec import BlueGreen, RevisionId
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 OLD, NEW = RevisionId("old"), RevisionId("new")

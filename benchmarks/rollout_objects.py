@@ -9,8 +9,8 @@ from typing import Any, Final
 from attrs import field, frozen
 
 from benchmarks.crowds import all_are, insist
-from bluegreen.backends.kubernetes.api import Api
-from bluegreen.backends.kubernetes.kinds import HASH_LABEL, ROLLOUT, SERVICE, Object
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, ROLLOUT, SERVICE, Object
 
 PROMOTIONS: Final = 30
 THINKS_S: Final = 0.5

@@ -8,7 +8,7 @@ import tracemalloc
 
 from bluegreen import Backend, Engine, Rollout
 from bluegreen.backends import memory
-from bluegreen.spec import BlueGreen
+from bluegreen.core.spec import BlueGreen
 
 COUNT, AT_ONCE, WEIGHED = 10_000, 100, 1_000
 

@@ -9,8 +9,8 @@ from typing import Any, Final
 
 from benchmarks.programs import bluegreen
 from bluegreen.backends import kubernetes
-from bluegreen.backends.kubernetes.api import Api
-from bluegreen.backends.kubernetes.kinds import HASH_LABEL, ROLLOUT, SERVICE, Object
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, ROLLOUT, SERVICE, Object
 from bluegreen.controller.install import ours
 from tests.cluster.control_plane import control_plane
 from tests.cluster.network import new_network

@@ -22,9 +22,9 @@ from attrs import asdict, define, field
 
 from bluegreen import Engine, Healthy, Rollout
 from bluegreen.backends import local
-from bluegreen.backends.local.caddy import binary
-from bluegreen.spec import JSON, BlueGreen, LocalSpec, RolloutPolicy
-from tests.local.support import APP
+from bluegreen.backends.local.proxy.caddy import binary
+from bluegreen.core.spec import JSON, BlueGreen, LocalSpec, RolloutPolicy
+from tests.backends.local.support import APP
 from tests.metrics.servers.running import free_port
 from tests.support.load import Load, load
 

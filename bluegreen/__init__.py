@@ -19,15 +19,15 @@ from typing import TYPE_CHECKING, Any
 from bluegreen import deprecated_names
 
 if TYPE_CHECKING:
-    from bluegreen.decide import Decision, decide
+    from bluegreen.core.decide import Decision, decide
+    from bluegreen.core.gates import Gate
+    from bluegreen.core.record import Degraded, Healthy, Paused, Phase, Progressing, Promoting, Record
+    from bluegreen.core.snapshot import RouterState, Slot, Snapshot, Target
+    from bluegreen.core.spec import RevisionId, Rollout
     from bluegreen.engine import Engine, release
-    from bluegreen.gates import Gate
     from bluegreen.manifests import load_all
     from bluegreen.manifests import load_path as load
     from bluegreen.ports import Backend, Records, Router, Workloads
-    from bluegreen.record import Degraded, Healthy, Paused, Phase, Progressing, Promoting, Record
-    from bluegreen.snapshot import RouterState, Slot, Snapshot, Target
-    from bluegreen.spec import RevisionId, Rollout
 
 __all__ = [
     "Backend",
@@ -57,24 +57,25 @@ __all__ = [
 ]
 
 _MODULES = {
-    "decide": ("Decision", "decide"),
+    "core.decide": ("Decision", "decide"),
     "engine": ("Engine", "release"),
-    "gates": ("Gate",),
+    "core.gates": ("Gate",),
     "manifests": ("load", "load_all"),
     "ports": ("Backend", "Records", "Router", "Workloads"),
-    "record": ("Degraded", "Healthy", "Paused", "Phase", "Progressing", "Promoting", "Record"),
-    "snapshot": ("RouterState", "Slot", "Snapshot", "Target"),
-    "spec": ("RevisionId", "Rollout"),
+    "core.record": ("Degraded", "Healthy", "Paused", "Phase", "Progressing", "Promoting", "Record"),
+    "core.snapshot": ("RouterState", "Slot", "Snapshot", "Target"),
+    "core.spec": ("RevisionId", "Rollout"),
 }
 _PLACES = {name: module for module, names in _MODULES.items() for name in names}
 _OWN_NAMES = {"load": "load_path"}
 
 deprecated_names.install()
+_deprecated = deprecated_names.attributes(__name__)
 
 
 def __getattr__(name: str) -> Any:
     if name not in _PLACES:
-        raise AttributeError(f"module 'bluegreen' has no attribute {name!r}")
+        return _deprecated(name)
     value = getattr(import_module(f"bluegreen.{_PLACES[name]}"), _OWN_NAMES.get(name, name))
     if name != "decide":
         globals()[name] = value
@@ -86,7 +87,7 @@ def __dir__() -> list[str]:
 
 
 class _Package(ModuleType):
-    """Here `decide` is the function: importing the module of that name would put the module in its place."""
+    """Keeps `decide` the function. Importing the old module path `bluegreen.decide` would otherwise replace it."""
 
     @property
     def decide(self) -> Any:

@@ -17,11 +17,11 @@ from typing import TYPE_CHECKING, Any, Final, cast, get_origin
 
 from attrs import evolve, has, resolve_types
 
+from bluegreen.core.gates import Gate
+from bluegreen.core.record import SCHEMA, Healthy, Paused, Phase, Promoting, Record
+from bluegreen.core.spec import Rollout
 from bluegreen.errors import RecordDamaged, RecordFromTheFuture, SpecError
-from bluegreen.gate_plugins import gates_of_policy
-from bluegreen.gates import Gate
-from bluegreen.record import SCHEMA, Healthy, Paused, Phase, Promoting, Record
-from bluegreen.spec import Rollout
+from bluegreen.plugins import gates_of_policy
 
 _DEPTH_MAX: Final = 150
 """Manifests and measurements are bounded further below."""

@@ -11,7 +11,8 @@ Every error of ours is a `BluegreenError`. The branch says who has to act:
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from difflib import get_close_matches
 
 from attrs import frozen
 
@@ -159,3 +160,18 @@ def is_unexpected(error: Exception) -> bool:
 def is_permanent(error: Exception) -> bool:
     """Trying again is useless until a person acts. An exception that does not say so may pass."""
     return bool(getattr(error, "permanent", False))
+
+
+def nearest(word: str, known: Mapping[str, object]) -> str:
+    """The known word that was most likely meant, or empty."""
+    if len(word) > 64:
+        return ""
+    lower = {name.lower(): name for name in known}
+    near = get_close_matches(word.lower(), lower, n=1, cutoff=0.75)
+    return lower[near[0]] if near else ""
+
+
+def did_you_mean(word: str, known: Mapping[str, object], otherwise: str = "") -> str:
+    """A remedy: the nearest known word, or what to do when there is none."""
+    near = nearest(word, known)
+    return f"did you mean {near}?" if near else otherwise

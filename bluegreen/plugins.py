@@ -7,8 +7,9 @@ from inspect import getattr_static, isfunction
 from types import MethodType
 from typing import TYPE_CHECKING, Any
 
-from bluegreen.errors import BluegreenError
-from bluegreen.spec import SecretKeyRef
+from bluegreen.core.gates import Gate
+from bluegreen.core.spec import GateSpec, RolloutPolicy, SecretKeyRef
+from bluegreen.errors import BluegreenError, Problem, SpecError
 
 if TYPE_CHECKING:
     from importlib.metadata import EntryPoint
@@ -67,3 +68,26 @@ def entry_points(*, group: str) -> Iterable[EntryPoint]:
     from importlib import metadata  # it takes long to import, and few commands need it
 
     return metadata.entry_points(group=group)
+
+
+def make_gate(spec: GateSpec) -> Gate:
+    """The gate that a policy names. Raises `SpecError`; its problems' paths begin inside the gate's options."""
+    if spec.kind not in installed(GATES):
+        known = ", ".join(installed(GATES)) or "none"
+        raise SpecError([Problem((), f"no gate is called {spec.kind}", f"installed are: {known}")])
+    try:
+        gate: Gate = find(GATES, spec.kind)(spec.name, spec.options)
+    except NoSuchPlugin as error:
+        raise SpecError([Problem((), str(error), "install what it needs")]) from error
+    except KeyError as error:
+        raise SpecError([Problem((), f"{error.args[0]!r} is missing", "see what this gate takes")]) from error
+    except (TypeError, ValueError) as error:
+        raise SpecError([Problem((), str(error), "see what this gate takes")]) from error
+    if gate.name != spec.name:
+        raise SpecError([Problem((), f"it calls itself {gate.name!r}, not {spec.name!r}", "tell those who made it")])
+    return gate
+
+
+def gates_of_policy(policy: RolloutPolicy) -> tuple[Gate, ...]:
+    """The gates that a policy names, in its order. Raises as `make_gate` does."""
+    return tuple(make_gate(one) for one in policy.declared_gates)

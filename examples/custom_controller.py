@@ -12,9 +12,9 @@ from contextlib import AsyncExitStack, suppress
 
 from bluegreen import Engine
 from bluegreen.backends import kubernetes
-from bluegreen.backends.kubernetes.kinds import Kind, Object
+from bluegreen.backends.kubernetes.client.kinds import Kind, Object
+from bluegreen.core.spec import BlueGreen, Rollout
 from bluegreen.errors import BackendError, RecordConflict
-from bluegreen.spec import BlueGreen, Rollout
 
 SHOP = Kind("example.com/v1", "Shop", "shops")
 

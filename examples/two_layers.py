@@ -16,8 +16,8 @@ from attrs import frozen
 
 from bluegreen import Backend, Engine, Healthy, Paused, RevisionId, RouterState, Slot, Target, load
 from bluegreen.backends import memory
+from bluegreen.core.snapshot import NOTHING, Nothing
 from bluegreen.errors import BackendError, Conflict
-from bluegreen.snapshot import NOTHING, Nothing
 
 
 @asynccontextmanager

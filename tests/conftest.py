@@ -1,6 +1,6 @@
 """How much the property tests try, and what continuous integration does not let pass.
 
-    BLUEGREEN_EXAMPLES=5000 .venv/bin/pytest tests/test_properties_engine.py
+    BLUEGREEN_EXAMPLES=5000 .venv/bin/pytest tests/engine/test_properties_engine.py
 
 tries so many scenarios of each property, for as long as that takes.
 """
@@ -20,7 +20,7 @@ from hypothesis import HealthCheck, settings
 USUAL = 40
 EXAMPLES = int(os.environ.get("BLUEGREEN_EXAMPLES") or USUAL)
 MANY = EXAMPLES > USUAL
-CORES_TESTS = tuple(f"tests/{one}" for one in ("analysis/", "conditions/", "decide/", "test_"))
+CORES_TESTS = tuple(f"tests/{one}" for one in ("core/", "engine/", "manifests/", "backends/memory/", "test_"))
 NOT_THE_CORES = "tests/test_tidy.py"
 IN_CI = os.environ.get("CI") == "true"
 

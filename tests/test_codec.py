@@ -7,14 +7,14 @@ from typing import Any, get_args
 import pytest
 from attrs import evolve, fields
 
-from bluegreen import Record, Rollout, commands
+from bluegreen import Record, Rollout
 from bluegreen.codec import dump_record, dump_rollout, load_record, load_rollout
-from bluegreen.errors import RecordDamaged, RecordFromTheFuture
-from bluegreen.gates import Stage, Yes
-from bluegreen.json_values import encoded
-from bluegreen.record import Phase, Request, Waiver, Write
-from bluegreen.snapshot import Key
-from bluegreen.spec import (
+from bluegreen.core import commands
+from bluegreen.core.gates import Stage, Yes
+from bluegreen.core.json_values import encoded
+from bluegreen.core.record import Phase, Request, Waiver, Write
+from bluegreen.core.snapshot import Key
+from bluegreen.core.spec import (
     Analysis,
     LocalSpec,
     Metric,
@@ -25,6 +25,7 @@ from bluegreen.spec import (
     Service,
     ServicePort,
 )
+from bluegreen.errors import RecordDamaged, RecordFromTheFuture
 from tests.support.worlds import START, V1, V2, Does, Play, Says, healthy, measuring, released, rollout
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from bluegreen import Degraded, errors
-from bluegreen.record import Reason
+from bluegreen.core.record import Reason
 from tests.support.worlds import START, V2
 
 

@@ -8,8 +8,8 @@ import pytest
 from attrs import frozen
 
 from bluegreen import codec
+from bluegreen.core.gates import CannotSay, OnDeadline, Stage, Yes
 from bluegreen.errors import RecordDamaged
-from bluegreen.gates import CannotSay, OnDeadline, Stage, Yes
 from bluegreen.manifests import ManifestError, read_text
 from bluegreen.plugins import GATES
 

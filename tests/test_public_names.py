@@ -59,7 +59,7 @@ def test_a_name_that_is_not_there_is_an_attribute_error() -> None:
 def test_deciding_loads_no_adapter_and_nothing_heavy() -> None:
     program = "import json, sys; from bluegreen import decide; print(json.dumps({'loaded': sorted(sys.modules)}))"
     loaded = fresh(program)["loaded"]
-    assert "bluegreen.decide" in loaded, "the list is that of the new interpreter"
+    assert "bluegreen.core.decide" in loaded, "the list is that of the new interpreter"
     assert [one for one in loaded if one.split(".")[0] in HEAVY] == []
     parts = ("backends", "metrics", "controller", "cli", "testing", "manifests", "engine")
     assert [one for one in loaded if one.startswith(tuple(f"bluegreen.{part}" for part in parts))] == []

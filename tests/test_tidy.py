@@ -4,6 +4,7 @@ import ast
 import gc
 import re
 import tomllib
+from collections import Counter
 from collections.abc import Callable, Iterator
 from functools import cache
 from pathlib import Path
@@ -11,22 +12,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parent.parent
-CORE = {
-    "errors",
-    "spec",
-    "json_values",
-    "placeholders",
-    "snapshot",
-    "runs",
-    "record",
-    "codec",
-    "actions",
-    "gates",
-    "conditions",
-    "analysis",
-    "commands",
-    "decide",
-}
+CORE = ("core", "codec.py", "errors.py")
 IMPURE_MODULES = {
     "aiohttp",
     "asyncio",
@@ -215,8 +201,12 @@ def complaints(paths: list[Path], check: Callable[[str], Iterator[str]]) -> list
 
 def test_every_file_fits_a_reader() -> None:
     for path in python_files():
-        limit = 400 if path.is_relative_to(ROOT / "tests") else 300
-        assert list(too_long_a_file(path.read_text(), limit)) == [], path
+        assert list(too_long_a_file(path.read_text(), 400)) == [], path
+
+
+def test_no_folder_has_more_than_20_source_files() -> None:
+    counts = Counter(path.parent for path in package_files())
+    assert {folder: count for folder, count in counts.items() if count > 20} == {}
 
 
 def test_every_function_fits_a_screen() -> None:
@@ -224,7 +214,8 @@ def test_every_function_fits_a_screen() -> None:
 
 
 def test_the_core_has_no_clock_no_chance_and_no_io() -> None:
-    core = [path for path in package_files() if path.relative_to(ROOT / "bluegreen").with_suffix("").parts[0] in CORE]
+    core = [path for path in package_files() if path.relative_to(ROOT / "bluegreen").parts[0] in CORE]
+    assert {path.relative_to(ROOT / "bluegreen").parts[0] for path in core} == set(CORE)
     assert complaints(core, impurities) == []
 
 

@@ -8,9 +8,9 @@ from typing import Final
 
 from attrs import evolve
 
+from bluegreen.core.snapshot import Nothing, RouterState, Shown, Slot, Target
+from bluegreen.core.spec import ProbeSpec, RevisionId
 from bluegreen.ports import Router, Watched
-from bluegreen.snapshot import Nothing, RouterState, Shown, Slot, Target
-from bluegreen.spec import ProbeSpec, RevisionId
 
 TIMES: Final = 5
 SPREAD_S: Final = 1.0

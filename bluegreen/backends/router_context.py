@@ -13,8 +13,8 @@ from typing import TypeAlias
 
 from attrs import field, frozen
 
+from bluegreen.core.spec import JSON, Rollout
 from bluegreen.ports import Router, Secrets
-from bluegreen.spec import JSON, Rollout
 
 
 @frozen

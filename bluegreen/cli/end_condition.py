@@ -17,12 +17,23 @@ from enum import StrEnum
 
 from attrs import frozen
 
-from bluegreen.actions import Forget, Point, Retire
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.decide import Decision
-from bluegreen.record import RECOVERING, Degraded, Healthy, Paused, Progressing, Promoting, Reason, Record, Retained
-from bluegreen.snapshot import Observed, Snapshot, WorkloadsState
-from bluegreen.spec import HookPoint, RevisionId, Rollout
+from bluegreen.core.actions import Forget, Point, Retire
+from bluegreen.core.decide import Decision
+from bluegreen.core.record import (
+    RECOVERING,
+    Degraded,
+    Healthy,
+    Paused,
+    Progressing,
+    Promoting,
+    Reason,
+    Record,
+    Retained,
+)
+from bluegreen.core.snapshot import Observed, Snapshot
+from bluegreen.core.spec import HookPoint, RevisionId, Rollout
+from bluegreen.views.rollout import lacking, name_of, waits_for_replicas
 
 
 class Until(StrEnum):
@@ -81,41 +92,11 @@ def ending_of(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapsh
     return ending
 
 
-def lacking(rollout: Rollout, record: Record | None, snapshot: Snapshot) -> str:
-    """What live traffic lacks, as seen: a live revision with fewer replicas available than are wanted. Else empty.
-
-    Of a layer that cannot be looked at, the stable revision counts as the live one.
-    """
-    if not isinstance(snapshot.workloads, Observed):
-        return ""
-    state, stable = snapshot.workloads.value, record.stable if record else None
-    seen = {one.seen.value.active for one in snapshot.layers if isinstance(one.seen, Observed)}
-    blind = any(not isinstance(one.seen, Observed) for one in snapshot.layers)
-    available = {one.id: one.available for one in state.revisions}
-    return "; ".join(
-        f"{name_of(state, one)} {'has live traffic, and' if one in seen else 'should have live traffic, and has'} "
-        f"{available.get(one, 0)} of {rollout.replicas} replicas available"
-        for one in sorted({one for one in (seen | {stable} if blind else seen) if isinstance(one, str)})
-        if available.get(one, 0) < rollout.replicas
-    )
-
-
-def name_of(state: WorkloadsState, revision: RevisionId) -> str:
-    """A revision in words: `revision 2 (3f2a91c0de)`."""
-    found = next((one for one in state.revisions if one.id == revision), None)
-    return f"revision {found.ordinal} ({found.id})" if found else f"revision {revision}"
-
-
 def refused(record: Record, snapshot: Snapshot) -> bool:
     """Whether the release of the declared revision has failed: then it is not late, whatever is still waited for."""
     seen = snapshot.workloads
     declared = seen.value.template if isinstance(seen, Observed) else record.current
     return isinstance(record.phase, Degraded) and record.current == declared and record.request is None
-
-
-def waits_for_replicas(rollout: Rollout, record: Record) -> bool:
-    """None are wanted: the release goes on once some are, and there is nothing to wait for until then."""
-    return rollout.replicas == 0 and isinstance(record.phase, Progressing) and record.current is not None
 
 
 def _released(until: Until, rollout: Rollout, decision: Decision, snapshot: Snapshot, now: datetime) -> Ending:

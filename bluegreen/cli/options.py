@@ -8,7 +8,6 @@ import shlex
 import sys
 from collections.abc import Callable, Coroutine
 from contextlib import AsyncExitStack
-from enum import StrEnum
 from glob import glob
 from pathlib import Path
 from typing import Any, TypeGuard
@@ -17,18 +16,11 @@ import click
 from attrs import field, frozen
 
 from bluegreen.cli.exit_codes import Exit, code_of
+from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.errors import BluegreenError
 
 LOCAL, KUBERNETES = "local", "kubernetes"
 """The values of --backend."""
-
-
-class OutputFormat(StrEnum):
-    """The values of --output."""
-
-    TEXT = "text"
-    JSON = "json"
-    YAML = "yaml"
 
 
 @frozen
@@ -138,7 +130,7 @@ def _run(function: CommandFunction, *, checks: bool = False) -> Callable[..., No
             state_dir, OutputFormat(output), debug, secrets, backend or LOCAL, context, namespace, backend is not None
         )
 
-        from bluegreen.cli.screen import Screen  # none of which a help text needs
+        from bluegreen.cli.output.screen import Screen  # none of which a help text needs
 
         async def closed() -> Exit | None:
             async with common.closing:

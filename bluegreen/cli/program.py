@@ -10,38 +10,42 @@ import click
 
 from bluegreen.cli.command_ends import COMMAND_ENDS
 from bluegreen.cli.exit_codes import EPILOG, Exit
-from bluegreen.cli.options import CommonOptions, OutputFormat, command
+from bluegreen.cli.options import CommonOptions, command
+from bluegreen.cli.output.formats import OutputFormat
 
 if TYPE_CHECKING:
-    from bluegreen.cli.screen import Screen
+    from bluegreen.cli.output.screen import Screen
 
 COMMANDS: Final = {
-    "run": ("run", "Release what a manifest declares, and follow the release to its end."),
+    "run": ("commands.run", "Release what a manifest declares, and follow the release to its end."),
     "serve": (
-        "run",
+        "commands.run",
         "Drive rollouts in the foreground until stopped: releases, restarts of crashed replicas, scale-down.",
     ),
-    "get": ("get", "Show a rollout: phase, traffic, revisions, replicas."),
-    "list": ("get", "List all rollouts."),
-    "status": ("get", "Wait for the result of a release; the exit code says which."),
-    "promote": ("commands", "Promote a paused release to live traffic."),
-    "approve": ("commands", "Approve one gate, for this attempt of the release."),
-    "abort": ("commands", "Roll back: live traffic returns to the stable revision at once."),
-    "retry": ("commands", "Retry an aborted release, with all its gates."),
-    "pause": ("commands", "Hold back promotions until you resume them."),
-    "resume": ("commands", "Allow promotions again, and follow the release that waited."),
-    "undo": ("declare", "Release an earlier revision again."),
-    "set": ("declare", "Change one field of the declared rollout."),
-    "logs": ("logs", "Print the replicas' logs by time, each line with its revision and replica."),
-    "history": ("get", "Show a rollout's events and analysis runs: when, what, by whom, why."),
-    "lint": ("lint", "Check a manifest, without starting anything."),
-    "rbac": ("controller", "Print the ServiceAccount, Role and RoleBinding that releasing a manifest needs."),
-    "install": ("controller", "Print the controller's manifests, for kubectl apply -f -."),
-    "controller": ("controller", "Run the controller for Rollout objects, in place of Argo Rollouts' controller."),
-    "verify": ("verify", "Find faults of a rollout policy by simulating releases."),
-    "simulate": ("simulate", "Simulate one release, and print a time line of phases, traffic and replicas."),
-    "create": ("create", "Run something outside a release."),
-    "delete": ("declare", "Delete a rollout: stop its replicas and live traffic, and forget its history."),
+    "get": ("commands.get", "Show a rollout: phase, traffic, revisions, replicas."),
+    "list": ("commands.get", "List all rollouts."),
+    "status": ("commands.get", "Wait for the result of a release; the exit code says which."),
+    "promote": ("commands.promote", "Promote a paused release to live traffic."),
+    "approve": ("commands.promote", "Approve one gate, for this attempt of the release."),
+    "abort": ("commands.promote", "Roll back: live traffic returns to the stable revision at once."),
+    "retry": ("commands.promote", "Retry an aborted release, with all its gates."),
+    "pause": ("commands.promote", "Hold back promotions until you resume them."),
+    "resume": ("commands.promote", "Allow promotions again, and follow the release that waited."),
+    "undo": ("commands.declare", "Release an earlier revision again."),
+    "set": ("commands.declare", "Change one field of the declared rollout."),
+    "logs": ("commands.logs", "Print the replicas' logs by time, each line with its revision and replica."),
+    "history": ("commands.get", "Show a rollout's events and analysis runs: when, what, by whom, why."),
+    "lint": ("commands.lint", "Check a manifest, without starting anything."),
+    "rbac": ("commands.controller", "Print the ServiceAccount, Role and RoleBinding that releasing a manifest needs."),
+    "install": ("commands.controller", "Print the controller's manifests, for kubectl apply -f -."),
+    "controller": (
+        "commands.controller",
+        "Run the controller for Rollout objects, in place of Argo Rollouts' controller.",
+    ),
+    "verify": ("commands.verify", "Find faults of a rollout policy by simulating releases."),
+    "simulate": ("commands.simulate", "Simulate one release, and print a time line of phases, traffic and replicas."),
+    "create": ("commands.create", "Run something outside a release."),
+    "delete": ("commands.declare", "Delete a rollout: stop its replicas and live traffic, and forget its history."),
     "version": ("program", "Print the version."),
 }
 """The commands in the order in which a release needs them, each with its module and the first sentence of its help.

@@ -1,7 +1,7 @@
 """The Kubernetes controller: reconciles the Rollout objects of a cluster, each with an engine of its own.
 
 What always holds
-    1. Nothing moves traffic or scales down unless the rules in `bluegreen.decide` ask for it on a live look of the
+    1. Nothing moves traffic or scales down unless the rules in `bluegreen.core.decide` ask for it on a live look of the
        engine. `cached_decision` says what the cache is good for.
     2. The record is in the status of the Rollout object, in the condition `bluegreen.dev/Record`, and is saved before
        anything acts, unless a look at the cluster would give it again. A write names the resourceVersion that it was
@@ -32,3 +32,10 @@ Where to read on: `controller`, `reconciler`, `status_records`, then what a roll
 `argo_takeover`, `handover_to_argo`. `dry_run` takes the place of the reconciler with `--dry-run`, `install` makes the
 manifests.
 """
+
+from typing import TYPE_CHECKING
+
+from bluegreen import deprecated_names
+
+if not TYPE_CHECKING:
+    __getattr__ = deprecated_names.attributes(__name__)

@@ -9,9 +9,9 @@ from contextlib import asynccontextmanager
 from typing import Final, TypeAlias
 
 from bluegreen.backends.kubernetes import Connection
-from bluegreen.backends.kubernetes.informer import CacheLags, Informer, Informers, Mark
-from bluegreen.backends.kubernetes.informer_entry import CachedObject
-from bluegreen.backends.kubernetes.kinds import (
+from bluegreen.backends.kubernetes.cache.entry import CachedObject
+from bluegreen.backends.kubernetes.cache.informer import CacheLags, Informer, Informers, Mark
+from bluegreen.backends.kubernetes.client.kinds import (
     ANALYSIS_RUN,
     ANALYSIS_TEMPLATE,
     CLUSTER_ANALYSIS_TEMPLATE,
@@ -29,20 +29,20 @@ from bluegreen.backends.kubernetes.kinds import (
     Object,
     annotations_of,
 )
-from bluegreen.backends.kubernetes.service_selector import MANAGED_BY
-from bluegreen.controller.analysis_runs.standalone import StandaloneRun, needs_no_reconcile
-from bluegreen.controller.argo_presence import ArgoPresence
-from bluegreen.controller.dependencies import Dependencies, ObjectKey, OnEvent
-from bluegreen.controller.dependents import Dependents
-from bluegreen.controller.dry_run import DryRun
-from bluegreen.controller.expectations import NONE, PUT_OFF_S, Expectations
-from bluegreen.controller.handover_to_argo import is_canary
-from bluegreen.controller.reconciler import STALE_CACHE_S, Reconciler
-from bluegreen.controller.record_condition import has_record
-from bluegreen.controller.released_routes import ReleasedRoutes
-from bluegreen.controller.released_services import ReleasedService, owner_in
-from bluegreen.controller.spec_reader import SpecReader
-from bluegreen.controller.workqueue import WorkQueue, WorkTiming
+from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
+from bluegreen.controller.argo.canary import is_canary
+from bluegreen.controller.argo.presence import ArgoPresence
+from bluegreen.controller.declaration.spec_reader import SpecReader
+from bluegreen.controller.reconcilers.analysis_run import StandaloneRun, needs_no_reconcile
+from bluegreen.controller.reconcilers.context import Dependencies, ObjectKey, OnEvent
+from bluegreen.controller.reconcilers.dependents import Dependents
+from bluegreen.controller.reconcilers.rollout.dry_run import DryRun
+from bluegreen.controller.reconcilers.rollout.expectations import NONE, PUT_OFF_S, Expectations
+from bluegreen.controller.reconcilers.rollout.reconciler import STALE_CACHE_S, Reconciler
+from bluegreen.controller.reconcilers.route_cleanup import ReleasedRoutes
+from bluegreen.controller.reconcilers.service_cleanup import ReleasedService, owner_in
+from bluegreen.controller.runtime.workqueue import WorkQueue, WorkTiming
+from bluegreen.controller.status.record_condition import has_record
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import Failed
 from bluegreen.errors import BackendError

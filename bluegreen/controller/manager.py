@@ -11,21 +11,21 @@ from typing import Final
 from attrs import frozen
 
 from bluegreen.backends import kubernetes
-from bluegreen.backends.kubernetes.api import QPS, RequestInterceptor, connect
-from bluegreen.backends.kubernetes.kinds import Object
-from bluegreen.backends.kubernetes.request_info import ApiRequest
-from bluegreen.conditions import compiled
+from bluegreen.backends.kubernetes.client.api import QPS, RequestInterceptor, connect
+from bluegreen.backends.kubernetes.client.kinds import Object
+from bluegreen.backends.kubernetes.client.request_info import ApiRequest
 from bluegreen.controller.controller import WORKERS, Controller
-from bluegreen.controller.dependencies import ObjectKey
-from bluegreen.controller.leader_election import LeaderElector
-from bluegreen.controller.lru_dict import LruDict
 from bluegreen.controller.observability.event_recorder import EventRecorder
 from bluegreen.controller.observability.http_server import PORT, serve
 from bluegreen.controller.observability.log import RolloutLogger
 from bluegreen.controller.observability.metrics import ControllerMetrics
 from bluegreen.controller.observability.release_durations import DurationTracker
 from bluegreen.controller.observability.rollout_events import RolloutTracker
-from bluegreen.controller.workqueue import WorkTiming
+from bluegreen.controller.reconcilers.context import ObjectKey
+from bluegreen.controller.runtime.leader_election import LeaderElector
+from bluegreen.controller.runtime.lru_dict import LruDict
+from bluegreen.controller.runtime.workqueue import WorkTiming
+from bluegreen.core.conditions import compiled
 from bluegreen.engine.events import Event
 from bluegreen.errors import BackendError
 

@@ -8,15 +8,15 @@ from typing import assert_never
 
 from attrs import frozen
 
-from bluegreen.actions import Action, Cancel, Ensure, Forget, Measure, Point, Prepare, Retire, RunHook
+from bluegreen.core.actions import Action, Cancel, Ensure, Forget, Measure, Point, Prepare, Retire, RunHook
+from bluegreen.core.snapshot import NOTHING, Trouble
+from bluegreen.core.spec import Rollout
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import Acted, Acting, Dropped, Failed, Observer
 from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
 from bluegreen.errors import BackendError, Conflict, error_text, is_permanent, is_unexpected
 from bluegreen.ports import Backend, Router
-from bluegreen.snapshot import NOTHING, Trouble
-from bluegreen.spec import Rollout
 
 FRESH_S = 5.0
 """An action that has not begun so long after its save is dropped."""

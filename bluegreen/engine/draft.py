@@ -6,9 +6,9 @@ from datetime import datetime
 
 from attrs import frozen
 
-from bluegreen.actions import Ensure
-from bluegreen.decide import Decision, decide
-from bluegreen.engine.look import Look
+from bluegreen.core.actions import Ensure
+from bluegreen.core.decide import Decision, decide
+from bluegreen.engine.observation import Look
 
 
 @frozen

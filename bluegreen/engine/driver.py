@@ -9,8 +9,11 @@ from datetime import datetime, timedelta
 
 from attrs import frozen
 
-from bluegreen.actions import Measure, RunHook
-from bluegreen.decide import Decision, decide
+from bluegreen.core.actions import Measure, RunHook
+from bluegreen.core.decide import Decision, decide
+from bluegreen.core.record import Healthy, Record
+from bluegreen.core.snapshot import Observed, Outcome
+from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.act import Actor
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.draft import Draft
@@ -26,15 +29,12 @@ from bluegreen.engine.events import (
     SaveLost,
     Transition,
 )
-from bluegreen.engine.look import LOOK_TIMEOUT_S, Look, Looker
+from bluegreen.engine.observation import LOOK_TIMEOUT_S, Look, Looker
 from bluegreen.engine.rest import rest, watched
 from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
 from bluegreen.errors import RecordConflict, RecordError, error_text
 from bluegreen.ports import Backend
-from bluegreen.record import Healthy, Record
-from bluegreen.snapshot import Observed, Outcome
-from bluegreen.spec import RevisionId, Rollout
 
 log = logging.getLogger("bluegreen")
 

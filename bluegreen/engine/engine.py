@@ -9,19 +9,19 @@ from difflib import get_close_matches
 from types import TracebackType
 from typing import Any, Self, TypeVar, overload
 
-from bluegreen import commands
-from bluegreen.decide.gates import gates_of
+from bluegreen.core import commands
+from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.gates import PROMOTION, Stage
+from bluegreen.core.record import Degraded, Healthy, Paused, Phase, Record
+from bluegreen.core.snapshot import Observed, RevisionState
+from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.draft import Draft
 from bluegreen.engine.driver import Driver, Step
 from bluegreen.engine.events import Observer
 from bluegreen.engine.tasks import Tasks
 from bluegreen.errors import IllegalCommand, Problem, RecordConflict, RolloutDegraded, SpecError, WaitTimedOut
-from bluegreen.gates import PROMOTION, Stage
 from bluegreen.ports import Backend, Stored
-from bluegreen.record import Degraded, Healthy, Paused, Phase, Record
-from bluegreen.snapshot import Observed, RevisionState
-from bluegreen.spec import RevisionId, Rollout
 
 P = TypeVar("P", bound=Phase)
 Q = TypeVar("Q", bound=Phase)

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from datetime import datetime
-from typing import TypeAlias
+from typing import TYPE_CHECKING, TypeAlias
 
 from attrs import frozen
 
-from bluegreen.actions import Action
-from bluegreen.decide import Decision
-from bluegreen.record import Phase, Record
-from bluegreen.snapshot import Outcome, Snapshot
-from bluegreen.spec import Rollout
+from bluegreen import deprecated_names
+from bluegreen.core.actions import Action
+from bluegreen.core.decide import Decision
+from bluegreen.core.record import Phase, Record
+from bluegreen.core.snapshot import Outcome, Snapshot
+from bluegreen.core.spec import Rollout
 
 
 @frozen
@@ -110,3 +111,7 @@ Event: TypeAlias = (
 
 Observer: TypeAlias = Callable[[Event], None]
 """Called synchronously with each event, in order. What it raises is logged and changes nothing."""
+
+
+if not TYPE_CHECKING:
+    __getattr__ = deprecated_names.attributes(__name__)

@@ -9,11 +9,11 @@ from typing import Final, TypeVar
 
 from attrs import evolve, frozen
 
+from bluegreen.core.gates import PROMOTION
+from bluegreen.core.record import Healthy, Paused, Phase, Promoting, Record
+from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.engine import Engine
 from bluegreen.errors import BackendError, RolloutDegraded
-from bluegreen.gates import PROMOTION
-from bluegreen.record import Healthy, Paused, Phase, Promoting, Record
-from bluegreen.spec import RevisionId, Rollout
 
 T = TypeVar("T")
 AGAIN_S: Final = 0.5

@@ -9,9 +9,9 @@ from collections.abc import Mapping
 from typing import Final
 from urllib.parse import quote, quote_plus
 
+from bluegreen.core.spec import JSON, SecretKeyRef
 from bluegreen.errors import PermanentBackendError
 from bluegreen.ports import Backend
-from bluegreen.spec import JSON, SecretKeyRef
 
 HIDDEN = "***"
 _DERIVED_MIN: Final = 4

@@ -10,18 +10,18 @@ from typing import Any, Self
 
 from attrs import evolve
 
-from bluegreen.actions import Cancel, Measure, RunHook
+from bluegreen.core.actions import Cancel, Measure, RunHook
+from bluegreen.core.json_values import encoded
+from bluegreen.core.placeholders import filled, secret_refs, unfilled
+from bluegreen.core.snapshot import Key, Outcome
+from bluegreen.core.spec import JSON
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.secrets import in_result, redacted, secrets_of
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
 from bluegreen.errors import BackendError, PermanentBackendError, error_text, is_permanent
-from bluegreen.json_values import encoded
-from bluegreen.metric_secrets import allow_secrets
-from bluegreen.placeholders import filled, secret_refs, unfilled
 from bluegreen.plugins import secret_refs_of
 from bluegreen.ports import Backend, MetricProvider, NoData, Reading
-from bluegreen.snapshot import Key, Outcome
-from bluegreen.spec import JSON
+from bluegreen.ports.metric_secrets import allow_secrets
 
 POLL_S = 0.5
 """How often a running hook is asked whether it has ended."""

@@ -25,13 +25,15 @@ import os
 from collections.abc import AsyncGenerator, Mapping
 from contextlib import asynccontextmanager
 from pathlib import Path
+from typing import TYPE_CHECKING
 
+from bluegreen import deprecated_names
+from bluegreen.core.snapshot import Key, Outcome
+from bluegreen.core.spec import JSON
 from bluegreen.errors import PermanentBackendError
 from bluegreen.hooks.command import CommandHooks
 from bluegreen.hooks.webhook import WebhookHooks
 from bluegreen.ports import Hooks
-from bluegreen.snapshot import Key, Outcome
-from bluegreen.spec import JSON
 
 __all__ = ["HooksByKind", "LocalHooks", "beside", "connect"]
 
@@ -99,3 +101,7 @@ async def connect(folder: Path | str | os.PathLike[str]) -> AsyncGenerator[Local
         yield steps
     finally:
         await steps.close()
+
+
+if not TYPE_CHECKING:
+    __getattr__ = deprecated_names.attributes(__name__)

@@ -21,11 +21,11 @@ from aiohttp import (
 from attrs import evolve, frozen
 from yarl import URL
 
+from bluegreen.core.snapshot import Key, Outcome
+from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError
-from bluegreen.proxy_environment import PROXY_LOGIN, proxy_for, route_to
-from bluegreen.retry_after import retry_after_s
-from bluegreen.snapshot import Key, Outcome
-from bluegreen.spec import JSON
+from bluegreen.io.proxy_environment import PROXY_LOGIN, proxy_for, route_to
+from bluegreen.io.retry_after import retry_after_s
 
 REQUEST_S: Final = 30.0
 """So long one request may take."""

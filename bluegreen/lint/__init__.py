@@ -18,7 +18,8 @@ from collections.abc import Iterator
 from typing import Final
 
 from bluegreen.errors import Problem
-from bluegreen.lint import load_balancers, ways, workloads
+from bluegreen.lint import ingress_paths as ways
+from bluegreen.lint import load_balancers, workloads
 from bluegreen.lint.allowances import ALLOW, Allowance, allowances_of, allowed_rules
 from bluegreen.lint.part import Part
 from bluegreen.lint.rule import Finding, Hit, Rule

@@ -7,8 +7,8 @@ from typing import Final
 
 from attrs import define
 
+from bluegreen.core.spec import JSON
 from bluegreen.lint.part import Part
-from bluegreen.spec import JSON
 
 ALLOW: Final = "bluegreen.dev/allow"
 """A line for each rule: its name, a colon, and the reason, without which it does not count."""

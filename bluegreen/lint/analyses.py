@@ -6,12 +6,12 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
+from bluegreen.core.spec import Analysis, Metric
+from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
+from bluegreen.lint.ingress_paths import ways_to
 from bluegreen.lint.part import Part
 from bluegreen.lint.rule import Hit
 from bluegreen.lint.surroundings import Surroundings
-from bluegreen.lint.ways import ways_to
-from bluegreen.spec import Analysis, Metric
-from bluegreen.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 
 _STORES: Final = ("prometheus", "datadog", "cloudWatch", "influxdb", "graphite")
 """Providers that ask a server for what others have counted."""

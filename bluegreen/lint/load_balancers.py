@@ -6,10 +6,10 @@ import json
 from collections.abc import Iterator
 from typing import Final
 
+from bluegreen.lint.ingress_paths import ways_to
 from bluegreen.lint.part import Part
 from bluegreen.lint.rule import Hit
 from bluegreen.lint.surroundings import Surroundings, name_of
-from bluegreen.lint.ways import ways_to
 
 BINDING: Final = "TargetGroupBinding"
 _ALB_TYPE: Final = "alb.ingress.kubernetes.io/target-type"

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 
 from attrs import frozen
 
-from bluegreen.spec import JSON
+from bluegreen.core.spec import JSON
 
 
 @frozen(eq=False)

@@ -7,10 +7,10 @@ from typing import TypeAlias
 
 from attrs import field, frozen
 
+from bluegreen.core.spec import JSON
 from bluegreen.errors import Problem
 from bluegreen.lint.part import Part
 from bluegreen.lint.surroundings import Surroundings
-from bluegreen.spec import JSON
 
 
 @frozen(eq=False)

@@ -8,8 +8,8 @@ from typing import Final
 
 from attrs import field, frozen
 
+from bluegreen.core.spec import JSON, Rollout
 from bluegreen.lint.part import Part
-from bluegreen.spec import JSON, Rollout
 
 _WORD: Final = re.compile(r"[\w-]+")
 

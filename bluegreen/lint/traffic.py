@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from bluegreen.lint.ingress_paths import Way, ways_to
 from bluegreen.lint.part import Part
 from bluegreen.lint.rule import Hit
 from bluegreen.lint.surroundings import Surroundings, name_of
-from bluegreen.lint.ways import Way, ways_to
 
 _GUARDS: Final = {
     "Service": "write loadBalancerSourceRanges, or type: ClusterIP",

@@ -39,13 +39,13 @@ import json
 import os
 from collections.abc import Container, Iterable, Mapping, Sequence
 
+from bluegreen.core.spec import JSON, Analysis, Rollout
+from bluegreen.core.units import UnitError, duration_s, int_or_string, quantity
 from bluegreen.manifests.assemble import Loaded, assemble, assemble_analysis
-from bluegreen.manifests.files import StrPath, from_paths, from_text
 from bluegreen.manifests.link import Check, CheckAround
-from bluegreen.manifests.problems import ManifestError, ManifestProblem, ProblemList
-from bluegreen.manifests.source import DEFAULT_NAMESPACE, Source
-from bluegreen.manifests.units import UnitError, duration_s, int_or_string, quantity
-from bluegreen.spec import JSON, Analysis, Rollout
+from bluegreen.manifests.syntax.files import StrPath, from_paths, from_text
+from bluegreen.manifests.syntax.problems import ManifestError, ManifestProblem, ProblemList
+from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE, Source
 
 __all__ = [
     "Check",

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
+from bluegreen.errors import did_you_mean
 from bluegreen.lint import ALLOW, RULES
-from bluegreen.manifests.fields import Field, did_you_mean
+from bluegreen.manifests.schema.fields import Field
 
 _NAMES: Final = dict.fromkeys(one.name for one in RULES)
 

@@ -8,24 +8,25 @@ from unicodedata import normalize
 
 from attrs import field, frozen
 
+from bluegreen.core.spec import JSON, Analysis, Rollout
+from bluegreen.errors import did_you_mean, nearest
 from bluegreen.lint import KINDS as LINTED
 from bluegreen.manifests.analysis.resolution import resolve_templates
 from bluegreen.manifests.analysis.templates import template
 from bluegreen.manifests.effective_policy import settings_of_all
-from bluegreen.manifests.fields import Field, did_you_mean, nearest
-from bluegreen.manifests.files import SUFFIXES
+from bluegreen.manifests.kinds.policy import policy
+from bluegreen.manifests.kinds.rollout import rollout
+from bluegreen.manifests.kinds.service import service
 from bluegreen.manifests.link import Check, CheckAround, link
-from bluegreen.manifests.nodes import ListNode, MapNode, Node, ScalarNode, documents, scalar_at
-from bluegreen.manifests.object_lists import items_of, typed_items
-from bluegreen.manifests.other_tools import other_tool
-from bluegreen.manifests.policy import policy
-from bluegreen.manifests.problems import ManifestProblem, ProblemList
 from bluegreen.manifests.references import DeclaredObjects
-from bluegreen.manifests.rollout import rollout
-from bluegreen.manifests.service import service
-from bluegreen.manifests.source import Source
-from bluegreen.manifests.values import Document, DocumentReader, first_key
-from bluegreen.spec import JSON, Analysis, Rollout
+from bluegreen.manifests.schema.fields import Field
+from bluegreen.manifests.syntax.files import SUFFIXES
+from bluegreen.manifests.syntax.nodes import ListNode, MapNode, Node, ScalarNode, documents, scalar_at
+from bluegreen.manifests.syntax.object_lists import items_of, typed_items
+from bluegreen.manifests.syntax.other_tools import other_tool
+from bluegreen.manifests.syntax.problems import ManifestProblem, ProblemList
+from bluegreen.manifests.syntax.source import Source
+from bluegreen.manifests.syntax.values import Document, DocumentReader, first_key
 
 _ARGO, _OWN = "argoproj.io/v1alpha1", "bluegreen.dev/v1alpha1"
 _KINDS: Mapping[str, tuple[str, ...]] = {

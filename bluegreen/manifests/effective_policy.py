@@ -9,14 +9,14 @@ from typing import Any
 
 from attrs import frozen
 
+from bluegreen.core.spec import BlueGreen, PolicySource, Rollout, RolloutPolicy
 from bluegreen.errors import SpecError
 from bluegreen.manifests.analysis.metric import ResolvedMetric
 from bluegreen.manifests.analysis.metric_rules import NO_DATA_RULES, SettingsBySource, merge_settings
-from bluegreen.manifests.fields import Field, snake_case
-from bluegreen.manifests.policy import DEFAULT, DeclaredPolicy, DefaultFor
-from bluegreen.manifests.problems import Path
-from bluegreen.manifests.rollout import DeclaredRollout
-from bluegreen.spec import BlueGreen, PolicySource, Rollout, RolloutPolicy
+from bluegreen.manifests.kinds.policy import DEFAULT, DeclaredPolicy, DefaultFor
+from bluegreen.manifests.kinds.rollout import DeclaredRollout
+from bluegreen.manifests.schema.fields import Field, snake_case
+from bluegreen.manifests.syntax.problems import Path
 
 BYTES_MAX = 4096
 """The longest spec of a default, as JSON."""

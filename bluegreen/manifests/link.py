@@ -8,29 +8,25 @@ from typing import TypeAlias
 
 from attrs import evolve, frozen
 
-from bluegreen.errors import Problem, SpecError
-from bluegreen.gate_plugins import gates_of_policy
+from bluegreen.core.spec import JSON, PolicySource, Rollout
+from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
+from bluegreen.errors import Problem, SpecError, did_you_mean
 from bluegreen.lint import KINDS, Finding, ObjectIndex
 from bluegreen.manifests.allowance_report import report_allowances
 from bluegreen.manifests.analysis.metric import ResolvedMetric
 from bluegreen.manifests.analysis.metric_rules import EVERY, SettingsByMetric, SettingsBySource
 from bluegreen.manifests.analysis.resolution import ResolvedAnalysis, resolve_analysis
 from bluegreen.manifests.analysis.template_check import check_template
-from bluegreen.manifests.analysis.templates import (
-    DeclaredTemplate,
-    TemplateCollector,
-    templates_by_name,
-)
+from bluegreen.manifests.analysis.templates import DeclaredTemplate, TemplateCollector, templates_by_name
 from bluegreen.manifests.analysis.warnings import warn_of_analysis
 from bluegreen.manifests.effective_policy import EffectivePolicy, check_defaults, effective_policy
-from bluegreen.manifests.fields import Field, did_you_mean
-from bluegreen.manifests.policy import DefaultFor, check_listen
-from bluegreen.manifests.problems import Path, shortened
+from bluegreen.manifests.kinds.policy import DefaultFor, check_listen
+from bluegreen.manifests.kinds.rollout import DeclaredRollout
+from bluegreen.manifests.kinds.service import DeclaredService
 from bluegreen.manifests.references import DeclaredObjects, service_names, services_of
-from bluegreen.manifests.rollout import DeclaredRollout
-from bluegreen.manifests.service import DeclaredService
-from bluegreen.spec import JSON, PolicySource, Rollout
-from bluegreen.spec.check import POST_ANALYSIS, PRE_ANALYSIS
+from bluegreen.manifests.schema.fields import Field
+from bluegreen.manifests.syntax.problems import Path, shortened
+from bluegreen.plugins import gates_of_policy
 
 Check: TypeAlias = Callable[[Rollout], tuple[Sequence[Problem], Sequence[Problem]]]
 """A backend's check of a rollout: errors and warnings. Their paths begin with `spec`, `metadata`, or, for a Service,

@@ -7,11 +7,11 @@ from contextlib import suppress
 from attrs import define, field
 
 from bluegreen.manifests.analysis.templates import DeclaredTemplate
-from bluegreen.manifests.fields import TOGETHER, Field, Unreadable, meant_object
-from bluegreen.manifests.pod import PodTemplate, pod
-from bluegreen.manifests.policy import DeclaredPolicy
-from bluegreen.manifests.rollout import DeclaredRollout
-from bluegreen.manifests.service import DeclaredService, check_service
+from bluegreen.manifests.kinds.policy import DeclaredPolicy
+from bluegreen.manifests.kinds.rollout import DeclaredRollout
+from bluegreen.manifests.kinds.service import DeclaredService, check_service
+from bluegreen.manifests.schema.fields import TOGETHER, Field, Unreadable, meant_object
+from bluegreen.manifests.schema.pod import PodTemplate, pod
 
 
 @define(eq=False)

@@ -26,13 +26,13 @@ from typing import Any, Final
 from attrs import frozen
 from multidict import CIMultiDict
 
-from bluegreen.aws_session import new_session
+from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError, Problem
+from bluegreen.io.aws_session import new_session
 from bluegreen.metrics.context import Context
 from bluegreen.metrics.fields import Fields, parse_query, problems_of
 from bluegreen.metrics.http import status_error
 from bluegreen.ports import NoData
-from bluegreen.spec import JSON
 
 QUERIES_MAX: Final = 500
 INTERVAL_MAX_S: Final = 455 * 24 * 3600

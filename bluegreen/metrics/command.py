@@ -20,11 +20,11 @@ from typing import Final
 
 from attrs import frozen
 
+from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError, Problem
+from bluegreen.io.processes import as_bytes, base_environment, environment_bytes
 from bluegreen.metrics.context import Context
 from bluegreen.metrics.fields import Fields, parse_query, problems_of
-from bluegreen.processes import as_bytes, base_environment, environment_bytes
-from bluegreen.spec import JSON
 
 OUTPUT_MAX: Final = 64 * 1024
 """So many bytes of what it prints are kept, the last ones; JSON has to be no longer than that."""

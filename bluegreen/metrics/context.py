@@ -6,9 +6,9 @@ from collections.abc import Awaitable, Callable, Mapping
 
 from attrs import field, frozen
 
-from bluegreen.metric_secrets import ProviderSecrets
+from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.ports import Secrets
-from bluegreen.spec import RevisionId, Rollout
+from bluegreen.ports.metric_secrets import ProviderSecrets
 
 
 async def _no_addresses(_revision: RevisionId) -> tuple[str, ...]:

@@ -23,11 +23,11 @@ from typing import Any, Final
 from attrs import evolve, field, frozen
 from yarl import URL
 
+from bluegreen.core.spec import JSON, SecretKeyRef
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.metrics.fields import Fields, parse_query
 from bluegreen.metrics.http import Access, HttpProvider, HttpRequest, Reply, parsing
 from bluegreen.ports import NoData, Reading
-from bluegreen.spec import JSON, SecretKeyRef
 
 ADDRESS: Final = "https://api.datadoghq.com"
 """Whom to ask where neither the Secret nor the environment says it."""

@@ -15,11 +15,11 @@ from collections.abc import Callable, Mapping, Sequence
 from difflib import get_close_matches
 from pathlib import Path
 
+from bluegreen.core.json_values import encoded
+from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError, Problem
-from bluegreen.json_values import encoded
 from bluegreen.metrics.fields import Fields, refuse
 from bluegreen.ports import NoData, Reading
-from bluegreen.spec import JSON
 
 Measuring = Callable[[Mapping[str, JSON]], object]
 """Takes the query without its `name`, and returns the result, a `NoData` or a `Reading`, or is a coroutine function

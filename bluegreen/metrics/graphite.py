@@ -7,10 +7,10 @@ from collections.abc import Mapping
 from typing import Any, Final
 from urllib.parse import parse_qsl
 
+from bluegreen.core.spec import JSON
 from bluegreen.metrics.fields import Fields, parse_query
 from bluegreen.metrics.http import Access, HttpProvider, HttpRequest, Reply, parsing
 from bluegreen.ports import NoData, Reading
-from bluegreen.spec import JSON
 
 TIMEOUT_S: Final = 10.0
 """Argo's."""

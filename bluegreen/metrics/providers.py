@@ -6,10 +6,10 @@ from collections.abc import AsyncGenerator, Iterator, Mapping
 from contextlib import asynccontextmanager, suppress
 from typing import Any
 
+from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.metrics.context import Context, services_of
 from bluegreen.plugins import METRICS, NoSuchPlugin, find, installed
 from bluegreen.ports import MetricProvider, Workloads
-from bluegreen.spec import RevisionId, Rollout
 
 
 class Providers(Mapping[str, MetricProvider]):

@@ -18,7 +18,7 @@ How one simulated release travels through
     simulator     builds a world in memory and starts real engines on it; `virtual_time` jumps to the next timer
     simulator     makes each fault happen at its moment, in the world or between an engine and its ports
     trace         records what engines observe, decide and save, with the truth of the world at each moment
-    invariants    hold the trace against the eight rules of `bluegreen.decide`; `Violation` shows what led there
+    invariants    hold the trace against the eight rules of `bluegreen.core.decide`; `Violation` shows what led there
 
 What always holds
     The same arguments give the same trace. Engines are the real ones; only the world and the clock are simulated.
@@ -28,3 +28,10 @@ Read `simulator`, `trace` and `invariants` first; all others but `conformance` b
 values that `soak` and `strategies` draw. `pytest_plugin` adds the fixture `virtual_time`, and the time line of a trace
 to the report of a test that fails.
 """
+
+from typing import TYPE_CHECKING
+
+from bluegreen import deprecated_names
+
+if not TYPE_CHECKING:
+    __getattr__ = deprecated_names.attributes(__name__)

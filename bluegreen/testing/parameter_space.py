@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final, TypeAlias
 
-from bluegreen.decide.gates import gates_of
-from bluegreen.gates import Stage
-from bluegreen.snapshot import Slot
-from bluegreen.spec import HookPoint, OnDeadline, OnFailure, OnHookFailure, OnNoData, Rollout
+from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.gates import Stage
+from bluegreen.core.snapshot import Slot
+from bluegreen.core.spec import HookPoint, OnDeadline, OnFailure, OnHookFailure, OnNoData, Rollout
 from bluegreen.testing.simulator.faults import (
     Ask,
     Crash,

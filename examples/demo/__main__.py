@@ -22,10 +22,10 @@ from attrs import evolve
 
 from bluegreen import Backend, Engine, Healthy, Paused, Rollout, metrics
 from bluegreen.backends import local
+from bluegreen.core.record import PauseReason
+from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BluegreenError, RolloutDegraded
 from bluegreen.manifests import load_path
-from bluegreen.record import PauseReason
-from bluegreen.spec import RevisionId
 from examples.demo.customers import Customers, customers
 from examples.demo.report import BAD, GOOD, Report
 

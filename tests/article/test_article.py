@@ -14,9 +14,9 @@ from attrs import evolve, frozen
 
 from bluegreen import Backend, Degraded, Engine, Healthy, Paused, Rollout, hooks, metrics
 from bluegreen.backends import local
+from bluegreen.core.record import PauseReason, Record
+from bluegreen.core.runs import AnalysisPhase
 from bluegreen.manifests import load_path
-from bluegreen.record import PauseReason, Record
-from bluegreen.runs import AnalysisPhase
 from examples.article.discovery import discover
 from examples.article.mirror import main as mirror
 from tests.metrics.servers.running import Server, free_port, needed

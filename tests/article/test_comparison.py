@@ -9,8 +9,8 @@ import pytest
 from attrs import evolve
 
 from bluegreen import Healthy, Rollout
-from bluegreen.record import PauseReason
-from bluegreen.spec import Analysis, Comparison, Direction, Metric
+from bluegreen.core.record import PauseReason
+from bluegreen.core.spec import Analysis, Comparison, Direction, Metric
 from tests.article.test_article import IMAGE, PATIENCE_S, Place, driven, fell, held, place, recorded
 from tests.support.load import load
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from bluegreen.backends import local
-from bluegreen.backends.local import process
+from bluegreen.backends.local.runtime import process
 from tests.cli.support import PATIENCE_S, Cli, Manifest
 from tests.metrics.servers.running import free_port
 

@@ -15,17 +15,18 @@ import yaml
 from attrs import define, field, frozen
 
 from bluegreen.backends import memory
-from bluegreen.cli import local_rollouts
 from bluegreen.cli.exit_codes import Exit, code_of
-from bluegreen.cli.options import CommonOptions, OutputFormat
+from bluegreen.cli.options import CommonOptions
+from bluegreen.cli.output.formats import OutputFormat
+from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.program import program
-from bluegreen.cli.rollout_store import RolloutHandle, RolloutStore
-from bluegreen.cli.screen import Screen
+from bluegreen.cli.stores import local as local_rollouts
+from bluegreen.cli.stores.base import RolloutHandle, RolloutStore
+from bluegreen.core.snapshot import RevisionState
+from bluegreen.core.spec import Rollout
 from bluegreen.engine import Engine, clock
 from bluegreen.errors import BluegreenError, DriverBusy
 from bluegreen.ports import Backend, Stored
-from bluegreen.snapshot import RevisionState
-from bluegreen.spec import Rollout
 from bluegreen.testing import virtual_time
 
 T = TypeVar("T")

@@ -20,7 +20,7 @@ from bluegreen.cli import main
 from bluegreen.cli.program import program
 
 PATIENCE_S = 60
-ALSO = ("aiohttp", "bluegreen.backends.local.probe", "bluegreen.hooks", "bluegreen.metrics", "cattrs", "celpy")
+ALSO = ("aiohttp", "bluegreen.backends.local.runtime.probe", "bluegreen.hooks", "bluegreen.metrics", "cattrs", "celpy")
 
 
 @cache

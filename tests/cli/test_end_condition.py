@@ -13,20 +13,20 @@ from bluegreen import Backend, Degraded, Engine, Healthy, Paused, Promoting, Rol
 from bluegreen.backends import memory
 from bluegreen.cli.end_condition import Ending, Goal, Until
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.follow import ProgressObserver, drive_or_follow
-from bluegreen.cli.release_command import current_revision
-from bluegreen.cli.rollout_store import RolloutHandle
-from bluegreen.cli.screen import Screen
+from bluegreen.cli.output.screen import Screen
+from bluegreen.cli.release.follow import ProgressObserver, drive_or_follow
+from bluegreen.cli.release.release_command import current_revision
 from bluegreen.cli.signals import StopSignal
+from bluegreen.cli.stores.base import RolloutHandle
+from bluegreen.core.gates import Answer, CannotSay, Gate, No, Release, Stage, WaitUntil, Yes
+from bluegreen.core.record import PauseReason
+from bluegreen.core.snapshot import Key, Outcome
+from bluegreen.core.spec import BlueGreen, Hook, HookPoint, RolloutPolicy
 from bluegreen.errors import IllegalCommand
-from bluegreen.gates import Answer, CannotSay, Gate, No, Release, Stage, WaitUntil, Yes
 from bluegreen.ports import Hooks, Stored
-from bluegreen.record import PauseReason
-from bluegreen.snapshot import Key, Outcome
-from bluegreen.spec import BlueGreen, Hook, HookPoint, RolloutPolicy
 from bluegreen.testing.virtual_time import run
+from tests.engine.test_engine_tasks import Steps
 from tests.support.worlds import Does, Says, hooking
-from tests.test_engine_tasks import Steps
 
 AUTOMATIC = BlueGreen("shop", "shop-preview", scale_down_delay_seconds=60, abort_scale_down_delay_seconds=20)
 MANUAL = evolve(AUTOMATIC, auto_promotion_enabled=False)

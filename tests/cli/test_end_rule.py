@@ -9,9 +9,9 @@ from attrs import evolve
 
 from bluegreen.backends import memory
 from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.record import Write
+from bluegreen.core.snapshot import NOTHING
 from bluegreen.manifests import load_path
-from bluegreen.record import Write
-from bluegreen.snapshot import NOTHING
 from tests.cli.in_memory import Machine, Said, play
 
 MANUAL = {"autoPromotionEnabled": False}

@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+from importlib import import_module
 
 import pytest
 
@@ -17,8 +18,8 @@ NEVER = (
     "rich.live",
     "yaml",
     "bluegreen.backends.kubernetes",
-    "bluegreen.backends.local.pod",
-    "bluegreen.conditions",
+    "bluegreen.backends.local.runtime.pod",
+    "bluegreen.core.conditions",
     "bluegreen.engine.driver",
     "bluegreen.hooks",
     "bluegreen.lint",
@@ -50,6 +51,11 @@ def needless(cli: Cli, words: str) -> list[str]:
     loaded = done.stderr.split()
     assert "cattrs" in loaded, "a record was read, and the list is that of the command"
     return [one for one in (*NEVER, *NOR[words]) if one in loaded]
+
+
+def test_the_modules_that_must_not_be_loaded_exist() -> None:
+    for name in NEVER:
+        assert import_module(name).__name__ == name
 
 
 def test_a_command_that_only_reads_loads_nothing_that_parses_measures_or_drives(cli: Cli, manifest: Manifest) -> None:

@@ -5,10 +5,11 @@ import asyncio
 import pytest
 
 from bluegreen.backends.kubernetes import Connection
-from bluegreen.backends.kubernetes.informer import Informers
-from bluegreen.backends.kubernetes.kinds import SERVICE
-from bluegreen.cli.cluster_rollouts import ClusterRolloutStore
-from bluegreen.cli.options import CommonOptions, OutputFormat
+from bluegreen.backends.kubernetes.cache.informer import Informers
+from bluegreen.backends.kubernetes.client.kinds import SERVICE
+from bluegreen.cli.options import CommonOptions
+from bluegreen.cli.output.formats import OutputFormat
+from bluegreen.cli.stores.cluster import ClusterRolloutStore
 from tests.controller.simulated.api import SimulatedApi
 from tests.controller.simulated.server import Server
 from tests.lint.found import rollout

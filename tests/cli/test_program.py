@@ -117,7 +117,7 @@ def test_the_list_of_commands_needs_none_of_them() -> None:
     command = [sys.executable, "-c", script, "--help"]
     loaded = subprocess.run(command, check=True, capture_output=True, text=True, cwd=ROOT, timeout=150).stdout.split()
     assert "bluegreen.cli.program" in loaded
-    assert {"asyncio", "rich", "bluegreen.decide", "bluegreen.cli.get"}.isdisjoint(loaded)
+    assert {"asyncio", "rich", "bluegreen.core.decide", "bluegreen.cli.commands.get"}.isdisjoint(loaded)
 
 
 @pytest.mark.parametrize("missing", ["click", "rich"])

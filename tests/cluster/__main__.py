@@ -21,7 +21,7 @@ from tests.cluster.network import new_network
 TOLD: Final = """\
 The cluster is up, until you type Ctrl-C. Its files are in {folder}
   a shell in its network:   nsenter --net={folder}/network env KUBECONFIG={kubeconfig} PATH={path}:$PATH bash
-  tests on it:              BLUEGREEN_CLUSTER={folder} {python} -m pytest tests/kubernetes
+  tests on it:              BLUEGREEN_CLUSTER={folder} {python} -m pytest tests/backends/kubernetes
 """
 
 
@@ -69,7 +69,7 @@ def main() -> None:
     playing = verbs.add_parser("up", help="a cluster to play with, and to run tests on, until Ctrl-C")
     playing.add_argument("--mesh", action="store_true", help="with Istio and its ingress gateway")
     lending = verbs.add_parser(
-        "lend", help="a cluster for the tests of one command, such as: lend pytest -n 4 tests/kubernetes"
+        "lend", help="a cluster for the tests of one command, such as: lend pytest -n 4 tests/backends/kubernetes"
     )
     lending.add_argument("command", nargs=argparse.REMAINDER)
     asked = parser.parse_args()

@@ -16,8 +16,8 @@ from uuid import uuid4
 
 import pytest
 
-from bluegreen.backends.kubernetes.api import Api, connect
-from bluegreen.backends.kubernetes.informer import Informers
+from bluegreen.backends.kubernetes.cache.informer import Informers
+from bluegreen.backends.kubernetes.client.api import Api, connect
 from tests.cluster.cluster import Cluster
 from tests.cluster.control_plane import ControlPlane, control_plane
 from tests.cluster.mesh import Mesh

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from bluegreen.manifests import pod_types
+from bluegreen.manifests.schema import pod_types
 from tests.cluster.cluster import Cluster
 from tests.cluster.network import Network
 from tests.cluster.programs import MODULES

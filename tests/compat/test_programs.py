@@ -54,7 +54,7 @@ def test_an_old_place_says_where_the_new_one_is():
     program = "from bluegreen.controller.queue import Turn"
     command = [sys.executable, "-W", "always", "-c", program]
     run = subprocess.run(command, capture_output=True, text=True, timeout=150, check=True)
-    assert "DeprecationWarning: bluegreen.controller.queue.Turn is now bluegreen.controller.workqueue." in run.stderr
+    assert "DeprecationWarning: bluegreen.controller.queue.Turn is now bluegreen.controller.runtime." in run.stderr
 
 
 @pytest.mark.real

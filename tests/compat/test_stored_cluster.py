@@ -8,7 +8,15 @@ from pathlib import Path
 
 import pytest
 
-from bluegreen.backends.kubernetes.kinds import INSTANCE, POD, REPLICA_SET, ROLLOUT, ROLLOUT_POLICY, SERVICE, Kind
+from bluegreen.backends.kubernetes.client.kinds import (
+    INSTANCE,
+    POD,
+    REPLICA_SET,
+    ROLLOUT,
+    ROLLOUT_POLICY,
+    SERVICE,
+    Kind,
+)
 from tests.controller.shop import Shop
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(400)]

@@ -10,8 +10,8 @@ import signal
 import sys
 import time
 
-from bluegreen.backends.kubernetes.api import connect
-from bluegreen.controller.leader_election import LeaderElector
+from bluegreen.backends.kubernetes.client.api import connect
+from bluegreen.controller.runtime.leader_election import LeaderElector
 
 
 def say(what: object) -> None:

@@ -10,12 +10,12 @@ from typing import Any
 from attrs import evolve, frozen
 from hypothesis import strategies as st
 
-from bluegreen import commands
+from bluegreen.core import commands
+from bluegreen.core.gates import ManualGate, Stage
+from bluegreen.core.record import Record
+from bluegreen.core.snapshot import EVERYTHING, Snapshot
+from bluegreen.core.spec import Rollout
 from bluegreen.errors import CommandError
-from bluegreen.gates import ManualGate, Stage
-from bluegreen.record import Record
-from bluegreen.snapshot import EVERYTHING, Snapshot
-from bluegreen.spec import Rollout
 from tests.support.faults import rollouts
 from tests.support.worlds import Play, template
 

@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager, suppress
 from typing import Any, Final
 
 from bluegreen.backends import kubernetes
-from bluegreen.backends.kubernetes.kinds import ANALYSIS_RUN, Kind, Object
+from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_RUN, Kind, Object
 from bluegreen.controller.controller import Controller
 from bluegreen.controller.install.rbac import controller_rules
 from tests.cluster.cluster import Cluster

@@ -8,9 +8,9 @@ from typing import Any
 
 from bluegreen.controller.status import status_of
 from bluegreen.controller.status.parser import format_time
-from bluegreen.record import Record
-from bluegreen.snapshot import Snapshot
-from bluegreen.spec import Rollout
+from bluegreen.core.record import Record
+from bluegreen.core.snapshot import Snapshot
+from bluegreen.core.spec import Rollout
 from tests.support.worlds import Play
 
 PLUGIN = "kubectl-argo-rollouts"

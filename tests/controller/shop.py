@@ -21,8 +21,8 @@ from typing import Any, Final
 
 from attrs import frozen
 
-from bluegreen.backends.kubernetes.api import Api
-from bluegreen.backends.kubernetes.kinds import HASH_LABEL, POD, REPLICA_SET, ROLLOUT, SERVICE, Kind, Object
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, REPLICA_SET, ROLLOUT, SERVICE, Kind, Object
 from tests.cluster.node.pod import PREFIX
 from tests.controller.waiting import There, until
 

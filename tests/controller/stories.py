@@ -12,9 +12,9 @@ from typing import Any, Final, TypeAlias
 from attrs import evolve
 
 from bluegreen import Engine, Healthy, Paused, Rollout
-from bluegreen.backends.kubernetes.informer import Informer
-from bluegreen.backends.kubernetes.informer_entry import CachedObject
-from bluegreen.backends.kubernetes.kinds import (
+from bluegreen.backends.kubernetes.cache.entry import CachedObject
+from bluegreen.backends.kubernetes.cache.informer import Informer
+from bluegreen.backends.kubernetes.client.kinds import (
     ANALYSIS_RUN,
     ANALYSIS_TEMPLATE,
     CLUSTER_ANALYSIS_TEMPLATE,
@@ -24,16 +24,16 @@ from bluegreen.backends.kubernetes.kinds import (
     Object,
 )
 from bluegreen.backends.memory import World, over
-from bluegreen.controller.dependencies import ObjectKey
 from bluegreen.controller.manager import ControllerObserver
 from bluegreen.controller.observability.metrics import ControllerMetrics
 from bluegreen.controller.observability.rollout_events import RolloutEvent, RolloutTracker
-from bluegreen.controller.workqueue import WorkQueue, WorkTiming
+from bluegreen.controller.reconcilers.context import ObjectKey
+from bluegreen.controller.runtime.workqueue import WorkQueue, WorkTiming
+from bluegreen.core.gates import No, Stage
+from bluegreen.core.spec import Analysis, Metric, OnFailure
 from bluegreen.engine.events import Event
 from bluegreen.errors import RolloutDegraded
-from bluegreen.gates import No, Stage
 from bluegreen.ports import NoData
-from bluegreen.spec import Analysis, Metric, OnFailure
 from bluegreen.testing import virtual_time
 from tests.support.worlds import Says, rollout
 

@@ -12,14 +12,14 @@ from uuid import uuid4
 
 import pytest
 
-from bluegreen.backends.kubernetes.api import Api
-from bluegreen.backends.kubernetes.kinds import ANALYSIS_RUN, ANALYSIS_TEMPLATE
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_RUN, ANALYSIS_TEMPLATE
 from tests.cluster.cluster import Cluster
 from tests.cluster.node.pod import PREFIX
 from tests.cluster.process import Processes
 from tests.cluster.programs import find
 from tests.cluster.skipping import skipping
-from tests.controller.argo import health
+from tests.controller.argo.program import health
 from tests.controller.measured import is_over, run_when
 from tests.controller.plugin import ARGO, Command
 from tests.controller.program import bluegreen

@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from bluegreen.backends.kubernetes.kinds import DEPLOYMENT, POD, REPLICA_SET
+from bluegreen.backends.kubernetes.client.kinds import DEPLOYMENT, POD, REPLICA_SET
 from tests.cluster.cluster import Cluster
 from tests.cluster.skipping import skipping
 from tests.controller.plugin import ARGO, Command

@@ -14,8 +14,8 @@ import pytest
 from aiohttp import web
 from attrs import define
 
-from bluegreen.backends.kubernetes.api import Api
-from bluegreen.backends.kubernetes.kinds import ENDPOINT_SLICE, HASH_LABEL, POD, ROLLOUT, SERVICE, Kind
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import ENDPOINT_SLICE, HASH_LABEL, POD, ROLLOUT, SERVICE, Kind
 from tests.cluster.cluster import Cluster
 from tests.cluster.process import Processes
 from tests.cluster.programs import find, on_path

@@ -14,16 +14,16 @@ from pathlib import Path
 
 import pytest
 
-from bluegreen.backends.kubernetes.api import Api, connect
-from bluegreen.backends.kubernetes.kinds import SERVICE
+from bluegreen.backends.kubernetes.client.api import Api, connect
+from bluegreen.backends.kubernetes.client.kinds import SERVICE
 from bluegreen.controller.install import ours
 from bluegreen.errors import BackendError
+from tests.backends.kubernetes.witness import Witness, witness
 from tests.cluster.control_plane import ControlPlane
 from tests.cluster.programs import on_path
 from tests.cluster.skipping import skipping
 from tests.controller.shop import Shop
 from tests.controller.world import World
-from tests.kubernetes.witness import Witness, witness
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(600)]
 

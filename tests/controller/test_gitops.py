@@ -13,8 +13,8 @@ from typing import Any, Final
 import pytest
 import yaml
 
-from bluegreen.backends.kubernetes.api import Api
-from bluegreen.backends.kubernetes.kinds import HASH_LABEL, SERVICE
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, SERVICE
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from tests.cluster.cluster import Cluster
 from tests.controller.plugin import Command

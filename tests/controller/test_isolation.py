@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from bluegreen.backends.kubernetes.api import connect
-from bluegreen.backends.kubernetes.kinds import ANALYSIS_TEMPLATE, ROLLOUT
+from bluegreen.backends.kubernetes.client.api import connect
+from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_TEMPLATE, ROLLOUT
 from tests.cluster.cluster import Cluster
 from tests.cluster.fixtures import new_namespace
 from tests.controller.meter import Meter, meter

@@ -9,19 +9,19 @@ from typing import Any
 
 import pytest
 
-from bluegreen.backends.kubernetes.api import Api
-from bluegreen.backends.kubernetes.kinds import POD, REPLICA_SET, ROLLOUT, ROLLOUT_POLICY, SERVICE
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import POD, REPLICA_SET, ROLLOUT, ROLLOUT_POLICY, SERVICE
+from tests.backends.kubernetes import shop
+from tests.backends.kubernetes.load import load
 from tests.cluster.cluster import Cluster
 from tests.cluster.process import Processes
 from tests.cluster.skipping import skipping
-from tests.controller.argo import argo
+from tests.controller.argo.program import argo
 from tests.controller.plugin import ARGO, Command
 from tests.controller.program import Program, bluegreen, installed
-from tests.controller.test_released_services_cluster import deployed, template
+from tests.controller.reconcilers.test_released_services_cluster import deployed, template
 from tests.controller.waiting import until
 from tests.controller.world import World
-from tests.kubernetes import shop
-from tests.kubernetes.load import load
 
 pytestmark = [pytest.mark.xdist_group("argo"), pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(400)]
 

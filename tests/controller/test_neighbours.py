@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from bluegreen.backends.kubernetes.kinds import (
+from bluegreen.backends.kubernetes.client.kinds import (
     ENDPOINT_SLICE,
     HASH_LABEL,
     ROLLOUT,
@@ -18,7 +18,7 @@ from bluegreen.backends.kubernetes.kinds import (
     Kind,
     Object,
 )
-from bluegreen.backends.kubernetes.service_selector import SLICE_MANAGER
+from bluegreen.backends.kubernetes.routers.service_selector import SLICE_MANAGER
 from bluegreen.testing import virtual_time
 from tests.controller.simulated.life import Process, Team
 from tests.controller.simulated.server import Refusal, Server, merged

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from bluegreen.backends.kubernetes.request_info import ApiRequest
+from bluegreen.backends.kubernetes.client.request_info import ApiRequest
 from bluegreen.testing import virtual_time
 from tests.controller.simulated.life import Process, Team
 from tests.controller.simulated.server import Server

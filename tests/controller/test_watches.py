@@ -9,13 +9,13 @@ from typing import Any
 import pytest
 
 from bluegreen.backends.kubernetes import Connection
-from bluegreen.backends.kubernetes.api import WATCH_S
-from bluegreen.backends.kubernetes.informer import Informers
-from bluegreen.backends.kubernetes.kinds import ENDPOINT_SLICE, SERVICE, Kind, Object
-from bluegreen.backends.kubernetes.reflector import RELIST_S
-from bluegreen.backends.kubernetes.request_info import ApiRequest
+from bluegreen.backends.kubernetes.cache.informer import Informers
+from bluegreen.backends.kubernetes.cache.reflector import RELIST_S
+from bluegreen.backends.kubernetes.client.api import WATCH_S
+from bluegreen.backends.kubernetes.client.kinds import ENDPOINT_SLICE, SERVICE, Kind, Object
+from bluegreen.backends.kubernetes.client.request_info import ApiRequest
 from bluegreen.controller.controller import Controller
-from bluegreen.controller.reconciler import Reconciler
+from bluegreen.controller.reconcilers.rollout.reconciler import Reconciler
 from bluegreen.testing import virtual_time
 from tests.controller.simulated.api import SimulatedApi
 from tests.controller.simulated.life import Team

@@ -7,8 +7,8 @@ from collections.abc import Callable, Mapping
 from contextlib import aclosing
 from typing import Any, Final, TypeAlias
 
-from bluegreen.backends.kubernetes.api import Api
-from bluegreen.backends.kubernetes.kinds import Kind
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import Kind
 from bluegreen.errors import BackendError
 
 WITHIN_S: Final = 100.0

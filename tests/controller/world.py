@@ -21,8 +21,16 @@ import pytest
 import yaml
 from attrs import frozen
 
-from bluegreen.backends.kubernetes.api import Api
-from bluegreen.backends.kubernetes.kinds import INSTANCE, OWN_ROLLOUT, ROLLOUT, ROLLOUT_POLICY, SERVICE, Kind, Object
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import (
+    INSTANCE,
+    OWN_ROLLOUT,
+    ROLLOUT,
+    ROLLOUT_POLICY,
+    SERVICE,
+    Kind,
+    Object,
+)
 from bluegreen.controller.install import ours
 from bluegreen.controller.install.rbac import controller_rules
 from bluegreen.controller.manager import ManagerOptions, run_manager

@@ -193,7 +193,7 @@ def test_no_value_of_an_option_is_a_fault_of_the_program(home: Path, words: list
 
 
 def test_the_check_can_fail(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("bluegreen.cli.get.find", lambda *_: int("x"))
+    monkeypatch.setattr("bluegreen.cli.commands.get.find", lambda *_: int("x"))
     monkeypatch.setattr("bluegreen.cli.options.error_text", lambda _error: "it failed")
     with pytest.raises(AssertionError, match="it failed"):
         check(["get", "shop"])

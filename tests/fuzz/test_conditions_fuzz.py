@@ -10,8 +10,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from bluegreen.conditions import ConditionError, Fault, compiled
-from bluegreen.json_values import encoded
+from bluegreen.core.conditions import ConditionError, Fault, compiled
+from bluegreen.core.json_values import encoded
 from tests.fuzz.bounds import bounded
 from tests.fuzz.shapes import ANY_JSON, HUGE, deep
 
@@ -103,6 +103,6 @@ def test_a_result_as_no_provider_gives_it_is_answered_too(source: str) -> None:
 
 def test_the_checks_can_fail(monkeypatch: pytest.MonkeyPatch) -> None:
     assert [check(source, [0.97]) for source in REAL[:2]] == [True, False]
-    monkeypatch.setattr("bluegreen.conditions.engine.parse", lambda source, _names: int(source))
+    monkeypatch.setattr("bluegreen.core.conditions.engine.parse", lambda source, _names: int(source))
     with pytest.raises(ValueError, match="invalid literal"):
         check("result[", [1])

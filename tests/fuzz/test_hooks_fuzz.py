@@ -11,9 +11,9 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from bluegreen import hooks
+from bluegreen.core.json_values import encoded
+from bluegreen.core.snapshot import Outcome
 from bluegreen.hooks import webhook
-from bluegreen.json_values import encoded
-from bluegreen.snapshot import Outcome
 from tests.fuzz.bounds import bounded
 from tests.fuzz.wire import SECRET, Wire, http, replies
 from tests.hooks.support import RELEASE, key, run

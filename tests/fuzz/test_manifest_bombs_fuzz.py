@@ -110,6 +110,6 @@ def test_the_checks_can_fail(monkeypatch: pytest.MonkeyPatch) -> None:
     with pytest.raises(TookTooLong), bounded(0.2):
         calls_in(lambda: [check(text) for text in GOOD * 1000])
     with monkeypatch.context() as patch:
-        patch.setattr("bluegreen.manifests.nodes.yaml.YAMLError", KeyError)
+        patch.setattr("bluegreen.manifests.syntax.nodes.yaml.YAMLError", KeyError)
         with pytest.raises(ParserError):
             read_text("a: [")

@@ -10,17 +10,17 @@ import yaml
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
+from bluegreen.core.spec import Analysis
 from bluegreen.manifests import ManifestError, ManifestProblem, read_text
 from bluegreen.manifests.assemble import assemble_analysis
-from bluegreen.manifests.files import from_text
-from bluegreen.manifests.problems import ProblemList
-from bluegreen.manifests.source import Mark, split_lines
-from bluegreen.spec import Analysis
+from bluegreen.manifests.syntax.files import from_text
+from bluegreen.manifests.syntax.problems import ProblemList
+from bluegreen.manifests.syntax.source import Mark, split_lines
 from tests.manifests.plugged import plug
-from tests.test_manifests import EVERY_FIELD
-from tests.test_manifests_analysis import BLOCK, ROLLOUT, WHOLE
-from tests.test_manifests_hooks import HEAD
-from tests.test_manifests_hooks import WHOLE as HOOKS
+from tests.manifests.test_manifests import EVERY_FIELD
+from tests.manifests.test_manifests_analysis import BLOCK, ROLLOUT, WHOLE
+from tests.manifests.test_manifests_hooks import HEAD
+from tests.manifests.test_manifests_hooks import WHOLE as HOOKS
 
 pytestmark = pytest.mark.property
 
@@ -163,6 +163,6 @@ def test_any_template_is_measured_or_answered(documents: list[Any], args: dict[s
 def test_the_check_can_fail(monkeypatch: pytest.MonkeyPatch) -> None:
     assert all(check(text) for text in GOOD)
     assert not check("")
-    monkeypatch.setattr("bluegreen.manifests.nodes._mark", lambda _event: Mark(0, 4000))
+    monkeypatch.setattr("bluegreen.manifests.syntax.nodes._mark", lambda _event: Mark(0, 4000))
     with pytest.raises(AssertionError):
         check("kind: Rollout\n")

@@ -11,10 +11,10 @@ from hypothesis import strategies as st
 
 from bluegreen import Record, Rollout
 from bluegreen.codec import dump_record, dump_rollout, load_record, load_rollout
-from bluegreen.decide import Decision, decide
+from bluegreen.core.decide import Decision, decide
+from bluegreen.core.record import SCHEMA
 from bluegreen.errors import RecordDamaged, RecordError, RecordFromTheFuture
 from bluegreen.manifests import load_all
-from bluegreen.record import SCHEMA
 from tests.fuzz.bounds import bounded
 from tests.fuzz.shapes import ANY_JSON, HUGE, damaged, edited, places, written
 from tests.support.worlds import Play, healthy, released, rollout

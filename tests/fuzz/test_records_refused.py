@@ -7,9 +7,9 @@ from datetime import UTC, datetime
 import pytest
 
 from bluegreen.codec import dump_record, load_record
-from bluegreen.commands import set_image
+from bluegreen.core.commands import set_image
+from bluegreen.core.spec import Analysis, Hook, HookPoint, Metric
 from bluegreen.errors import RecordDamaged, SpecError
-from bluegreen.spec import Analysis, Hook, HookPoint, Metric
 from tests.fuzz.shapes import deep
 from tests.fuzz.test_records_fuzz import check_record, check_rollout, decided, records, rollouts
 from tests.support.worlds import V1, V2, changed, released, rollout

@@ -14,10 +14,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from bluegreen.backends.local import LocalRecords, Place, place
-from bluegreen.backends.local.store import StateStore
+from bluegreen.backends.local.state.store import StateStore
+from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, RecordError
 from bluegreen.ports import Stored
-from bluegreen.spec import RevisionId
 from tests.fuzz.bounds import bounded
 from tests.fuzz.shapes import damaged
 from tests.support.worlds import released, rollout, template
@@ -159,6 +159,6 @@ def test_a_file_as_it_should_be_is_read() -> None:
 
 
 def test_the_check_can_fail(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("bluegreen.backends.local.database.RecordDamaged", KeyError)
+    monkeypatch.setattr("bluegreen.backends.local.state.database.RecordDamaged", KeyError)
     with pytest.raises(KeyError):
         check(b"no database " * 100)

@@ -11,11 +11,11 @@ from typing import Any
 
 from hypothesis import strategies as st
 
+from bluegreen.core.json_values import encoded
+from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError
-from bluegreen.json_values import encoded
+from bluegreen.io.retry_after import RETRY_AFTER_MAX_S
 from bluegreen.ports import NoData, Reading
-from bluegreen.retry_after import RETRY_AFTER_MAX_S
-from bluegreen.spec import JSON
 from tests.fuzz.bounds import bounded
 from tests.fuzz.shapes import damaged
 

@@ -11,8 +11,8 @@ import pytest
 
 from bluegreen import hooks
 from bluegreen.hooks.command.process import stop
-from bluegreen.processes import Process
-from tests.local.conftest import make_rollout, state_dir
+from bluegreen.io.processes import Process
+from tests.backends.local.conftest import make_rollout, state_dir
 
 __all__ = ["make_rollout", "state_dir"]
 

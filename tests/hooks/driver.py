@@ -1,6 +1,7 @@
 """A driver with hooks in a process of its own, which kills itself. `python -m tests.hooks.driver STATE FILE ...`
 
-Like `tests.local.driver`, with the hooks of this machine; and `--in-flight POINT FILE WORD` kills it at the next such
+Like `tests.backends.local.driver`, with the hooks of this machine; and `--in-flight POINT FILE WORD` kills it at
+the next such
 point (look, decide, save, act, acted), whatever is asked for there, once FILE has the WORD in it: when a hook that
 writes it is under way.
 """
@@ -17,7 +18,7 @@ from bluegreen import Engine, Rollout, hooks
 from bluegreen.backends import local
 from bluegreen.codec import load_rollout
 from bluegreen.engine.events import Acted, Acting, Decided, Event, Looked, Observer, Saved
-from tests.local.driver import Killer, until_rest
+from tests.backends.local.driver import Killer, until_rest
 
 EVENTS = {"look": Looked, "decide": Decided, "save": Saved, "act": Acting, "acted": Acted}
 

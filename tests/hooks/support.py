@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from bluegreen.core.snapshot import Key, Outcome
+from bluegreen.core.spec import RevisionId
 from bluegreen.ports import Hooks
-from bluegreen.snapshot import Key, Outcome
-from bluegreen.spec import RevisionId
 
 RELEASE = {
     "rollout": "shop",

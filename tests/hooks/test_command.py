@@ -15,7 +15,7 @@ from bluegreen.errors import PermanentBackendError
 from bluegreen.hooks import LocalHooks
 from bluegreen.hooks.command import runner
 from bluegreen.hooks.command.process import last_lines
-from bluegreen.processes import Process, alive, session
+from bluegreen.io.processes import Process, alive, session
 from tests.hooks.support import RELEASE, files_below, key, mark_of, marking, outcome, run, shell, times_run
 
 pytestmark = pytest.mark.real

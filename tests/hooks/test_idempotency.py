@@ -10,8 +10,8 @@ from attrs import define, field
 
 from bluegreen import Engine, Healthy, hooks
 from bluegreen.backends import memory
+from bluegreen.core.spec import Hook, HookPoint
 from bluegreen.hooks import LocalHooks, webhook
-from bluegreen.spec import Hook, HookPoint
 from tests.hooks.server import Answering, always, in_turn, serving
 from tests.hooks.support import RELEASE, key, run
 from tests.support.worlds import rollout

@@ -12,10 +12,10 @@ from attrs import evolve
 
 from bluegreen import Backend, Degraded, Engine, Healthy, Rollout, codec
 from bluegreen.backends import local, memory
+from bluegreen.core.spec import Hook, HookPoint, LocalSpec, SecretKeyRef
 from bluegreen.errors import RolloutDegraded
 from bluegreen.hooks import LocalHooks
-from bluegreen.processes import Process, session
-from bluegreen.spec import Hook, HookPoint, LocalSpec, SecretKeyRef
+from bluegreen.io.processes import Process, session
 from tests.hooks.server import in_turn, serving
 from tests.hooks.support import files_below, mark_of, times_run
 from tests.support.worlds import rollout

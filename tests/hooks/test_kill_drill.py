@@ -22,11 +22,11 @@ from attrs import evolve
 from bluegreen import Degraded, Healthy, Record, Rollout
 from bluegreen.backends import local
 from bluegreen.codec import dump_rollout
-from bluegreen.spec import Hook, HookPoint
+from bluegreen.core.spec import Hook, HookPoint
+from tests.backends.local.support import MakeRollout, active_url
+from tests.backends.local.test_kill_drill import POINTS, REPOSITORY, look
 from tests.hooks.conftest import stop_all
 from tests.hooks.server import Server, serving
-from tests.local.support import MakeRollout, active_url
-from tests.local.test_kill_drill import POINTS, REPOSITORY, look
 from tests.support.load import load
 
 pytestmark = [pytest.mark.search, pytest.mark.real, pytest.mark.timeout(600)]

@@ -11,7 +11,7 @@ import yaml
 
 from bluegreen import load
 from bluegreen.backends import local
-from bluegreen.gates import HookGate
+from bluegreen.core.gates import HookGate
 from tests.cli.conftest import hurry, manifest
 from tests.cli.support import ROOT, Manifest
 

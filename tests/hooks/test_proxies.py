@@ -7,15 +7,15 @@ from typing import Any
 
 import pytest
 
+from bluegreen.backends.gateways.webhook import Webhook
 from bluegreen.backends.router_context import RouterContext
-from bluegreen.backends.webhook import Webhook
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.hooks import LocalHooks
+from tests.backends.gateways.webhook.server import SHOP, Secrets, edge, served
 from tests.hooks.server import Server, always, serving
 from tests.hooks.support import RELEASE, run
 from tests.metrics.test_load_tls import certificate
 from tests.support.forward_proxy import forward_proxy
-from tests.webhook.server import SHOP, Secrets, edge, served
 
 pytestmark = pytest.mark.real
 SECRET = "correct-horse-battery"

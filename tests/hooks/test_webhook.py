@@ -10,9 +10,9 @@ import pytest
 from aiohttp import web
 
 from bluegreen import hooks
+from bluegreen.core.snapshot import Outcome
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.hooks import LocalHooks, webhook
-from bluegreen.snapshot import Outcome
 from tests.hooks.server import always, in_turn, serving
 from tests.hooks.support import RELEASE, key, outcome, run
 

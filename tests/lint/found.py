@@ -4,8 +4,8 @@ from typing import Any
 
 import yaml
 
+from bluegreen.core.spec import BlueGreen, Rollout, Service, ServicePort
 from bluegreen.lint import Finding, Surroundings, warnings_of
-from bluegreen.spec import BlueGreen, Rollout, Service, ServicePort
 
 CONTAINER = """{name: shop, image: "shop:v1", ports: [{containerPort: 8080}], readinessProbe: {httpGet: {port: 8080}},
                 lifecycle: {preStop: {sleep: {seconds: 5}}}}"""

@@ -2,8 +2,8 @@
 
 import pytest
 
+from bluegreen.core.spec import RolloutPolicy, RouterSpec
 from bluegreen.lint import Surroundings, warnings_of
-from bluegreen.spec import RolloutPolicy, RouterSpec
 from tests.lint.found import found, rollout, yaml
 from tests.lint.test_traffic_rules import ingress, service
 

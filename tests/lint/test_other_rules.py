@@ -5,8 +5,8 @@ import random
 import pytest
 import yaml
 
+from bluegreen.core.spec import Analysis, Arg, BlueGreen, Metric, PodTemplateHash, WorkloadRef
 from bluegreen.lint import KINDS, ObjectIndex, Surroundings, warnings_of
-from bluegreen.spec import Analysis, Arg, BlueGreen, Metric, PodTemplateHash, WorkloadRef
 from tests.lint.found import found, rollout, rules
 from tests.lint.test_load_balancers import binding
 from tests.lint.test_traffic_rules import COPIES, OPEN, STICKY

@@ -2,7 +2,7 @@
 
 import pytest
 
-from bluegreen.spec import RolloutPolicy, RouterSpec
+from bluegreen.core.spec import RolloutPolicy, RouterSpec
 from tests.lint.found import found, rollout, rules
 
 GUARDED = 'nginx.ingress.kubernetes.io/auth-url: "https://sso.example/auth"'

@@ -5,11 +5,11 @@ from collections.abc import Sequence
 from bluegreen.manifests import ManifestProblem
 from bluegreen.manifests.analysis.template_check import check_template
 from bluegreen.manifests.analysis.templates import TemplateCollector, template, templates_by_name
-from bluegreen.manifests.fields import Field
-from bluegreen.manifests.files import from_text
-from bluegreen.manifests.nodes import documents
-from bluegreen.manifests.problems import ManifestError, ProblemList
-from bluegreen.manifests.values import DocumentReader
+from bluegreen.manifests.schema.fields import Field
+from bluegreen.manifests.syntax.files import from_text
+from bluegreen.manifests.syntax.nodes import documents
+from bluegreen.manifests.syntax.problems import ManifestError, ProblemList
+from bluegreen.manifests.syntax.values import DocumentReader
 
 
 def checked(text: str) -> tuple[Sequence[ManifestProblem], Sequence[ManifestProblem]]:

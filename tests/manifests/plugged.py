@@ -5,9 +5,9 @@ from importlib.metadata import EntryPoint
 
 import pytest
 
+from bluegreen.core.spec import JSON
 from bluegreen.errors import Problem
 from bluegreen.plugins import METRICS
-from bluegreen.spec import JSON
 
 
 class Anything:

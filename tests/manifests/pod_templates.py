@@ -1,6 +1,7 @@
 """Pods of one container, in YAML: which of them an API server takes, and what we say of the others.
 
-`tests/kubernetes/test_pod_templates.py` asks a real API server. A text has the fields of the container `shop`; below a
+`tests/backends/kubernetes/workloads/test_pod_templates.py` asks a real API server. A text has the fields of the
+container `shop`; below a
 `---` come those of the pod's spec, and below a second one those of its metadata.
 """
 

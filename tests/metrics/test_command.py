@@ -15,7 +15,7 @@ from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.metrics import Context
 from bluegreen.metrics.command import COMPLAINT_MAX, OUTPUT_MAX, Command
 from bluegreen.testing.conformance import metrics
-from tests.local.support import eventually
+from tests.backends.local.support import eventually
 
 pytestmark = pytest.mark.real
 

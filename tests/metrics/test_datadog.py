@@ -8,16 +8,16 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from bluegreen.actions import Measure
 from bluegreen.backends import memory
+from bluegreen.core.actions import Measure
+from bluegreen.core.snapshot import Key, Outcome
+from bluegreen.core.spec import RevisionId
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.tasks import Tasks
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.metrics import Context
 from bluegreen.metrics.datadog import Datadog
 from bluegreen.ports import NoData, Reading
-from bluegreen.snapshot import Key, Outcome
-from bluegreen.spec import RevisionId
 from bluegreen.testing.conformance import metrics
 from tests.metrics.servers.datadog import API_KEY, APP_KEY, FakeDatadog, datadog_server
 from tests.metrics.servers.faults import Fault, fault_proxy

@@ -10,11 +10,11 @@ import pytest
 import yaml
 
 from bluegreen.backends.kubernetes import rbac_manifest
+from bluegreen.core.spec import Arg, SecretKeyRef
 from bluegreen.errors import PermanentBackendError
 from bluegreen.manifests import load
 from bluegreen.metrics.datadog import AGGREGATORS, Datadog, _address
 from bluegreen.plugins import METRICS
-from bluegreen.spec import Arg, SecretKeyRef
 from tests.metrics.servers import datadog
 
 ROOT = Path(__file__).parents[2]

@@ -7,11 +7,11 @@ from functools import partial
 
 import pytest
 
+from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.metrics import Context, Providers
 from bluegreen.metrics.function import Function, Measuring
 from bluegreen.ports import NoData, Reading
-from bluegreen.spec import JSON
 from bluegreen.testing.conformance import metrics
 
 

@@ -8,8 +8,8 @@ import pytest
 import pytest_asyncio
 from aiohttp import ClientSession, web
 
+from bluegreen.core.snapshot import Outcome
 from bluegreen.metrics.graphite import Graphite
-from bluegreen.snapshot import Outcome
 from tests.metrics.servers.graphite import graphite
 from tests.metrics.servers.measuring import Measuring
 from tests.metrics.servers.shop import serving

@@ -9,11 +9,11 @@ import pytest
 import pytest_asyncio
 from aiohttp import web
 
-from bluegreen.analysis import judge
+from bluegreen.core.analysis import judge
+from bluegreen.core.runs import AnalysisPhase
+from bluegreen.core.snapshot import Outcome
+from bluegreen.core.spec import Metric
 from bluegreen.metrics.influxdb import InfluxDB
-from bluegreen.runs import AnalysisPhase
-from bluegreen.snapshot import Outcome
-from bluegreen.spec import Metric
 from tests.metrics.servers.influxdb import PASSWORD, USER, influxdb
 from tests.metrics.servers.measuring import Measuring
 from tests.metrics.servers.shop import serving

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 from aiohttp import web
 
+from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.metrics import Context
 from bluegreen.metrics.load import Load
-from bluegreen.spec import RevisionId
 from bluegreen.testing.conformance import metrics
 from tests.metrics.servers.running import free_port
 from tests.metrics.weather import served

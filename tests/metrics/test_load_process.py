@@ -14,8 +14,8 @@ from typing import Any
 
 import pytest
 
-from bluegreen import processes
 from bluegreen.errors import BackendError
+from bluegreen.io import processes
 from bluegreen.metrics.load.generator import LoadGenerator
 from bluegreen.metrics.load.plan import LoadPlan, RequestKind
 from bluegreen.metrics.load.targets import schedule

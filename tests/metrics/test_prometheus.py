@@ -10,11 +10,11 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from bluegreen.analysis import judge
-from bluegreen.json_values import decoded
-from bluegreen.runs import AnalysisPhase, Came
-from bluegreen.snapshot import Outcome
-from bluegreen.spec import Metric
+from bluegreen.core.analysis import judge
+from bluegreen.core.json_values import decoded
+from bluegreen.core.runs import AnalysisPhase, Came
+from bluegreen.core.snapshot import Outcome
+from bluegreen.core.spec import Metric
 from tests.metrics.servers.measuring import Measuring
 from tests.metrics.servers.prometheus import prometheus, prometheus_server, victoria_metrics
 from tests.metrics.servers.running import eventually

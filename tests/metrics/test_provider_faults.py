@@ -14,15 +14,15 @@ import pytest
 import pytest_asyncio
 from attrs import evolve, frozen
 
-from bluegreen.analysis import About, advance
 from bluegreen.codec import dump_record
+from bluegreen.core.analysis import About, advance
+from bluegreen.core.record import Healthy, Record
+from bluegreen.core.runs import AnalysisPhase, AnalysisRun
+from bluegreen.core.snapshot import Outcome
+from bluegreen.core.spec import Analysis, Metric
 from bluegreen.errors import BackendError
 from bluegreen.metrics import Context
 from bluegreen.plugins import METRICS, find
-from bluegreen.record import Healthy, Record
-from bluegreen.runs import AnalysisPhase, AnalysisRun
-from bluegreen.snapshot import Outcome
-from bluegreen.spec import Analysis, Metric
 from tests.metrics.servers.faults import Fault, FaultProxy, fault_proxy
 from tests.metrics.servers.graphite import graphite
 from tests.metrics.servers.influxdb import PASSWORD, USER, influxdb

@@ -17,12 +17,12 @@ from hypothesis import strategies as st
 from prometheus_client import CollectorRegistry, Histogram, generate_latest
 from prometheus_client import Counter as PrometheusCounter
 
+from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.metrics import Context
 from bluegreen.metrics.scrape import Scrape
 from bluegreen.metrics.scrape.series import histogram_quantile, selector
 from bluegreen.ports import NoData
-from bluegreen.spec import RevisionId
 from bluegreen.testing.conformance import metrics
 from tests.metrics.servers.running import free_port
 from tests.metrics.weather import served

@@ -25,7 +25,7 @@ import asyncio, json
 from bluegreen.backends import memory
 from bluegreen.metrics import connect
 from bluegreen.ports import NoData
-from bluegreen.spec import BlueGreen, Rollout
+from bluegreen.core.spec import BlueGreen, Rollout
 from bluegreen.testing.conformance import metrics
 
 async def main():

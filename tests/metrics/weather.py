@@ -8,9 +8,9 @@ from typing import Any
 
 from aiohttp import ClientError, ClientSession, ClientTimeout, web
 
+from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError, Problem
 from bluegreen.ports import NoData, Reading
-from bluegreen.spec import JSON
 
 SECRET = "t0p-s3cr3t"
 LIMIT_S = 3.0

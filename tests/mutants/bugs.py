@@ -3,9 +3,9 @@
 A file reads like a diff without line numbers, so that it rots no sooner than the code it is about:
 
     One sentence: what the bug is, and the outage that follows.
-    first: tests/decide/test_retirement.py
+    first: tests/core/decide/test_retirement.py
 
-    @@ bluegreen/decide/replicas.py
+    @@ bluegreen/core/decide/replicas.py
          delay = entry.delay_s
     -    if due and whole:
     +    if due:

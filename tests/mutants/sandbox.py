@@ -20,18 +20,18 @@ from tests.mutants.bugs import Bug
 ROOT = Path(__file__).parent.parent.parent
 COPIED = ("bluegreen", "tests", "examples", "docs", "pyproject.toml", "README.md")
 TESTS = (
-    "tests/decide",
-    "tests/test_commands.py",
-    "tests/test_gates.py",
-    "tests/test_record.py",
+    "tests/core/decide",
+    "tests/core/test_commands.py",
+    "tests/core/test_gates.py",
+    "tests/core/test_record.py",
     "tests/test_codec.py",
-    "tests/test_memory*.py",
-    "tests/test_engine*.py",
-    "tests/test_safety_model.py",
-    "tests/analysis",
-    "tests/test_invariants.py",
-    "tests/test_traces.py",
-    "tests/test_properties_*.py",
+    "tests/backends/memory",
+    "tests/engine/test_engine*.py",
+    "tests/core/test_safety_model.py",
+    "tests/core/analysis",
+    "tests/testing/test_invariants.py",
+    "tests/testing/test_traces.py",
+    "tests/*/test_properties_*.py",
 )
 """What a bug has to get past, the quick ones first."""
 LIMIT_S = 900.0

@@ -15,15 +15,15 @@ from tests.mutants.sandbox import ROOT, Unusable, Verdict, copy, examine, run
 
 BUGS = all_bugs()
 AREAS = {
-    "decide": ("bluegreen/decide/",),
-    "analysis": ("bluegreen/analysis/", "bluegreen/runs.py"),
+    "decide": ("bluegreen/core/decide/",),
+    "analysis": ("bluegreen/core/analysis/", "bluegreen/core/runs.py"),
     "engine": ("bluegreen/engine/",),
-    "commands": ("bluegreen/commands.py", "bluegreen/history.py"),
-    "gates": ("bluegreen/gates.py",),
-    "record": ("bluegreen/record.py", "bluegreen/codec.py"),
+    "commands": ("bluegreen/core/commands.py", "bluegreen/core/history.py"),
+    "gates": ("bluegreen/core/gates.py",),
+    "record": ("bluegreen/core/record.py", "bluegreen/codec.py"),
     "memory": ("bluegreen/backends/memory/",),
-    "lint": ("bluegreen/lint/", "bluegreen/manifests/allowances.py"),
-    "cli": ("bluegreen/cli/", "bluegreen/backends/local/lock.py"),
+    "lint": ("bluegreen/lint/", "bluegreen/manifests/syntax/allowances.py"),
+    "cli": ("bluegreen/cli/", "bluegreen/backends/local/state/lock.py"),
     "controller": ("bluegreen/controller/",),
     "kubernetes": ("bluegreen/backends/kubernetes/",),
 }
@@ -52,9 +52,9 @@ ONE_OF_EACH = (
     "commands/an-abort-when-healthy-keeps-the-bad-one-stable",
 )
 HARMLESS = """Nothing is wrong here.
-first: tests/test_record.py
+first: tests/core/test_record.py
 
-@@ bluegreen/record.py
+@@ bluegreen/core/record.py
 -    return max(now - since, timedelta(0))
 +    return max(timedelta(0), now - since)
 """
@@ -94,7 +94,8 @@ def test_there_are_enough_of_them_everywhere() -> None:
 
 def test_every_file_of_the_rules_has_one() -> None:
     planted = {file for bug in BUGS for file in bug.files()}
-    files = {str(path.relative_to(ROOT)) for path in (ROOT / "bluegreen" / "decide").glob("*.py")}
+    files = {str(path.relative_to(ROOT)) for path in (ROOT / "bluegreen" / "core" / "decide").glob("*.py")}
+    assert files
     assert files <= planted
 
 
@@ -135,7 +136,7 @@ def test_the_copy_is_what_is_tested() -> None:
     with copy() as root:
         (root / "bluegreen").rename(root / "elsewhere")
         with pytest.raises(Unusable, match=r"this is not the copy|No module named .bluegreen"):
-            run(root, ["tests/test_record.py"])
+            run(root, ["tests/core/test_record.py"])
 
 
 def test_tests_that_are_not_there_notice_nothing() -> None:
@@ -146,17 +147,17 @@ def test_tests_that_are_not_there_notice_nothing() -> None:
 def test_tests_that_never_end_are_a_hang(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sandbox, "LIMIT_S", 0.05)
     with copy() as root:
-        noticed = run(root, ["tests/test_record.py"])
+        noticed = run(root, ["tests/core/test_record.py"])
     assert noticed is not None
     assert "hangs" in noticed
 
 
 def test_the_project_itself_is_left_alone() -> None:
-    before = (ROOT / "bluegreen" / "record.py").read_text()
+    before = (ROOT / "bluegreen" / "core" / "record.py").read_text()
     with copy() as root:
         parsed("record", "nothing-is-wrong", HARMLESS).plant(root)
-        assert (root / "bluegreen" / "record.py").read_text() != before
-    assert (ROOT / "bluegreen" / "record.py").read_text() == before
+        assert (root / "bluegreen" / "core" / "record.py").read_text() != before
+    assert (ROOT / "bluegreen" / "core" / "record.py").read_text() == before
     assert not root.exists()
 
 
@@ -221,7 +222,7 @@ def test_when_all_are_noticed_it_ends_well(monkeypatch: pytest.MonkeyPatch, caps
     lines = capsys.readouterr().out.splitlines()
     assert f"{len(BUGS)} of {len(BUGS)} planted bugs noticed" in lines[-1]
     assert any(
-        re.search(r"^a-faint-counts-as-death +decide/phases.py +test_x.py::test_that_\w+ +1.5$", x) for x in lines
+        re.search(r"^a-faint-counts-as-death +core/decide/phases.py +test_x.py::test_that_\w+ +1.5$", x) for x in lines
     )
 
 
@@ -231,7 +232,7 @@ def test_a_survivor_is_shown_last_and_fails(
     shown(monkeypatch, surviving="a-faint-counts-as-death")
     assert command.main(["--jobs", "2", "decide/"]) == 1
     lines = capsys.readouterr().out.splitlines()
-    assert re.match(r"a-faint-counts-as-death +decide/phases.py +SURVIVES", lines[-3])
+    assert re.match(r"a-faint-counts-as-death +core/decide/phases.py +SURVIVES", lines[-3])
 
 
 def test_tests_that_fail_without_a_bug_say_nothing(

@@ -11,11 +11,11 @@ from unittest.mock import patch
 from attrs import evolve
 
 from bluegreen.backends.memory import MemoryRecords, MemoryRouter, MemoryWorkloads, World
-from bluegreen.decide.decision import Plan
-from bluegreen.engine.look import Look
+from bluegreen.core.decide.decision import Plan
+from bluegreen.core.snapshot import Shown, Slot
+from bluegreen.core.spec import RevisionId
+from bluegreen.engine.observation import Look
 from bluegreen.ports import Stored
-from bluegreen.snapshot import Shown, Slot
-from bluegreen.spec import RevisionId
 from bluegreen.testing.simulator.engine_process import SimulatedLooker
 from bluegreen.testing.simulator.fault_proxy import PortProxy
 from tests.support.plants import plant

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from bluegreen.runs import AnalysisRun
-from bluegreen.spec import Analysis, Arg, Metric
+from bluegreen.core.runs import AnalysisRun
+from bluegreen.core.spec import Analysis, Arg, Metric
 from tests.support.worlds import V2, Play, healthy
 
 PRE, POST = "prePromotionAnalysis", "postPromotionAnalysis"

@@ -9,8 +9,8 @@ from typing import Any
 
 from hypothesis import strategies as st
 
-from bluegreen.spec import Metric, OnNoData
-from bluegreen.spec.check import metric_problems
+from bluegreen.core.spec import Metric, OnNoData
+from bluegreen.core.spec.check import metric_problems
 from tests.support.slow_verdicts import Condition, Seen
 
 

@@ -8,7 +8,7 @@ from typing import Any
 from unittest.mock import patch
 
 from bluegreen.backends.memory import World
-from bluegreen.spec import Rollout
+from bluegreen.core.spec import Rollout
 from bluegreen.testing import virtual_time
 from bluegreen.testing.simulator.harness import Harness
 from bluegreen.testing.trace import Trace

@@ -9,9 +9,9 @@ from attrs import evolve, field, frozen
 from hypothesis import strategies as st
 
 from bluegreen.backends.memory import NEVER
-from bluegreen.gates import OnDeadline, Stage
-from bluegreen.snapshot import EVERYTHING, NOTHING, Foreign, Shown
-from bluegreen.spec import Analysis, Arg, Hook, HookPoint, Metric, OnFailure, OnNoData, PodTemplateHash, Rollout
+from bluegreen.core.gates import OnDeadline, Stage
+from bluegreen.core.snapshot import EVERYTHING, NOTHING, Foreign, Shown
+from bluegreen.core.spec import Analysis, Arg, Hook, HookPoint, Metric, OnFailure, OnNoData, PodTemplateHash, Rollout
 from bluegreen.testing.trace import Trace
 from tests.support.drill import Drill
 from tests.support.gates import AskingGate, Verdicts

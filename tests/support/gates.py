@@ -8,12 +8,12 @@ from datetime import datetime
 
 from attrs import field, frozen
 
-from bluegreen.actions import Measure, RunHook, Task
+from bluegreen.core.actions import Measure, RunHook, Task
+from bluegreen.core.gates import Answer, CannotSay, No, OnDeadline, Release, Stage, Yes
+from bluegreen.core.snapshot import Key, Outcome
+from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.errors import BackendError
-from bluegreen.gates import Answer, CannotSay, No, OnDeadline, Release, Stage, Yes
 from bluegreen.ports import NoData
-from bluegreen.snapshot import Key, Outcome
-from bluegreen.spec import JSON, RevisionId
 from tests.support.worlds import START, rev
 
 IMAGES = ("v1", "v2", "v3")

@@ -8,12 +8,12 @@ from typing import Any
 
 from attrs import frozen
 
-from bluegreen.actions import Measure
-from bluegreen.analysis import About, Progress, advance, definition_of
-from bluegreen.json_values import encoded
-from bluegreen.runs import AnalysisPhase, AnalysisRun, MetricResult
-from bluegreen.snapshot import Key, Outcome
-from bluegreen.spec import JSON, Analysis, Metric
+from bluegreen.core.actions import Measure
+from bluegreen.core.analysis import About, Progress, advance, definition_of
+from bluegreen.core.json_values import encoded
+from bluegreen.core.runs import AnalysisPhase, AnalysisRun, MetricResult
+from bluegreen.core.snapshot import Key, Outcome
+from bluegreen.core.spec import JSON, Analysis, Metric
 from tests.support.slow_verdicts import Seen
 from tests.support.worlds import START, V1, V2
 

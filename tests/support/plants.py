@@ -9,10 +9,12 @@ from contextlib import ExitStack, contextmanager
 from typing import Any
 from unittest.mock import patch
 
-from bluegreen import commands
+from bluegreen.core import commands
 
-_DECIDE = importlib.import_module("bluegreen.decide")  # the name itself is the function's, in the package above
-_PARTS = [importlib.import_module(f"bluegreen.decide.{one.name}") for one in pkgutil.iter_modules(_DECIDE.__path__)]
+_DECIDE = importlib.import_module("bluegreen.core.decide")
+_PARTS = [
+    importlib.import_module(f"bluegreen.core.decide.{one.name}") for one in pkgutil.iter_modules(_DECIDE.__path__)
+]
 MODULES = [commands, _DECIDE, *_PARTS]
 
 

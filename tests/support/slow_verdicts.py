@@ -10,8 +10,8 @@ from collections.abc import Callable, Sequence
 
 from attrs import frozen
 
-from bluegreen.runs import AnalysisPhase
-from bluegreen.spec import Metric, OnNoData
+from bluegreen.core.runs import AnalysisPhase
+from bluegreen.core.spec import Metric, OnNoData
 
 SUCCESSFUL, FAILED = AnalysisPhase.SUCCESSFUL, AnalysisPhase.FAILED
 ERROR, INCONCLUSIVE, RUNNING = AnalysisPhase.ERROR, AnalysisPhase.INCONCLUSIVE, AnalysisPhase.RUNNING

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Any
 
-from bluegreen.record import Healthy, Paused
+from bluegreen.core.record import Healthy, Paused
 from bluegreen.testing.trace import Trace
 from tests.support.drill import Drill
 from tests.support.worlds import V1, V2, rollout

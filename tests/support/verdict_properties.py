@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from attrs import evolve
 
 from bluegreen import codec
-from bluegreen.record import GateMemory, Record
-from bluegreen.runs import AnalysisPhase, AnalysisRun
-from bluegreen.spec import Analysis, Metric
+from bluegreen.core.record import GateMemory, Record
+from bluegreen.core.runs import AnalysisPhase, AnalysisRun
+from bluegreen.core.spec import Analysis, Metric
 from tests.support.any_analysis import BY_TEXT
 from tests.support.measuring import ABOUT, begun, ended, measured
 from tests.support.slow_verdicts import Counted, Seen, counted, run_verdict, verdict_of

@@ -9,15 +9,15 @@ from typing import Any, TypeVar
 import attrs
 from attrs import evolve, field, frozen
 
-from bluegreen.actions import Action, Cancel, Ensure, Forget, Measure, Point, Prepare, Retire, RunHook, Task
 from bluegreen.backends.memory import World, over, revision_of
-from bluegreen.decide import Decision, decide
+from bluegreen.core.actions import Action, Cancel, Ensure, Forget, Measure, Point, Prepare, Retire, RunHook, Task
+from bluegreen.core.decide import Decision, decide
+from bluegreen.core.gates import Answer, CannotSay, No, OnDeadline, Release, Stage, Yes
+from bluegreen.core.record import Degraded, Phase, Reason, Record
+from bluegreen.core.snapshot import Key, LayerSeen, Observed, Outcome, Shown, Snapshot, Unobserved
+from bluegreen.core.spec import BlueGreen, RevisionId, Rollout, RolloutPolicy, RouterSpec
 from bluegreen.errors import BackendError, Conflict
-from bluegreen.gates import Answer, CannotSay, No, OnDeadline, Release, Stage, Yes
 from bluegreen.ports import Backend
-from bluegreen.record import Degraded, Phase, Reason, Record
-from bluegreen.snapshot import Key, LayerSeen, Observed, Outcome, Shown, Snapshot, Unobserved
-from bluegreen.spec import BlueGreen, RevisionId, Rollout, RolloutPolicy, RouterSpec
 from bluegreen.testing.simulator.engine_process import START as START
 
 T = TypeVar("T")

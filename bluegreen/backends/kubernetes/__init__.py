@@ -35,25 +35,26 @@ from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
+from typing import TYPE_CHECKING
 
 from attrs import frozen
 
-from bluegreen.backends.kubernetes.api import QPS, Api, RequestInterceptor
-from bluegreen.backends.kubernetes.api import connect as connect_api
-from bluegreen.backends.kubernetes.api_errors import Forbidden, NotFound
+from bluegreen import deprecated_names
+from bluegreen.backends.kubernetes.cache.informer import Informers
+from bluegreen.backends.kubernetes.client.api import QPS, Api, RequestInterceptor
+from bluegreen.backends.kubernetes.client.api import connect as connect_api
+from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
+from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, JOB, REPLICA_SET, ROLLOUT_LABEL, SERVICE, Object
 from bluegreen.backends.kubernetes.configmap_records import ConfigMapRecords, all_records, record_name
-from bluegreen.backends.kubernetes.informer import Informers
 from bluegreen.backends.kubernetes.jobs import JobMetric, Jobs
-from bluegreen.backends.kubernetes.kinds import CONFIG_MAP, JOB, REPLICA_SET, SERVICE, Object
 from bluegreen.backends.kubernetes.lease import DriverLease
 from bluegreen.backends.kubernetes.preflight import check, check_around, in_series
-from bluegreen.backends.kubernetes.replicasets import ReplicaSets
-from bluegreen.backends.kubernetes.revisions import ROLLOUT_LABEL
-from bluegreen.backends.kubernetes.routers import routers_of
+from bluegreen.backends.kubernetes.routers.factory import routers_of
 from bluegreen.backends.kubernetes.secrets import KubernetesSecrets
-from bluegreen.gates import Gate
+from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
+from bluegreen.core.gates import Gate
+from bluegreen.core.spec import Rollout
 from bluegreen.ports import Backend, Hooks, MetricProvider, Records, Secrets
-from bluegreen.spec import Rollout
 
 __all__ = [
     "ConfigMapRecords",
@@ -183,3 +184,7 @@ async def delete(opened: Connection, rollout: str, namespace: str) -> None:
                     await opened.api.delete(kind, namespace, one["metadata"]["name"])
     with suppress(NotFound):
         await opened.api.delete(CONFIG_MAP, namespace, record_name(rollout))
+
+
+if not TYPE_CHECKING:
+    __getattr__ = deprecated_names.attributes(__name__)

@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, Final
 
-from bluegreen.backends.kubernetes.api import Api
-from bluegreen.backends.kubernetes.api_errors import AlreadyExists, NotFound
-from bluegreen.backends.kubernetes.informer import Informers
-from bluegreen.backends.kubernetes.kinds import CONFIG_MAP, MANAGER, new_write
-from bluegreen.backends.kubernetes.revisions import MANAGED_BY
+from bluegreen.backends.kubernetes.cache.informer import Informers
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import AlreadyExists, NotFound
+from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, MANAGER, new_write
+from bluegreen.backends.kubernetes.workloads.revisions import MANAGED_BY
 from bluegreen.backends.last_look import LastLook
 from bluegreen.codec import dump_record, dump_rollout, load_record, load_rollout
+from bluegreen.core.gates import Gate
+from bluegreen.core.record import Record
+from bluegreen.core.spec import Rollout
 from bluegreen.errors import Conflict, PermanentBackendError, RecordConflict, RecordDamaged
-from bluegreen.gates import Gate
 from bluegreen.ports import Stored
-from bluegreen.record import Record
-from bluegreen.spec import Rollout
 
 RECORD_LABEL: Final = "bluegreen.dev/record"
 """On each such ConfigMap: the name of its rollout."""

@@ -14,9 +14,9 @@ from contextlib import asynccontextmanager, suppress
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final
 
-from bluegreen.backends.kubernetes.api import Api
-from bluegreen.backends.kubernetes.api_errors import AlreadyExists, NotFound
-from bluegreen.backends.kubernetes.kinds import LEASE, Object
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import AlreadyExists, NotFound
+from bluegreen.backends.kubernetes.client.kinds import LEASE, Object
 from bluegreen.errors import BackendError, Conflict, DriverBusy
 
 LASTS_S: Final = 15

@@ -8,8 +8,7 @@ from typing import Any, Final, TypeAlias
 
 from attrs import evolve
 
-from bluegreen.backends.kubernetes import gateway_api, ingress_weights, istio
-from bluegreen.backends.kubernetes.kinds import (
+from bluegreen.backends.kubernetes.client.kinds import (
     DESTINATION_RULE,
     GRPC_ROUTE,
     HTTP_ROUTE,
@@ -17,11 +16,12 @@ from bluegreen.backends.kubernetes.kinds import (
     VIRTUAL_SERVICE,
     Object,
 )
-from bluegreen.backends.kubernetes.routers import problems_of
+from bluegreen.backends.kubernetes.routers import gateway_api, ingress_weights, istio
+from bluegreen.backends.kubernetes.routers.factory import problems_of
 from bluegreen.backends.router_context import RouterContext
+from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import Problem
 from bluegreen.lint import Finding, Part, Surroundings, allowed_rules, name_of, warnings_of
-from bluegreen.spec import JSON, Rollout
 
 _Named: TypeAlias = Mapping[tuple[str | None, str], Object]
 _LAYERS: Final = (

@@ -7,8 +7,7 @@ from typing import Any, Final, TypeAlias
 
 import yaml
 
-from bluegreen.backends.kubernetes.ingress_weights import KINDS
-from bluegreen.backends.kubernetes.kinds import (
+from bluegreen.backends.kubernetes.client.kinds import (
     CONFIG_MAP,
     DEPLOYMENT,
     DESTINATION_RULE,
@@ -29,8 +28,9 @@ from bluegreen.backends.kubernetes.kinds import (
     Kind,
     Object,
 )
-from bluegreen.placeholders import secret_refs
-from bluegreen.spec import Analysis, Rollout
+from bluegreen.backends.kubernetes.routers.ingress_weights import KINDS
+from bluegreen.core.placeholders import secret_refs
+from bluegreen.core.spec import Analysis, Rollout
 
 Rights: TypeAlias = Mapping[Kind, str]
 """For each kind the verbs that are used, a colon, and what for."""

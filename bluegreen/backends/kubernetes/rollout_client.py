@@ -6,10 +6,10 @@ from typing import Final
 
 from attrs import frozen
 
-from bluegreen.backends.kubernetes.api import Api
-from bluegreen.backends.kubernetes.api_errors import NotFound
-from bluegreen.backends.kubernetes.kinds import ROLLOUT, Object
-from bluegreen.spec import Rollout
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import NotFound
+from bluegreen.backends.kubernetes.client.kinds import ROLLOUT, Object
+from bluegreen.core.spec import Rollout
 
 HEALTHY: Final = "Healthy"
 

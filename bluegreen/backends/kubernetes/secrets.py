@@ -7,9 +7,9 @@ import re
 from difflib import get_close_matches
 from typing import Final
 
-from bluegreen.backends.kubernetes.api import Api
-from bluegreen.backends.kubernetes.api_errors import NotFound
-from bluegreen.backends.kubernetes.kinds import SECRET
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import NotFound
+from bluegreen.backends.kubernetes.client.kinds import SECRET
 from bluegreen.errors import PermanentBackendError
 
 _NAME: Final = re.compile(r"[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?")

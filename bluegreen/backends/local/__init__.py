@@ -24,23 +24,24 @@ from contextlib import ExitStack, asynccontextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bluegreen.backends.local import caddy
-from bluegreen.backends.local.lock import BeingDeleted, DriverLock, is_doomed, is_half_deleted
-from bluegreen.backends.local.log_times import LogLine, read_lines
-from bluegreen.backends.local.logs import ReplicaLog, follow, replica_logs, tail
-from bluegreen.backends.local.process import Process, stop
-from bluegreen.backends.local.proxy import Proxy
+from bluegreen import deprecated_names
+from bluegreen.backends.local.proxy import caddy
+from bluegreen.backends.local.proxy.proxy import Proxy
+from bluegreen.backends.local.proxy.routes import MARKER_HEADER, REPLICAS_MAX
 from bluegreen.backends.local.records import LocalRecords
 from bluegreen.backends.local.router import LocalRouter
-from bluegreen.backends.local.routes import MARKER_HEADER, REPLICAS_MAX
+from bluegreen.backends.local.runtime.process import Process, stop
 from bluegreen.backends.local.secrets import DirectorySecrets
-from bluegreen.backends.local.state_dir import Place, default_state_dir, list_rollouts, place
-from bluegreen.backends.local.store import StateStore
+from bluegreen.backends.local.state.lock import BeingDeleted, DriverLock, is_doomed, is_half_deleted
+from bluegreen.backends.local.state.log_times import LogLine, read_lines
+from bluegreen.backends.local.state.logs import ReplicaLog, follow, replica_logs, tail
+from bluegreen.backends.local.state.state_dir import Place, default_state_dir, list_rollouts, place
+from bluegreen.backends.local.state.store import StateStore
 from bluegreen.backends.local.workloads import LocalWorkloads
+from bluegreen.core.spec import JSON, Rollout
+from bluegreen.core.spec import revision_name as revision_of
 from bluegreen.errors import DriverBusy, Problem, SpecError
 from bluegreen.ports import Backend, Hooks, MetricProvider, Secrets
-from bluegreen.spec import JSON, Rollout
-from bluegreen.spec import revision_name as revision_of
 
 __all__ = [
     "HOOKS",
@@ -161,7 +162,7 @@ async def delete(
     Whoever drives it is asked to let go for so many seconds, which `bluegreen serve` and `run` do within one. Raises
     `DriverBusy` while somebody drives it after that.
     """
-    from bluegreen.backends.local.replicas import Supervisor
+    from bluegreen.backends.local.replicas.replicas import Supervisor
 
     where = place(state_dir, name, namespace)
     if not where.folder.is_dir():
@@ -209,3 +210,7 @@ def _open(where: Place, rollout: Rollout, closing: ExitStack) -> tuple[LocalWork
 def _router(rollout: Rollout, store: StateStore, proxy: Proxy, *, drives: bool) -> LocalRouter:
     name, has_preview = rollout.policy.routers[0].name, bool(rollout.strategy.preview_service)
     return LocalRouter(name, proxy, store.revisions_by_address, has_preview=has_preview, drives=drives)
+
+
+if not TYPE_CHECKING:
+    __getattr__ = deprecated_names.attributes(__name__)

@@ -8,12 +8,12 @@ from pathlib import Path
 
 from attrs import evolve, frozen
 
-from bluegreen.backends.local.pod import LocalPod, container_port, read_pod
-from bluegreen.backends.local.pod_support import IN_A_CLUSTER, FieldPath, Findings
-from bluegreen.backends.local.program_check import program_warnings
-from bluegreen.backends.local.state_dir import place
+from bluegreen.backends.local.runtime.pod import LocalPod, container_port, read_pod
+from bluegreen.backends.local.runtime.pod_support import IN_A_CLUSTER, FieldPath, Findings
+from bluegreen.backends.local.runtime.program_check import program_warnings
+from bluegreen.backends.local.state.state_dir import place
+from bluegreen.core.spec import JSON, ProbeSpec, Rollout, Service
 from bluegreen.errors import Problem
-from bluegreen.spec import JSON, ProbeSpec, Rollout, Service
 
 LISTEN: FieldPath = ("spec", "policy", "local", "listen")
 _CAP_NET_BIND_SERVICE = 10

@@ -6,14 +6,14 @@ import secrets
 from collections.abc import Sequence
 
 from bluegreen.backends.last_look import LastLook
-from bluegreen.backends.local import database
-from bluegreen.backends.local.state_dir import Place
+from bluegreen.backends.local.state import database
+from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.codec import dump_record, dump_rollout, load_record, load_rollout
+from bluegreen.core.gates import Gate
+from bluegreen.core.record import Record
+from bluegreen.core.spec import Rollout
 from bluegreen.errors import BluegreenError, RecordConflict, RecordDamaged
-from bluegreen.gates import Gate
 from bluegreen.ports import Stored
-from bluegreen.record import Record
-from bluegreen.spec import Rollout
 
 
 class LocalRecords:

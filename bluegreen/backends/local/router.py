@@ -6,11 +6,11 @@ import asyncio
 from collections.abc import Callable, Collection, Mapping
 
 from bluegreen.backends.last_look import LastLook
-from bluegreen.backends.local.proxy import Proxy
-from bluegreen.backends.local.routes import SlotRoute
+from bluegreen.backends.local.proxy.proxy import Proxy
+from bluegreen.backends.local.proxy.routes import SlotRoute
+from bluegreen.core.snapshot import Foreign, Nothing, RouterState, Shown, Slot, Target
+from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError
-from bluegreen.snapshot import Foreign, Nothing, RouterState, Shown, Slot, Target
-from bluegreen.spec import RevisionId
 
 BUSY_POLL_S, CALM_POLL_S = 0.2, 1.0
 

@@ -8,18 +8,18 @@ import socket
 from collections.abc import AsyncGenerator, Mapping, Sequence
 from contextlib import asynccontextmanager
 
-from bluegreen.backends.local.pod import HttpGet
 from bluegreen.backends.local.preflight import LocalPlan, split_address
-from bluegreen.backends.local.proxy import Proxy
-from bluegreen.backends.local.replicas import Supervisor
+from bluegreen.backends.local.proxy.proxy import Proxy
+from bluegreen.backends.local.proxy.routes import MARKER_HEADER
+from bluegreen.backends.local.replicas.replicas import Supervisor
 from bluegreen.backends.local.router import LocalRouter
-from bluegreen.backends.local.routes import MARKER_HEADER
-from bluegreen.backends.local.state_dir import Place
-from bluegreen.backends.local.store import StateStore
+from bluegreen.backends.local.runtime.pod import HttpGet
+from bluegreen.backends.local.state.state_dir import Place
+from bluegreen.backends.local.state.store import StateStore
 from bluegreen.backends.probed import Probed
+from bluegreen.core.snapshot import Slot
+from bluegreen.core.spec import Rollout
 from bluegreen.errors import PermanentBackendError
-from bluegreen.snapshot import Slot
-from bluegreen.spec import Rollout
 
 log = logging.getLogger("bluegreen")
 

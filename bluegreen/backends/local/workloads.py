@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING, Final, TypedDict
 
 from attrs import evolve
 
-from bluegreen.backends.local import logs
-from bluegreen.backends.local.database import DatabaseWatch
-from bluegreen.backends.local.state_dir import Place
-from bluegreen.backends.local.store import ReplicaRow, RevisionRow, StateStore, age_s
+from bluegreen.backends.local.state import logs
+from bluegreen.backends.local.state.database import DatabaseWatch
+from bluegreen.backends.local.state.state_dir import Place
+from bluegreen.backends.local.state.store import ReplicaRow, RevisionRow, StateStore, age_s
+from bluegreen.core.snapshot import RevisionState, WorkloadsState
+from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.spec import revision_name as revision_of
 from bluegreen.errors import Conflict, PermanentBackendError
-from bluegreen.processes import as_bytes
-from bluegreen.snapshot import RevisionState, WorkloadsState
-from bluegreen.spec import RevisionId, Rollout
-from bluegreen.spec import revision_name as revision_of
+from bluegreen.io.processes import as_bytes
 
 if TYPE_CHECKING:
     from bluegreen.backends.local.preflight import LocalPlan

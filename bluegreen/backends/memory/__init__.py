@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Mapping
 from contextlib import asynccontextmanager
+from typing import TYPE_CHECKING
 
+from bluegreen import deprecated_names
 from bluegreen.backends.memory.objects import NEVER, revision_of
 from bluegreen.backends.memory.ports import MemoryRecords, MemoryRouter, MemoryWorkloads
 from bluegreen.backends.memory.world import World
+from bluegreen.core.spec import Rollout
 from bluegreen.ports import Backend, Hooks, MetricProvider, Secrets
-from bluegreen.spec import Rollout
 
 __all__ = ["NEVER", "MemoryRecords", "MemoryRouter", "MemoryWorkloads", "World", "connect", "revision_of"]
 
@@ -37,3 +39,7 @@ def over(
     """The backend over this world, outside of any `async with`: it holds nothing that needs closing."""
     routers = tuple(MemoryRouter(world, name) for name in world.layers)
     return Backend(MemoryWorkloads(world), routers, MemoryRecords(world), metrics or {}, hooks, secrets)
+
+
+if not TYPE_CHECKING:
+    __getattr__ = deprecated_names.attributes(__name__)

@@ -9,8 +9,8 @@ from collections.abc import Mapping
 import attrs
 from attrs import define
 
-from bluegreen.snapshot import NOTHING, Shown, Target
-from bluegreen.spec import JSON, RevisionId
+from bluegreen.core.snapshot import NOTHING, Shown, Target
+from bluegreen.core.spec import JSON, RevisionId
 
 NEVER = float("inf")
 

@@ -7,11 +7,11 @@ from collections.abc import Collection, Mapping
 from bluegreen.backends.last_look import LastLook
 from bluegreen.backends.memory.objects import MemoryRevision, revision_of
 from bluegreen.backends.memory.world import World
+from bluegreen.core.record import Record
+from bluegreen.core.snapshot import Nothing, RouterState, Slot, Target, WorkloadsState
+from bluegreen.core.spec import JSON, RevisionId, Rollout
 from bluegreen.errors import Conflict, RecordConflict
 from bluegreen.ports import Stored
-from bluegreen.record import Record
-from bluegreen.snapshot import Nothing, RouterState, Slot, Target, WorkloadsState
-from bluegreen.spec import JSON, RevisionId, Rollout
 
 
 class MemoryWorkloads:

@@ -12,11 +12,11 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping
 
 from bluegreen.backends.memory.objects import NEVER, MemoryLayer, MemoryRevision, Replica, said_of
+from bluegreen.core.record import Record
+from bluegreen.core.snapshot import RevisionState, Shown, Slot
+from bluegreen.core.spec import JSON, RevisionId, Rollout
 from bluegreen.errors import BackendError
 from bluegreen.ports import Stored
-from bluegreen.record import Record
-from bluegreen.snapshot import RevisionState, Shown, Slot
-from bluegreen.spec import JSON, RevisionId, Rollout
 
 
 class World:

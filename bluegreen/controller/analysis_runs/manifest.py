@@ -6,15 +6,14 @@ import re
 from collections.abc import Iterator
 from typing import Any, Final
 
-from bluegreen.analysis import About, known_of
-from bluegreen.backends.kubernetes.kinds import HASH_LABEL, INSTANCE, Kind, Object
-from bluegreen.backends.kubernetes.replicaset_template import owner_reference
-from bluegreen.backends.kubernetes.revisions import ARGO_REVISION
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, INSTANCE, Kind, Object
+from bluegreen.backends.kubernetes.workloads.replicaset_template import owner_reference
+from bluegreen.backends.kubernetes.workloads.revisions import ARGO_REVISION
 from bluegreen.controller.analysis_runs.status import RETENTION
-from bluegreen.controller.observability.object_metrics import TYPES
-from bluegreen.runs import AnalysisRun
-from bluegreen.spec import Analysis, Metric
-from bluegreen.spec.check import POST_ANALYSIS, PRE_ANALYSIS
+from bluegreen.core.analysis import About, known_of
+from bluegreen.core.runs import AnalysisRun
+from bluegreen.core.spec import Analysis, Metric
+from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 
 STAGES: Final = {PRE_ANALYSIS: "PrePromotion", POST_ANALYSIS: "PostPromotion"}
 """The value of the label `rollout-type`, by the gate that measures."""
@@ -84,3 +83,20 @@ def _metric(one: Metric) -> Iterator[tuple[str, Any]]:
 
 def _exactly(one: Metric) -> str:
     return f"^{re.escape(one.name)}$".replace(r"\-", "-")
+
+
+TYPES: Final = {
+    "prometheus": "Prometheus",
+    "job": "Job",
+    "kayenta": "Kayenta",
+    "web": "Web",
+    "datadog": "Datadog",
+    "wavefront": "Wavefront",
+    "newRelic": "NewRelic",
+    "cloudWatch": "CloudWatch",
+    "graphite": "Graphite",
+    "influxdb": "Influxdb",
+    "skywalking": "skywalking",
+    "plugin": "RPCPlugin",
+}
+"""The `type` of a metric, by the key of its provider."""

@@ -7,11 +7,11 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import Any, Final
 
+from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.jobs import job_in
-from bluegreen.backends.kubernetes.kinds import Object
 from bluegreen.controller.status.parser import format_time, parse_time
-from bluegreen.runs import AnalysisPhase, AnalysisRun, Measurement, MetricResult
-from bluegreen.spec import JSON, Analysis, RevisionId
+from bluegreen.core.runs import AnalysisPhase, AnalysisRun, Measurement, MetricResult
+from bluegreen.core.spec import JSON, Analysis, RevisionId
 
 NO_REVISION: Final = RevisionId("")
 """The revision of a run that belongs to no Rollout."""

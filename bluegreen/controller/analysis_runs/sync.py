@@ -9,27 +9,34 @@ from typing import Any, Final
 
 from attrs import frozen
 
-from bluegreen import commands
-from bluegreen.analysis import About, definition_of
-from bluegreen.backends.kubernetes.api import Api
-from bluegreen.backends.kubernetes.api_errors import AlreadyExists, NotFound, NotInstalled
-from bluegreen.backends.kubernetes.informer_entry import is_newer
-from bluegreen.backends.kubernetes.kinds import ANALYSIS_RUN, HASH_LABEL, REPLICA_SET, Kind, Object
-from bluegreen.backends.kubernetes.revisions import ROLLOUT_LABEL, read_revisions
+from bluegreen.backends.kubernetes.cache.entry import is_newer
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import AlreadyExists, NotFound, NotInstalled
+from bluegreen.backends.kubernetes.client.kinds import (
+    ANALYSIS_RUN,
+    HASH_LABEL,
+    REPLICA_SET,
+    ROLLOUT_LABEL,
+    Kind,
+    Object,
+)
+from bluegreen.backends.kubernetes.workloads.revisions import read_revisions
 from bluegreen.controller.analysis_runs.manifest import run_metadata, run_spec
 from bluegreen.controller.analysis_runs.status import phase_in, run_status
-from bluegreen.controller.cached_client import CachedClient
-from bluegreen.controller.handover_to_argo import is_canary
+from bluegreen.controller.argo.canary import is_canary
+from bluegreen.controller.runtime.cached_client import CachedClient
 from bluegreen.controller.status import run_name
 from bluegreen.controller.status.parser import format_time
-from bluegreen.controller.status_writer import merge_patch
+from bluegreen.controller.status.writer import merge_patch
+from bluegreen.core import commands
+from bluegreen.core.analysis import About, definition_of
+from bluegreen.core.record import Record
+from bluegreen.core.runs import AnalysisPhase, AnalysisRun
+from bluegreen.core.snapshot import Observed, Snapshot
+from bluegreen.core.spec import Analysis, RevisionId, Rollout
+from bluegreen.core.spec.check import PRE_ANALYSIS
 from bluegreen.engine.clock import Clock
 from bluegreen.errors import BackendError, CommandError
-from bluegreen.record import Record
-from bluegreen.runs import AnalysisPhase, AnalysisRun
-from bluegreen.snapshot import Observed, Snapshot
-from bluegreen.spec import Analysis, RevisionId, Rollout
-from bluegreen.spec.check import PRE_ANALYSIS
 
 RETRY_S: Final = 10.0
 """What could not be written is tried again after so long."""

@@ -10,9 +10,10 @@ argos()                                           Argo's kinds, for clusters whe
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
-from bluegreen.backends.kubernetes.kinds import LEASE, Object
+from bluegreen import deprecated_names
+from bluegreen.backends.kubernetes.client.kinds import LEASE, Object
 from bluegreen.controller.install.crds import argos, ours
 from bluegreen.controller.install.rbac import NAME, OWN_NAMESPACE, USUAL, controller_rules, people
 from bluegreen.controller.observability.http_server import PORT
@@ -171,3 +172,7 @@ def _deployment(image: str, arguments: list[str]) -> Object:
         "template": {"metadata": {"labels": _POD_LABELS}, "spec": pod},
     }
     return _object("apps/v1", "Deployment", spec)
+
+
+if not TYPE_CHECKING:
+    __getattr__ = deprecated_names.attributes(__name__)

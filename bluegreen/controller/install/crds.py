@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, TypeAlias
 
-from bluegreen.backends.kubernetes.kinds import (
+from bluegreen.backends.kubernetes.client.kinds import (
     ANALYSIS_RUN,
     ANALYSIS_TEMPLATE,
     CLUSTER_ANALYSIS_TEMPLATE,
@@ -26,10 +26,19 @@ from bluegreen.backends.kubernetes.kinds import (
     Object,
 )
 from bluegreen.manifests.analysis.templates import RUN, TEMPLATE
-from bluegreen.manifests.fields import Reader, mapping
-from bluegreen.manifests.policy import POLICY, DefaultFor
-from bluegreen.manifests.readers import boolean, fractional_seconds, integer, name, seconds, string_map, text, timestamp
-from bluegreen.manifests.rollout import BLUE_GREEN, SPEC
+from bluegreen.manifests.kinds.policy import POLICY, DefaultFor
+from bluegreen.manifests.kinds.rollout import BLUE_GREEN, SPEC
+from bluegreen.manifests.schema.fields import Reader, mapping
+from bluegreen.manifests.schema.readers import (
+    boolean,
+    fractional_seconds,
+    integer,
+    name,
+    seconds,
+    string_map,
+    text,
+    timestamp,
+)
 
 Schema: TypeAlias = dict[str, Any]
 

@@ -12,7 +12,7 @@ from importlib.metadata import version
 from pathlib import Path
 from typing import Final
 
-from bluegreen.backends.kubernetes.kinds import Object
+from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.rbac_manifest import to_yaml
 from bluegreen.controller.install import ARGO_SERVICE, controller, ours, people, service_monitor
 from bluegreen.controller.install.rbac import FEATURES, USUAL, feature_rules

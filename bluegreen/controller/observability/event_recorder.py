@@ -17,11 +17,11 @@ from typing import Any, Final, Self
 
 from attrs import define
 
-from bluegreen.backends.kubernetes.api import Api
-from bluegreen.backends.kubernetes.api_errors import AlreadyExists, NotFound
-from bluegreen.backends.kubernetes.kinds import ROLLOUT, Kind, Object
-from bluegreen.controller.lru_dict import LruDict
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import AlreadyExists, NotFound
+from bluegreen.backends.kubernetes.client.kinds import ROLLOUT, Kind, Object
 from bluegreen.controller.observability.rollout_events import RolloutEvent
+from bluegreen.controller.runtime.lru_dict import LruDict
 from bluegreen.controller.status.parser import format_time
 from bluegreen.errors import BackendError
 

@@ -12,19 +12,15 @@ from pathlib import Path
 from traceback import extract_tb
 from typing import Final, TextIO
 
-from bluegreen.controller.lru_dict import LruDict
 from bluegreen.controller.observability.object_metrics import Name
-from bluegreen.controller.observability.rollout_events import (
-    RolloutTracker,
-    format_failure,
-    is_persistent,
-    pause_of,
-)
+from bluegreen.controller.observability.rollout_events import RolloutTracker, format_failure, is_persistent
+from bluegreen.controller.runtime.lru_dict import LruDict
 from bluegreen.controller.status.parser import format_time
+from bluegreen.core.json_values import printable
+from bluegreen.core.record import Degraded, Phase, Record
 from bluegreen.engine.events import Event, Failed, Saved
 from bluegreen.errors import BluegreenError
-from bluegreen.json_values import printable
-from bluegreen.record import Degraded, Phase, Record
+from bluegreen.views.attempts import pause_of
 
 log = logging.getLogger("bluegreen")
 

@@ -10,8 +10,7 @@ from typing import Any, Final
 
 from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram, ProcessCollector, generate_latest
 
-from bluegreen.actions import Ensure, Forget, Point, Prepare, Retire
-from bluegreen.backends.kubernetes.kinds import (
+from bluegreen.backends.kubernetes.client.kinds import (
     ANALYSIS_RUN,
     ANALYSIS_TEMPLATE,
     CLUSTER_ANALYSIS_TEMPLATE,
@@ -32,7 +31,8 @@ from bluegreen.controller.observability.object_metrics import (
 )
 from bluegreen.controller.observability.release_durations import Duration
 from bluegreen.controller.observability.rollout_events import RolloutEvent, RolloutTracker
-from bluegreen.controller.workqueue import WorkQueue, WorkTiming
+from bluegreen.controller.runtime.workqueue import WorkQueue, WorkTiming
+from bluegreen.core.actions import Ensure, Forget, Point, Prepare, Retire
 from bluegreen.engine.events import Acted, Decided, Event, Finished, Saved
 
 RELEASE_S: Final = (30, 60, 120, 300, 600, 1200, 1800, 3600, 7200, 14400, 28800)

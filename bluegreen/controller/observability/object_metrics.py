@@ -7,15 +7,16 @@ from typing import Any, Final, TypeAlias
 
 from attrs import define, field
 
-from bluegreen.backends.kubernetes.informer_entry import CachedObject
-from bluegreen.backends.kubernetes.kinds import Object
-from bluegreen.controller.lru_dict import LruDict
+from bluegreen.backends.kubernetes.cache.entry import CachedObject
+from bluegreen.backends.kubernetes.client.kinds import Object
+from bluegreen.controller.analysis_runs.manifest import TYPES
 from bluegreen.controller.observability.exposition import MetricsPage, ReconcileHistogram, format_labels, join_samples
 from bluegreen.controller.observability.rollout_events import RolloutEvent
-from bluegreen.json_values import decoded
-from bluegreen.runs import AnalysisPhase
-from bluegreen.snapshot import Outcome
-from bluegreen.spec import JSON
+from bluegreen.controller.runtime.lru_dict import LruDict
+from bluegreen.core.json_values import decoded
+from bluegreen.core.runs import AnalysisPhase
+from bluegreen.core.snapshot import Outcome
+from bluegreen.core.spec import JSON
 
 Name: TypeAlias = tuple[str, str]
 """An object's namespace and name."""
@@ -31,21 +32,6 @@ PHASES: Final = {
     "RolloutFrozen": "Abort",
 }
 """The `phase` of `rollout_info`, by the reason of the condition `Progressing`."""
-TYPES: Final = {
-    "prometheus": "Prometheus",
-    "job": "Job",
-    "kayenta": "Kayenta",
-    "web": "Web",
-    "datadog": "Datadog",
-    "wavefront": "Wavefront",
-    "newRelic": "NewRelic",
-    "cloudWatch": "CloudWatch",
-    "graphite": "Graphite",
-    "influxdb": "Influxdb",
-    "skywalking": "skywalking",
-    "plugin": "RPCPlugin",
-}
-"""The `type` of a metric, by the key of its provider."""
 _OLD_PHASES: Final = ("Completed", "Progressing", "Paused", "Timeout", "Error", "Abort")
 _RUN_PHASES: Final = frozenset(map(str, AnalysisPhase))
 

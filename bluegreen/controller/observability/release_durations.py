@@ -4,18 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from datetime import datetime
-from typing import Final
 
 from attrs import frozen
 
-from bluegreen.actions import Point
-from bluegreen.controller.observability.rollout_events import RolloutTracker, adopts, pause_of
+from bluegreen.controller.observability.rollout_events import RolloutTracker
+from bluegreen.core.actions import Point
+from bluegreen.core.record import PauseReason, Phase, Promoting, Record
+from bluegreen.core.snapshot import Observed, RouterState, Slot
+from bluegreen.core.spec import RevisionId
 from bluegreen.engine.events import Acting, Decided, Event, Looked, Saved
-from bluegreen.record import FAST_TRACK, Entry, PauseReason, Phase, Promoting, Record
-from bluegreen.snapshot import Observed, RouterState, Slot
-from bluegreen.spec import RevisionId
-
-_WAYS_BACK: Final = ("RolledBack", "FastRolledBack")
+from bluegreen.views.attempts import attempts, pause_of
 
 
 @frozen
@@ -93,50 +91,3 @@ class DurationTracker:
             away = any(state and state.active != record.stable for state in self._layers.values())
             if entry.what == "Aborted" and away:
                 self._rollback_since = entry.at
-
-
-@frozen
-class Attempt:
-    """One attempt to release a revision. `result` is Argo's word for how it ended, or for how it is known to end; empty
-    while that is open. `ended` is the line that ended it."""
-
-    began: datetime
-    result: str
-    ended: Entry | None = None
-
-
-def attempts(history: tuple[Entry, ...], began: datetime | None = None) -> Iterator[Attempt]:
-    """The attempts in a history, the oldest first. `began`: when one did whose first line is not there any more."""
-    result, stable, seen = "", None, list[RevisionId | None]()
-    for place, entry in enumerate(history):
-        if entry.what == "Started":
-            if began and (back := _way_back(entry, stable, seen)):
-                result = back
-            else:
-                if began:
-                    yield Attempt(began, "Superseded", entry)
-                began = None if place and adopts(history[place - 1], entry.revision) else entry.at
-                result = "FastPromoted" if "promote-full" in entry.why else ""
-        elif entry.what == "PromotedFully" and began:
-            result = "FastPromoted"
-        elif entry.what in ("Completed", "Aborted"):
-            if began:
-                yield Attempt(began, _result(entry, result), entry)
-            began = None
-            stable = entry.revision if entry.what == "Completed" else stable
-        seen.append(entry.revision)
-    if began:
-        yield Attempt(began, result if result in _WAYS_BACK else "")
-
-
-def _result(entry: Entry, result: str) -> str:
-    """How the attempt ended that this line ends: a way back is one, whoever stops it."""
-    return result if result in _WAYS_BACK else "Aborted" if entry.what == "Aborted" else result or "Promoted"
-
-
-def _way_back(entry: Entry, stable: RevisionId | None, seen: list[RevisionId | None]) -> str:
-    """Argo's word for an attempt in which the template went back to what was before; empty when it went forward."""
-    if entry.revision == stable or FAST_TRACK in entry.why:
-        return "FastRolledBack"
-    older = stable in seen and entry.revision in seen[: seen.index(stable)]
-    return "RolledBack" if older else ""

@@ -10,14 +10,15 @@ from collections.abc import Iterator, Mapping
 
 from attrs import field, frozen
 
-from bluegreen.actions import Action, Ensure, Point, Prepare, Retire
+from bluegreen.core.actions import Action, Ensure, Point, Prepare, Retire
+from bluegreen.core.json_values import printable
+from bluegreen.core.record import Degraded, Entry, Paused, PauseReason, Phase, Promoting, Reason, Record
+from bluegreen.core.runs import AnalysisPhase, AnalysisRun
+from bluegreen.core.snapshot import Observed, RevisionState, Shown, Slot
+from bluegreen.core.spec import RevisionId
 from bluegreen.engine.events import Acted, Event, Failed, Looked, Saved
 from bluegreen.errors import BackendError, error_text, is_permanent
-from bluegreen.json_values import printable
-from bluegreen.record import Degraded, Entry, Paused, PauseReason, Phase, Promoting, Reason, Record
-from bluegreen.runs import AnalysisPhase, AnalysisRun
-from bluegreen.snapshot import Observed, RevisionState, Shown, Slot
-from bluegreen.spec import RevisionId
+from bluegreen.views.attempts import adopts, pause_of
 
 PERSISTENT_S = 2.0
 LIMIT_S = 10.0
@@ -116,23 +117,11 @@ class RolloutTracker:
         yield from _paused_or_resumed(None if started else before.phase, record)
 
 
-def pause_of(phase: Phase | None) -> tuple[PauseReason, str] | None:
-    """Why a phase is paused, and at which gate; None when it is not, or only until a gate has done its work."""
-    if not isinstance(phase, Paused | Promoting) or phase.reason in (None, PauseReason.GATE):
-        return None
-    return phase.reason, phase.gate
-
-
 def is_takeover(entry: Entry, history: tuple[Entry, ...]) -> bool:
     """Whether the line is about a revision that was found with the live traffic, and so was not released here."""
     before = history[: history.index(entry) + 1]
     start = max((place for place, one in enumerate(before) if one.what == "Started"), default=0)
     return start > 0 and adopts(history[start - 1], entry.revision)
-
-
-def adopts(entry: Entry, revision: RevisionId | None) -> bool:
-    """Whether the line says that this revision was found with the live traffic."""
-    return entry.what == "Adopted" and f"revision {revision} " in entry.why
 
 
 def is_persistent(event: Failed) -> bool:

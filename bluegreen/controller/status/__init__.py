@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Any, Final
 
-from bluegreen.backends.kubernetes.kinds import Object
+from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.controller.status.client_requests import RequestFields
 from bluegreen.controller.status.conditions import (
     INVALID_SPEC,
@@ -30,13 +30,13 @@ from bluegreen.controller.status.duration import duration_of
 from bluegreen.controller.status.parser import format_time, status_in
 from bluegreen.controller.status.phase import ArgoPhase, phase_status
 from bluegreen.controller.status.replica_counts import ReplicaCounts
-from bluegreen.decide.gates import gates_of
-from bluegreen.gates import Stage
-from bluegreen.record import Degraded, Promoting, Record
-from bluegreen.runs import AnalysisRun
-from bluegreen.snapshot import Observed, Snapshot, Unobserved
-from bluegreen.spec import Rollout
-from bluegreen.spec.check import POST_ANALYSIS, PRE_ANALYSIS
+from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.gates import Stage
+from bluegreen.core.record import Degraded, Promoting, Record
+from bluegreen.core.runs import AnalysisRun
+from bluegreen.core.snapshot import Observed, Snapshot, Unobserved
+from bluegreen.core.spec import Rollout
+from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 
 __all__ = ["RECORD", "WARNINGS", "invalid", "restarts", "run_name", "status_in", "status_of"]
 

@@ -13,13 +13,13 @@ from typing import Any, Final, TypeAlias
 
 from attrs import frozen
 
-from bluegreen import commands
-from bluegreen.backends.kubernetes.kinds import Object
+from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.controller.status.parser import status_in
+from bluegreen.core import commands
+from bluegreen.core.gates import PROMOTION
+from bluegreen.core.record import RECOVERING, Degraded, Paused, PauseReason, Promoting, Reason, Record
+from bluegreen.core.spec import RevisionId
 from bluegreen.errors import CommandError
-from bluegreen.gates import PROMOTION
-from bluegreen.record import RECOVERING, Degraded, Paused, PauseReason, Promoting, Reason, Record
-from bluegreen.spec import RevisionId
 
 BLUE_GREEN: Final = "BlueGreenPause"
 INCONCLUSIVE: Final = "InconclusiveAnalysisRun"

@@ -8,14 +8,14 @@ from typing import Any, Final
 
 from attrs import frozen
 
-from bluegreen.backends.kubernetes.kinds import Object
-from bluegreen.backends.kubernetes.pods import REFUSED
+from bluegreen.backends.kubernetes.client.kinds import Object
+from bluegreen.backends.kubernetes.workloads.pods import REFUSED
 from bluegreen.controller.status.parser import conditions_in, format_time
 from bluegreen.controller.status.phase import PAUSED, RETRIED, ArgoPhase, PhaseStatus
 from bluegreen.controller.status.replica_counts import ReplicaCounts
-from bluegreen.record import Record
-from bluegreen.snapshot import Observed, Snapshot
-from bluegreen.spec import Rollout
+from bluegreen.core.record import Record
+from bluegreen.core.snapshot import Observed, Snapshot
+from bluegreen.core.spec import Rollout
 
 INVALID_SPEC: Final = "InvalidSpec"
 REPLICA_FAILURE: Final = "ReplicaFailure"

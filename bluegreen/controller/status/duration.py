@@ -9,11 +9,10 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Any
 
-from bluegreen.controller.observability.release_durations import attempts
-from bluegreen.controller.observability.rollout_events import pause_of
 from bluegreen.controller.status.parser import format_time, parse_time
-from bluegreen.record import PauseReason, Record
-from bluegreen.spec import Rollout
+from bluegreen.core.record import PauseReason, Record
+from bluegreen.core.spec import Rollout
+from bluegreen.views.attempts import attempts, pause_of
 
 
 def duration_of(rollout: Rollout, record: Record, before: Mapping[str, Any], now: datetime) -> Mapping[str, Any]:

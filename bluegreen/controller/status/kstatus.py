@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Any, Final
 
-from bluegreen.backends.kubernetes.kinds import OWN_ROLLOUT, Kind, Object
+from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, Kind, Object
 from bluegreen.controller.status.conditions import Condition, merge_conditions
 from bluegreen.controller.status.phase import ArgoPhase
 

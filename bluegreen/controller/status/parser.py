@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any, Final
 
-from bluegreen.backends.kubernetes.kinds import Object
+from bluegreen.backends.kubernetes.client.kinds import Object
 
 _MAPPING: Final = (dict, Mapping)
 """Nearly all are dicts, and `isinstance` finds that much sooner than that they are a Mapping."""

@@ -9,8 +9,8 @@ from attrs import frozen
 
 from bluegreen.controller.status.client_requests import RequestFields
 from bluegreen.controller.status.replica_counts import ReplicaCounts
-from bluegreen.record import Degraded, Healthy, Paused, Progressing, Promoting, Reason, Record
-from bluegreen.spec import Rollout
+from bluegreen.core.record import Degraded, Healthy, Paused, Progressing, Promoting, Reason, Record
+from bluegreen.core.spec import Rollout
 
 ABORTED: Final = "RolloutAborted"
 """Argo's reason for a Degraded rollout whose attempt is over, whatever ended it."""

@@ -7,11 +7,11 @@ from typing import Any
 
 from attrs import evolve, frozen
 
-from bluegreen.backends.kubernetes.kinds import HASH_LABEL, Object
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, Object
 from bluegreen.controller.status.parser import status_in
-from bluegreen.record import Record
-from bluegreen.snapshot import Observed, RouterState, Snapshot, WorkloadsState
-from bluegreen.spec import Rollout
+from bluegreen.core.record import Record
+from bluegreen.core.snapshot import Observed, RouterState, Snapshot, WorkloadsState
+from bluegreen.core.spec import Rollout
 
 
 @frozen

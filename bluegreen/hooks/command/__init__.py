@@ -18,12 +18,12 @@ from typing import Any, Final
 
 from attrs import asdict
 
+from bluegreen.core.snapshot import Key, Outcome
+from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.hooks.command import runner
 from bluegreen.hooks.command.process import last_lines, reap, spawn, stop
-from bluegreen.processes import Process, alive, base_environment, session
-from bluegreen.snapshot import Key, Outcome
-from bluegreen.spec import JSON
+from bluegreen.io.processes import Process, alive, base_environment, session
 
 GRACE_S: Final = 5.0
 """A program that is cancelled has so long to end by itself."""

@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Final
 
 from bluegreen.hooks.command import runner
-from bluegreen.processes import Process, session
-from bluegreen.processes import spawn as spawn_program
+from bluegreen.io.processes import Process, session
+from bluegreen.io.processes import spawn as spawn_program
 
 POLL_S = 0.05
 _END_BYTES: Final = 16384

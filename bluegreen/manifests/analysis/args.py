@@ -7,10 +7,11 @@ from collections.abc import Iterable, Mapping
 
 from attrs import field, frozen
 
-from bluegreen.manifests.fields import Field, Unreadable, did_you_mean, fields, items
-from bluegreen.manifests.readers import choice, name, text
-from bluegreen.manifests.scalars import repr_json
-from bluegreen.spec import JSON, Arg, PodTemplateHash, SecretKeyRef
+from bluegreen.core.spec import JSON, Arg, PodTemplateHash, SecretKeyRef
+from bluegreen.errors import did_you_mean
+from bluegreen.manifests.schema.fields import Field, Unreadable, fields, items
+from bluegreen.manifests.schema.readers import choice, name, text
+from bluegreen.manifests.syntax.scalars import repr_json
 
 NAME_MAX = 128
 """The longest name of an argument."""

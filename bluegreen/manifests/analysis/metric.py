@@ -8,17 +8,18 @@ from typing import Any
 
 from attrs import evolve, frozen
 
-from bluegreen.conditions import ConditionError, compiled
+from bluegreen.core.conditions import ConditionError, compiled
+from bluegreen.core.spec import Metric, PolicySource, SecretKeyRef
+from bluegreen.core.spec.check import metric_problems
+from bluegreen.core.units import UnitError, duration_s
+from bluegreen.errors import nearest
 from bluegreen.manifests.analysis.metric_rules import SETTINGS, MetricSetting, SettingsBySource, settings_for
 from bluegreen.manifests.analysis.provider import ProviderQuery, provider
 from bluegreen.manifests.analysis.substitution import CONDITIONS, SubstitutedText, Substitution
-from bluegreen.manifests.fields import Field, Reader, fields, mapping, nearest, report_unknown, snake_case
-from bluegreen.manifests.problems import Path
-from bluegreen.manifests.readers import integer, text
-from bluegreen.manifests.units import UnitError, duration_s
+from bluegreen.manifests.schema.fields import Field, Reader, fields, mapping, report_unknown, snake_case
+from bluegreen.manifests.schema.readers import integer, text
+from bluegreen.manifests.syntax.problems import Path
 from bluegreen.plugins import METRICS, installed
-from bluegreen.spec import Metric, PolicySource, SecretKeyRef
-from bluegreen.spec.check import metric_problems
 
 NAME_MAX = 128
 """The longest name of a metric."""

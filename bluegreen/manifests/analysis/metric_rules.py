@@ -7,11 +7,11 @@ from typing import Any
 
 from attrs import evolve, frozen
 
-from bluegreen.conditions.functions import compile_pattern
-from bluegreen.manifests.fields import Field, Reader, fields, items, mapping
-from bluegreen.manifests.problems import shortened
-from bluegreen.manifests.readers import choice, fractional_seconds, integer, text
-from bluegreen.spec import Comparison, Direction, Metric, OnNoData, PolicySource
+from bluegreen.core.conditions.functions import compile_pattern
+from bluegreen.core.spec import Comparison, Direction, Metric, OnNoData, PolicySource
+from bluegreen.manifests.schema.fields import Field, Reader, fields, items, mapping
+from bluegreen.manifests.schema.readers import choice, fractional_seconds, integer, text
+from bluegreen.manifests.syntax.problems import shortened
 
 RULES_MAX = 100
 """In one list."""

@@ -9,11 +9,12 @@ from typing import Any, NoReturn
 
 from attrs import evolve, frozen
 
-from bluegreen.manifests.fields import Field, Unreadable, did_you_mean, mapping
-from bluegreen.manifests.pod import job
-from bluegreen.manifests.problems import shortened
+from bluegreen.core.spec import JSON, SecretKeyRef
+from bluegreen.errors import did_you_mean
+from bluegreen.manifests.schema.fields import Field, Unreadable, mapping
+from bluegreen.manifests.schema.pod import job
+from bluegreen.manifests.syntax.problems import shortened
 from bluegreen.plugins import METRICS, NoSuchPlugin, check_of, find, installed, secret_refs_of
-from bluegreen.spec import JSON, SecretKeyRef
 
 FUNCTION = "function"
 """The provider of programs that import the library; it has no plugin."""

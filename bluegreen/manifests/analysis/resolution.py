@@ -7,6 +7,9 @@ from contextlib import suppress
 
 from attrs import evolve, frozen
 
+from bluegreen.core.placeholders import secret_refs
+from bluegreen.core.spec import Analysis, Arg, PolicySource
+from bluegreen.errors import did_you_mean, nearest
 from bluegreen.manifests.analysis.args import Arguments, DeclaredArg, arg_value, merge_args
 from bluegreen.manifests.analysis.metric import ResolvedMetric, metric
 from bluegreen.manifests.analysis.metric_rules import SettingsBySource, apply_rules, report_repeated_rules
@@ -18,10 +21,8 @@ from bluegreen.manifests.analysis.templates import (
     TemplateCollector,
     templates_by_name,
 )
-from bluegreen.manifests.fields import Field, Unreadable, did_you_mean, nearest
-from bluegreen.manifests.problems import ProblemList, shortened
-from bluegreen.placeholders import secret_refs
-from bluegreen.spec import Analysis, Arg, PolicySource
+from bluegreen.manifests.schema.fields import Field, Unreadable
+from bluegreen.manifests.syntax.problems import ProblemList, shortened
 
 METRICS_MAX = 100
 """In one analysis."""

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from bluegreen.conditions import compiled
+from bluegreen.core.conditions import compiled
+from bluegreen.core.spec import Metric
 from bluegreen.manifests.analysis.metric import ResolvedMetric
 from bluegreen.manifests.analysis.substitution import CONDITIONS
-from bluegreen.spec import Metric
 
 
 def check_result_types(found: Iterable[tuple[ResolvedMetric, Metric]]) -> bool:

@@ -7,12 +7,13 @@ from itertools import islice, product
 
 from attrs import define, evolve, field, frozen
 
-from bluegreen.conditions import ConditionError, compiled
+from bluegreen.core.conditions import ConditionError, compiled
+from bluegreen.core.placeholders import PlaceholderError, placeholders
+from bluegreen.core.spec import JSON
+from bluegreen.errors import did_you_mean, nearest
 from bluegreen.manifests.analysis.args import Arguments
-from bluegreen.manifests.fields import Field, Unreadable, did_you_mean, nearest
-from bluegreen.manifests.problems import Path, shortened
-from bluegreen.placeholders import PlaceholderError, placeholders
-from bluegreen.spec import JSON
+from bluegreen.manifests.schema.fields import Field, Unreadable
+from bluegreen.manifests.syntax.problems import Path, shortened
 
 CONDITIONS = ("successCondition", "failureCondition")
 _WRITE = "write {{args.NAME}}, with the name of an argument"

@@ -10,10 +10,10 @@ from attrs import define, field, frozen
 from bluegreen.manifests.analysis.args import DeclaredArg, args
 from bluegreen.manifests.analysis.metric import METRIC, known_fields
 from bluegreen.manifests.analysis.metric_rules import MetricRule, dry_runs, retentions
-from bluegreen.manifests.fields import TOGETHER, Field, Reader, Unreadable, fields, items, meant_object
-from bluegreen.manifests.object_meta import name_and_namespace
-from bluegreen.manifests.problems import shortened
-from bluegreen.manifests.readers import boolean, name, seconds, string_map
+from bluegreen.manifests.schema.fields import TOGETHER, Field, Reader, Unreadable, fields, items, meant_object
+from bluegreen.manifests.schema.object_meta import name_and_namespace
+from bluegreen.manifests.schema.readers import boolean, name, seconds, string_map
+from bluegreen.manifests.syntax.problems import shortened
 
 TEMPLATES_MAX = 100
 """In one analysis."""

@@ -5,15 +5,15 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from bluegreen.conditions import compiled
+from bluegreen.core.conditions import compiled
+from bluegreen.core.spec import BlueGreen
+from bluegreen.core.spec.check import PRE_ANALYSIS
 from bluegreen.manifests.analysis.metric import ResolvedMetric
 from bluegreen.manifests.analysis.provider import FUNCTION
 from bluegreen.manifests.analysis.resolution import ResolvedAnalysis
 from bluegreen.manifests.analysis.substitution import placeholder_names
 from bluegreen.manifests.analysis.templates import DeclaredAnalysis
-from bluegreen.manifests.fields import Field
-from bluegreen.spec import BlueGreen
-from bluegreen.spec.check import PRE_ANALYSIS
+from bluegreen.manifests.schema.fields import Field
 
 _TEXT = re.compile(r""""(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'""")
 _RESULT = re.compile(r"(?<![\w.])result\b")

@@ -13,11 +13,11 @@ from typing import TypeVar
 
 from yarl import URL
 
+from bluegreen.core.placeholders import secret_refs
+from bluegreen.core.spec import JSON, SecretKeyRef
+from bluegreen.core.units import UnitError, duration_s
 from bluegreen.errors import PermanentBackendError, Problem
-from bluegreen.manifests.units import UnitError, duration_s
 from bluegreen.metrics.fields.values import encodes, has_placeholder, is_bare, is_plain, number_of, says_nothing
-from bluegreen.placeholders import secret_refs
-from bluegreen.spec import JSON, SecretKeyRef
 
 T = TypeVar("T")
 

@@ -23,9 +23,9 @@ from attrs import evolve, field, frozen
 from yarl import URL
 
 from bluegreen.errors import BackendError, PermanentBackendError
+from bluegreen.io.proxy_environment import proxy_for
 from bluegreen.metrics.http.access import Access, OAuth2, basic_of, masked
 from bluegreen.metrics.http.failures import connection_error, excerpt, json_error, place_of, status_error
-from bluegreen.proxy_environment import proxy_for
 
 BODY_MAX: Final = 1024 * 1024
 """An answer has so many bytes at most, unpacked."""

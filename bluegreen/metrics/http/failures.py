@@ -26,7 +26,7 @@ from aiohttp import (
 from yarl import URL
 
 from bluegreen.errors import BackendError, PermanentBackendError
-from bluegreen.retry_after import retry_after_s
+from bluegreen.io.retry_after import retry_after_s
 
 SAID_MAX: Final = 200
 """So many characters of a server's own words are shown."""

@@ -6,12 +6,12 @@ from collections.abc import Generator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any, ClassVar, Final
 
+from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, Problem
 from bluegreen.metrics.context import Context
 from bluegreen.metrics.fields import Fields, problems_of
 from bluegreen.metrics.http.access import Access
 from bluegreen.metrics.http.client import Http, HttpRequest, Reply
-from bluegreen.spec import JSON
 
 OPEN_S: Final = 600.0
 """So long may take at most what is left to an argument that is not known yet."""

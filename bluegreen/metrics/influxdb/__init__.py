@@ -8,12 +8,12 @@ from typing import Any, Final
 from attrs import evolve
 from yarl import URL
 
+from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.metrics.fields import Fields, parse_query
 from bluegreen.metrics.http import Access, HttpProvider, HttpRequest, Reply, basic_of, parsing
 from bluegreen.metrics.influxdb.divisors import with_divisors
 from bluegreen.ports import NoData, Reading
-from bluegreen.spec import JSON
 
 TIMEOUT_S: Final = 30.0
 

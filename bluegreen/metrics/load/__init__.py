@@ -17,6 +17,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.errors import BackendError, PermanentBackendError, Problem
 from bluegreen.metrics.context import Context
 from bluegreen.metrics.fields import Fields, parse_query, problems_of
@@ -24,7 +25,6 @@ from bluegreen.metrics.load.histogram import Histogram
 from bluegreen.metrics.load.plan import DURATION_MAX_S, TIMEOUT_MAX_S, LoadPlan, plan_of
 from bluegreen.metrics.load.process import send
 from bluegreen.metrics.load.targets import schedule
-from bluegreen.spec import JSON, RevisionId
 
 __all__ = ["Histogram", "Load"]
 

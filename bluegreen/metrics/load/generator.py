@@ -13,11 +13,11 @@ from collections import Counter
 from itertools import accumulate
 from typing import TYPE_CHECKING, NamedTuple
 
-from bluegreen.http1 import HttpConnection, MalformedResponse, TargetedRequest
+from bluegreen.io.http1 import HttpConnection, MalformedResponse, TargetedRequest
 from bluegreen.metrics.load.histogram import Histogram
 
 if TYPE_CHECKING:
-    from bluegreen.spec import JSON
+    from bluegreen.core.spec import JSON
 
 
 class LoadSchedule(NamedTuple):

@@ -9,8 +9,8 @@ from typing import Final
 
 from attrs import field, frozen
 
+from bluegreen.core.spec import JSON
 from bluegreen.metrics.fields import Fields
-from bluegreen.spec import JSON
 
 RATE_MAX: Final = 10_000
 """Requests per second."""

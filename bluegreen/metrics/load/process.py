@@ -10,9 +10,9 @@ import sys
 from pathlib import Path
 from typing import Final, cast
 
+from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError
 from bluegreen.metrics.load.generator import LoadGenerator, LoadSchedule
-from bluegreen.spec import JSON
 
 _SENDER: Final = str(Path(__file__).with_name("sender.py"))
 

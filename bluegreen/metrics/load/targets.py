@@ -7,7 +7,7 @@ from typing import Final
 
 from yarl import URL
 
-from bluegreen.http1 import TargetedRequest
+from bluegreen.io.http1 import TargetedRequest
 from bluegreen.metrics.load.generator import LoadSchedule
 from bluegreen.metrics.load.plan import LoadPlan, RequestKind
 

@@ -11,6 +11,7 @@ from typing import Any, Final
 from attrs import frozen
 from yarl import URL
 
+from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.metrics import promql
 from bluegreen.metrics.context import Context
@@ -18,7 +19,6 @@ from bluegreen.metrics.fields import Fields, parse_query
 from bluegreen.metrics.http import Access, HttpProvider, HttpRequest, Reply, parsing
 from bluegreen.metrics.prometheus.times import duration, moment
 from bluegreen.ports import NoData, Reading
-from bluegreen.spec import JSON
 
 __all__ = ["Prometheus", "duration", "moment"]
 

@@ -9,7 +9,7 @@ from typing import Final
 
 from attrs import frozen
 
-from bluegreen.spec import JSON
+from bluegreen.core.spec import JSON
 
 _UNITS: Final = {"ms": 0.001, "s": 1, "m": 60, "h": 3600, "d": 86400, "w": 604800, "y": 31536000}
 _DURATION: Final = re.compile(r"([0-9]+(?:\.[0-9]+)?)(ms|[smhdwy])")

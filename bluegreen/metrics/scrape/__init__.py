@@ -21,12 +21,12 @@ from aiohttp import ClientError, ClientSession, ClientTimeout, DummyCookieJar
 from attrs import frozen
 from yarl import URL
 
+from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.errors import BackendError, Problem
 from bluegreen.metrics.context import Context
 from bluegreen.metrics.fields import Fields, parse_query, problems_of
 from bluegreen.metrics.scrape.series import Gauge, Pair, Quantile, Rate, Sample, Selector, Series, samples, selector
 from bluegreen.ports import NoData
-from bluegreen.spec import JSON, RevisionId
 
 __all__ = ["Scrape"]
 

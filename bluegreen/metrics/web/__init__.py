@@ -9,12 +9,12 @@ from typing import ClassVar, Final
 
 from jsonpath import JSONPathError
 
+from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.metrics.fields import Fields, parse_query
 from bluegreen.metrics.http import Access, HttpProvider, HttpRequest, Reply
 from bluegreen.metrics.web.jsonpath_query import compiled
 from bluegreen.ports import NoData, Reading
-from bluegreen.spec import JSON
 
 __all__ = ["Web", "compiled"]
 

@@ -11,12 +11,12 @@ from typing import Any, Final, Protocol, TypeAlias, TypeVar
 
 from attrs import frozen
 
+from bluegreen.core.json_values import encoded
+from bluegreen.core.snapshot import check_types
+from bluegreen.core.spec import JSON
 from bluegreen.engine.secrets import redacted
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError
-from bluegreen.json_values import encoded
 from bluegreen.ports import Watched
-from bluegreen.snapshot import check_types
-from bluegreen.spec import JSON
 
 T = TypeVar("T")
 C = TypeVar("C", bound="Case")

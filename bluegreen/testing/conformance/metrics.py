@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING, Any, Final
 from attrs import field, frozen
 
 from bluegreen import deprecated_names
+from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError, Problem
 from bluegreen.plugins import check_of
 from bluegreen.ports import MetricProvider, NoData, Reading
-from bluegreen.spec import JSON
 from bluegreen.testing.conformance.calls import Calls, ConformanceError, fails_in_words, must, must_be_storable
 from bluegreen.testing.conformance.cancellation import (
     AWAITS_MAX,

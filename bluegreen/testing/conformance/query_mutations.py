@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Mapping
 
-from bluegreen.spec import JSON
+from bluegreen.core.spec import JSON
 
 PLACEHOLDER = "{{args.x}}"
 

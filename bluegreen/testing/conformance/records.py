@@ -18,10 +18,10 @@ from typing import TYPE_CHECKING, Any, Final
 from attrs import evolve, field, frozen
 
 from bluegreen import deprecated_names
+from bluegreen.core.record import Entry, Record
+from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.errors import RecordConflict, RecordDamaged, RecordFromTheFuture
 from bluegreen.ports import Records, Stored
-from bluegreen.record import Entry, Record
-from bluegreen.spec import RevisionId, Rollout
 from bluegreen.testing.conformance.calls import Calls, must, no_change_is_missed, suite
 from bluegreen.testing.conformance.cancellation import cancelled_everywhere, repeated
 

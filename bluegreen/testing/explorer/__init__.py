@@ -44,7 +44,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
 from bluegreen import deprecated_names
-from bluegreen.spec import Rollout
+from bluegreen.core.spec import Rollout
 from bluegreen.testing.explorer.bounds import COMMANDS, Check, Guards, Scope
 from bluegreen.testing.explorer.counterexample import Counterexample
 from bluegreen.testing.explorer.search import Explored, Search, SearchProgress

@@ -15,8 +15,8 @@ from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path
 
-from bluegreen.gates import Stage
-from bluegreen.spec import BlueGreen, Rollout, RolloutPolicy, RouterSpec
+from bluegreen.core.gates import Stage
+from bluegreen.core.spec import BlueGreen, Rollout, RolloutPolicy, RouterSpec
 from bluegreen.testing.explorer.bounds import BEGINS, COMMANDS, FAULTS, Check, Scope
 from bluegreen.testing.explorer.phase_diagram import update_diagram
 from bluegreen.testing.explorer.search import Explored, Search, SearchProgress

@@ -9,12 +9,12 @@ from typing import Final
 
 from attrs import evolve, field, frozen
 
-from bluegreen.actions import Measure
-from bluegreen.gates import Answer, CannotSay, No, OnDeadline, Release, Stage, Yes
-from bluegreen.record import PauseReason
-from bluegreen.snapshot import Key
-from bluegreen.spec import JSON, RevisionId, Rollout
-from bluegreen.spec.check import POST_ANALYSIS, PRE_ANALYSIS
+from bluegreen.core.actions import Measure
+from bluegreen.core.gates import Answer, CannotSay, No, OnDeadline, Release, Stage, Yes
+from bluegreen.core.record import PauseReason
+from bluegreen.core.snapshot import Key
+from bluegreen.core.spec import JSON, RevisionId, Rollout
+from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 
 
 @frozen

@@ -8,9 +8,19 @@ from typing import Any
 import attrs
 from attrs import evolve
 
-from bluegreen.decide.gates import gates_of
-from bluegreen.gates import LAST_RETRY_S, ClockGate, Gate, HookGate, ManualGate, Stage
-from bluegreen.record import RECOVERING, Degraded, Healthy, LayerMemory, Paused, Phase, Progressing, Promoting, Record
+from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.gates import LAST_RETRY_S, ClockGate, Gate, HookGate, ManualGate, Stage
+from bluegreen.core.record import (
+    RECOVERING,
+    Degraded,
+    Healthy,
+    LayerMemory,
+    Paused,
+    Phase,
+    Progressing,
+    Promoting,
+    Record,
+)
 from bluegreen.testing.explorer.bounds import Check, Scope
 from bluegreen.testing.explorer.states import InternTable
 

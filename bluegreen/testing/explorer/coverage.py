@@ -7,10 +7,10 @@ from collections.abc import Generator, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Final
 
-from bluegreen.actions import Forget, Point, Retire
-from bluegreen.decide import Decision
-from bluegreen.decide.decision import Plan
-from bluegreen.record import Record
+from bluegreen.core.actions import Forget, Point, Retire
+from bluegreen.core.decide import Decision
+from bluegreen.core.decide.decision import Plan
+from bluegreen.core.record import Record
 from bluegreen.testing.explorer.bounds import COMMANDS
 from bluegreen.testing.explorer.draft_transitions import DRAFT
 from bluegreen.testing.explorer.engine_transitions import LATE

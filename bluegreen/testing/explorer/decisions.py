@@ -8,11 +8,10 @@ from typing import Any, NamedTuple
 
 from attrs import evolve
 
-from bluegreen.actions import Action, Cancel, Ensure, Forget, Measure, Point, Prepare, Retire, RunHook
-from bluegreen.decide import Decision, decide
-from bluegreen.engine.events import Looked
-from bluegreen.record import Record, Write
-from bluegreen.snapshot import (
+from bluegreen.core.actions import Action, Cancel, Ensure, Forget, Measure, Point, Prepare, Retire, RunHook
+from bluegreen.core.decide import Decision, decide
+from bluegreen.core.record import Record, Write
+from bluegreen.core.snapshot import (
     EVERYTHING,
     NOTHING,
     Key,
@@ -28,6 +27,7 @@ from bluegreen.snapshot import (
     Unobserved,
     WorkloadsState,
 )
+from bluegreen.engine.events import Looked
 from bluegreen.testing.explorer.bounds import Scope
 from bluegreen.testing.explorer.canonical_records import NOW, RecordTable
 from bluegreen.testing.explorer.safety import InvariantChecker

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from bluegreen import commands
+from bluegreen.core import commands
+from bluegreen.core.record import Record
 from bluegreen.errors import IllegalCommand, StaleCommand
-from bluegreen.record import Record
 from bluegreen.testing.explorer.canonical_records import NOW
 from bluegreen.testing.explorer.coverage import add_phase_change
 from bluegreen.testing.explorer.engine_transitions import EngineTransitions

@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
-from bluegreen.spec import BlueGreen, Rollout, RolloutPolicy, RouterSpec
+from bluegreen.core.spec import BlueGreen, Rollout, RolloutPolicy, RouterSpec
 from bluegreen.testing.explorer.bounds import FAULTS, Scope
 from bluegreen.testing.explorer.coverage import PHASES, PhaseChange
 from bluegreen.testing.explorer.search import Search
@@ -34,8 +34,8 @@ SCENES: Final[Mapping[str, tuple[Mapping[str, Any], Mapping[str, Any]]]] = {
 
 
 def documented_phase_changes() -> dict[PhaseChange, str]:
-    """The changes that `bluegreen.decide` lists, and in words when each happens."""
-    text = importlib.import_module("bluegreen.decide").__doc__ or ""
+    """The changes that `bluegreen.core.decide` lists, and in words when each happens."""
+    text = importlib.import_module("bluegreen.core.decide").__doc__ or ""
     phase = "|".join(PHASES)
     return {(one, other): words for one, other, words in re.findall(rf"^    ({phase}) -> ({phase}) +(.+)$", text, re.M)}
 

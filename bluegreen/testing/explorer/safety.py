@@ -6,10 +6,10 @@ from typing import Final
 
 from attrs import evolve
 
-from bluegreen.actions import Forget, Point, Retire
 from bluegreen.backends.memory import World as MemoryWorld
-from bluegreen.record import Record
-from bluegreen.spec import RevisionId, Rollout
+from bluegreen.core.actions import Forget, Point, Retire
+from bluegreen.core.record import Record
+from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.testing.explorer.states import PendingAction, WorldState
 from bluegreen.testing.invariants import INVARIANTS, Broken
 from bluegreen.testing.invariants.trace_queries import Facts

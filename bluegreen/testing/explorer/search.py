@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 
 from attrs import frozen
 
-from bluegreen.record import Record
+from bluegreen.core.record import Record
 from bluegreen.testing.explorer.bounds import Scope
 from bluegreen.testing.explorer.counterexample import Counterexample, counterexample
 from bluegreen.testing.explorer.coverage import coverage, record_phase_changes

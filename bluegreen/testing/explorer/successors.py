@@ -11,7 +11,7 @@ from typing import Final
 
 from attrs import frozen
 
-from bluegreen.record import Healthy
+from bluegreen.core.record import Healthy
 from bluegreen.testing.explorer.bounds import Scope
 from bluegreen.testing.explorer.draft_transitions import DraftTransitions
 from bluegreen.testing.explorer.engine_transitions import EngineTransitions

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from bluegreen.record import Degraded, Healthy, Progressing, Promoting, Reason, Record
-from bluegreen.snapshot import Observed, RouterState
-from bluegreen.spec import RevisionId
+from bluegreen.core.record import Degraded, Healthy, Progressing, Promoting, Reason, Record
+from bluegreen.core.snapshot import Observed, RouterState
+from bluegreen.core.spec import RevisionId
 from bluegreen.testing.invariants.trace_queries import (
     Broken,
     Facts,

@@ -8,9 +8,9 @@ from typing import Any
 
 from attrs import evolve, fields
 
-from bluegreen.decide import Decision, decide
-from bluegreen.record import Record
-from bluegreen.snapshot import Observed, Unobserved
+from bluegreen.core.decide import Decision, decide
+from bluegreen.core.record import Record
+from bluegreen.core.snapshot import Observed, Unobserved
 from bluegreen.testing.invariants.trace_queries import Broken, Facts
 from bluegreen.testing.trace import Turn, format_action
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from bluegreen.actions import Point
-from bluegreen.decide.gates import gates_of
-from bluegreen.gates import OnDeadline, Release, Stage, Yes
-from bluegreen.record import Healthy, Record
-from bluegreen.snapshot import Nothing
-from bluegreen.spec import RevisionId, Rollout
+from bluegreen.core.actions import Point
+from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.gates import OnDeadline, Release, Stage, Yes
+from bluegreen.core.record import Healthy, Record
+from bluegreen.core.snapshot import Nothing
+from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.testing.invariants.trace_queries import Broken, Facts, has_failed, is_active_point
 from bluegreen.testing.trace import Turn
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from bluegreen.actions import Ensure, Forget, Point, Retire
-from bluegreen.record import Record
-from bluegreen.snapshot import Everything
-from bluegreen.spec import RevisionId
+from bluegreen.core.actions import Ensure, Forget, Point, Retire
+from bluegreen.core.record import Record
+from bluegreen.core.snapshot import Everything
+from bluegreen.core.spec import RevisionId
 from bluegreen.testing.invariants.trace_queries import (
     SKEW_S,
     Broken,

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from attrs import frozen
 
-from bluegreen.actions import Point
-from bluegreen.record import RECOVERING, Degraded, Reason, Record
-from bluegreen.snapshot import Everything, Nothing, Observed, RouterState, Shown, Slot
-from bluegreen.spec import RevisionId
+from bluegreen.core.actions import Point
+from bluegreen.core.record import RECOVERING, Degraded, Reason, Record
+from bluegreen.core.snapshot import Everything, Nothing, Observed, RouterState, Shown, Slot
+from bluegreen.core.spec import RevisionId
 from bluegreen.testing.trace import Landed, Trace, Turn
 
 HEAL_LIMIT_S = 60

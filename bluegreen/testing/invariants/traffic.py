@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from bluegreen.actions import Point
-from bluegreen.record import Degraded, Promoting, Reason
-from bluegreen.snapshot import Observed, RouterState
-from bluegreen.spec import RevisionId
+from bluegreen.core.actions import Point
+from bluegreen.core.record import Degraded, Promoting, Reason
+from bluegreen.core.snapshot import Observed, RouterState
+from bluegreen.core.spec import RevisionId
 from bluegreen.testing.invariants.trace_queries import (
     SKEW_S,
     Broken,

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from attrs import define, field
 
-from bluegreen.actions import Action
+from bluegreen.core.actions import Action
 from bluegreen.errors import BackendError, Conflict
 from bluegreen.testing.scripts.transcript import Transcript, action_text
 from bluegreen.testing.simulator.fault_proxy import FaultProxy

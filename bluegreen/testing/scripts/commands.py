@@ -9,12 +9,12 @@ from typing import Any, Final
 
 from attrs import evolve
 
-from bluegreen import commands
 from bluegreen.backends.memory import NEVER
+from bluegreen.core import commands
+from bluegreen.core.snapshot import EVERYTHING, NOTHING, Foreign, Shown, Slot
+from bluegreen.core.spec import RevisionId
 from bluegreen.errors import IllegalCommand
 from bluegreen.ports import Stored
-from bluegreen.snapshot import EVERYTHING, NOTHING, Foreign, Shown, Slot
-from bluegreen.spec import RevisionId
 from bluegreen.testing.scripts import engine_control
 from bluegreen.testing.scripts.call_scheduler import call_named
 from bluegreen.testing.scripts.initial_scene import with_fields

@@ -10,7 +10,7 @@ from typing import Final
 
 from attrs import frozen
 
-from bluegreen.spec import Rollout
+from bluegreen.core.spec import Rollout
 from bluegreen.testing.scripts.commands import COMMANDS
 from bluegreen.testing.scripts.initial_scene import names_of, unknown
 from bluegreen.testing.scripts.parser import Script, ScriptError, ScriptStep

@@ -13,10 +13,8 @@ from typing import Any, Final
 import attrs
 from attrs import evolve, frozen
 
-from bluegreen.errors import SpecError
-from bluegreen.gates import Gate, ManualGate, Stage
-from bluegreen.manifests import load_path
-from bluegreen.spec import (
+from bluegreen.core.gates import Gate, ManualGate, Stage
+from bluegreen.core.spec import (
     Analysis,
     BlueGreen,
     Comparison,
@@ -28,6 +26,8 @@ from bluegreen.spec import (
     RolloutPolicy,
     RouterSpec,
 )
+from bluegreen.errors import SpecError
+from bluegreen.manifests import load_path
 from bluegreen.testing.scripts.parser import Script, ScriptError, ScriptSetting
 
 DEFAULT: Final = Rollout(

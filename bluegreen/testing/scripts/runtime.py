@@ -9,9 +9,9 @@ from typing import Final
 
 from bluegreen.backends.memory import NEVER, World, revision_of
 from bluegreen.backends.memory.objects import MemoryRevision
+from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.errors import BluegreenError
 from bluegreen.ports import Stored
-from bluegreen.spec import JSON, RevisionId
 from bluegreen.testing import invariants
 from bluegreen.testing.scripts.call_scheduler import CallScheduler, settle
 from bluegreen.testing.scripts.initial_scene import Scene, unknown

@@ -6,14 +6,14 @@ import re
 from datetime import timedelta
 from typing import Any, assert_never
 
-from bluegreen.actions import Action, Cancel, Ensure, Forget, Measure, Point, Prepare, Retire, RunHook
 from bluegreen.backends.memory import World
+from bluegreen.core.actions import Action, Cancel, Ensure, Forget, Measure, Point, Prepare, Retire, RunHook
+from bluegreen.core.json_values import brief
+from bluegreen.core.record import Degraded, Paused, Phase, Promoting, Record
+from bluegreen.core.runs import Came, Measurement
+from bluegreen.core.snapshot import Everything, Foreign, Nothing, Shown, Slot
+from bluegreen.core.spec import RevisionId
 from bluegreen.engine.events import Acted, Acting, Decided, Dropped, Failed, SaveLost
-from bluegreen.json_values import brief
-from bluegreen.record import Degraded, Paused, Phase, Promoting, Record
-from bluegreen.runs import Came, Measurement
-from bluegreen.snapshot import Everything, Foreign, Nothing, Shown, Slot
-from bluegreen.spec import RevisionId
 from bluegreen.testing.simulator.engine_process import START
 from bluegreen.testing.trace import Trace
 from bluegreen.testing.trace.events import TraceEvent

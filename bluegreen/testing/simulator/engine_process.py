@@ -10,15 +10,15 @@ from typing import Any, Final
 
 from attrs import evolve
 
-from bluegreen.actions import Action
+from bluegreen.core.actions import Action
+from bluegreen.core.snapshot import LayerSeen, Observed, Outcome, Trouble
+from bluegreen.core.spec import Rollout
 from bluegreen.engine import Engine
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import Acted, Acting, Event
-from bluegreen.engine.look import Look, Looker
+from bluegreen.engine.observation import Look, Looker
 from bluegreen.engine.tasks import Tasks
 from bluegreen.ports import Backend
-from bluegreen.snapshot import LayerSeen, Observed, Outcome, Trouble
-from bluegreen.spec import Rollout
 from bluegreen.testing.simulator.fault_proxy import FaultProxy, is_nth, with_faults
 from bluegreen.testing.trace import Trace
 

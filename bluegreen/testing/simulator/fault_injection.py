@@ -9,8 +9,8 @@ from typing import Any, assert_never
 from attrs import evolve
 
 from bluegreen.backends.memory import NEVER
-from bluegreen.snapshot import EVERYTHING, NOTHING, Foreign, Shown
-from bluegreen.spec import RevisionId
+from bluegreen.core.snapshot import EVERYTHING, NOTHING, Foreign, Shown
+from bluegreen.core.spec import RevisionId
 from bluegreen.testing.simulator.engine_process import EngineProcess
 from bluegreen.testing.simulator.faults import (
     Ask,

@@ -8,8 +8,8 @@ from typing import Any, TypeVar, cast
 
 from attrs import define, evolve, field
 
-from bluegreen.actions import Action
 from bluegreen.backends.memory import NEVER
+from bluegreen.core.actions import Action
 from bluegreen.errors import BackendError, BluegreenError
 from bluegreen.ports import Backend
 

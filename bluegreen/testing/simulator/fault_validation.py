@@ -9,8 +9,8 @@ from typing import Any, Final
 
 import attrs
 
+from bluegreen.core.spec import Rollout
 from bluegreen.errors import BluegreenError
-from bluegreen.spec import Rollout
 from bluegreen.testing.simulator.faults import Faults, Happening
 from bluegreen.testing.simulator.world_spec import SimulatedWorld
 

@@ -10,7 +10,7 @@ from typing import TypeAlias
 
 from attrs import frozen
 
-from bluegreen.snapshot import Slot
+from bluegreen.core.snapshot import Slot
 
 
 @frozen

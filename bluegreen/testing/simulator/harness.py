@@ -7,14 +7,14 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final
 
-from bluegreen import commands
 from bluegreen.backends.memory import World, over
 from bluegreen.backends.memory.objects import MemoryRevision
+from bluegreen.core import commands
+from bluegreen.core.record import Healthy
+from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine import Engine
 from bluegreen.errors import BluegreenError, RolloutDegraded, WaitTimedOut
 from bluegreen.ports import Backend, Hooks, MetricProvider
-from bluegreen.record import Healthy
-from bluegreen.spec import RevisionId, Rollout
 from bluegreen.testing.simulator.engine_process import START, EngineProcess, simulated_clock
 from bluegreen.testing.trace import Trace
 

@@ -11,13 +11,13 @@ from typing import Final, TypeAlias
 
 from attrs import frozen
 
-from bluegreen.analysis.measurement import judge
-from bluegreen.conditions import ConditionError
-from bluegreen.conditions.parser import parse
-from bluegreen.conditions.syntax_tree import Node, walk
-from bluegreen.runs import AnalysisPhase, Came
-from bluegreen.snapshot import Key, Outcome
-from bluegreen.spec import JSON, Direction, Metric, RevisionId
+from bluegreen.core.analysis.measurement import judge
+from bluegreen.core.conditions import ConditionError
+from bluegreen.core.conditions.parser import parse
+from bluegreen.core.conditions.syntax_tree import Node, walk
+from bluegreen.core.runs import AnalysisPhase, Came
+from bluegreen.core.snapshot import Key, Outcome
+from bluegreen.core.spec import JSON, Direction, Metric, RevisionId
 from bluegreen.testing.simulator.metric_series import BAD, GOOD
 
 Path: TypeAlias = tuple[str | int, ...]

@@ -11,8 +11,8 @@ from typing import Any, Final
 from attrs import evolve, frozen
 
 from bluegreen.backends.memory import NEVER
+from bluegreen.core.spec import Rollout
 from bluegreen.errors import CommandError
-from bluegreen.spec import Rollout
 from bluegreen.testing.simulator.faults import (
     Ask,
     Crash,

@@ -9,10 +9,10 @@ from collections.abc import Mapping
 from attrs import define, evolve, field
 
 from bluegreen.backends.memory import NEVER, World
+from bluegreen.core.snapshot import Key, Outcome
+from bluegreen.core.spec import JSON, Analysis, Metric, RevisionId, Rollout
 from bluegreen.errors import BackendError
 from bluegreen.ports import NoData
-from bluegreen.snapshot import Key, Outcome
-from bluegreen.spec import JSON, Analysis, Metric, RevisionId, Rollout
 from bluegreen.testing.simulator.engine_process import START
 from bluegreen.testing.simulator.metric_series import Said, Silence
 from bluegreen.testing.simulator.sample_results import SampleResults, sample_results_of, with_numbers

@@ -8,9 +8,9 @@ from typing import TypeAlias
 from attrs import define, field
 
 from bluegreen.backends.memory import World
-from bluegreen.gates import PROMOTION
-from bluegreen.record import Paused, PauseReason, Promoting, Record
-from bluegreen.spec import Analysis, Metric, Rollout
+from bluegreen.core.gates import PROMOTION
+from bluegreen.core.record import Paused, PauseReason, Promoting, Record
+from bluegreen.core.spec import Analysis, Metric, Rollout
 from bluegreen.testing import virtual_time
 from bluegreen.testing.simulator.fault_injection import FaultInjector
 from bluegreen.testing.simulator.fault_validation import validate_faults

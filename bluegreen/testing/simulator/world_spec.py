@@ -9,7 +9,7 @@ from typing import Any, Final
 from attrs import evolve, field, frozen
 
 from bluegreen.backends.memory import NEVER, revision_of
-from bluegreen.spec import JSON, RevisionId, Rollout
+from bluegreen.core.spec import JSON, RevisionId, Rollout
 from bluegreen.testing.simulator.metric_series import Series, steady
 from bluegreen.testing.simulator.sample_results import SampleResults
 

@@ -6,9 +6,8 @@ from random import Random
 from typing import Any, Final
 
 from bluegreen.backends.memory import NEVER
-from bluegreen.engine.driver import POLL_SETTLED_S
-from bluegreen.gates import ClockGate, Gate, ManualGate
-from bluegreen.spec import (
+from bluegreen.core.gates import ClockGate, Gate, ManualGate
+from bluegreen.core.spec import (
     Analysis,
     BlueGreen,
     Comparison,
@@ -20,6 +19,7 @@ from bluegreen.spec import (
     RolloutPolicy,
     RouterSpec,
 )
+from bluegreen.engine.driver import POLL_SETTLED_S
 from bluegreen.testing import parameter_space as space
 from bluegreen.testing.simulator import (
     Build,

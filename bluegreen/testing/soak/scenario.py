@@ -9,8 +9,8 @@ from unittest.mock import patch
 
 from attrs import frozen
 
+from bluegreen.core.spec import Rollout
 from bluegreen.engine.driver import POLL_SETTLED_S
-from bluegreen.spec import Rollout
 from bluegreen.testing import invariants
 from bluegreen.testing.simulator import Faults, SimulatedWorld, simulate
 from bluegreen.testing.simulator.simulation import long_enough_s

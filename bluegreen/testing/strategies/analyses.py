@@ -9,7 +9,7 @@ from typing import Any, Final
 from attrs import frozen
 from hypothesis import strategies as st
 
-from bluegreen.spec import JSON, Analysis, Arg, Comparison, Direction, Metric, PodTemplateHash, SecretKeyRef
+from bluegreen.core.spec import JSON, Analysis, Arg, Comparison, Direction, Metric, PodTemplateHash, SecretKeyRef
 from bluegreen.testing import parameter_space as space
 from bluegreen.testing.strategies.common import Pins, as_strategy, fields, first, pinned
 

@@ -8,7 +8,7 @@ from typing import Any, Final, TypeAlias, TypeVar
 import attrs
 from hypothesis import strategies as st
 
-from bluegreen.spec import BlueGreen, Rollout, RolloutPolicy
+from bluegreen.core.spec import BlueGreen, Rollout, RolloutPolicy
 from bluegreen.testing.parameter_space import Choices
 
 T = TypeVar("T")

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from hypothesis import strategies as st
 
-from bluegreen.spec import Rollout
+from bluegreen.core.spec import Rollout
 from bluegreen.testing import parameter_space as space
 from bluegreen.testing.simulator import Faults, Happening
 from bluegreen.testing.strategies.common import fields, first, seconds

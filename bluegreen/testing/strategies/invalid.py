@@ -9,9 +9,9 @@ import yaml
 from attrs import evolve, frozen
 from hypothesis import strategies as st
 
+from bluegreen.core.gates import ManualGate
+from bluegreen.core.spec import JSON, Analysis, BlueGreen, Hook, HookPoint, Metric, OnDeadline, Rollout, RouterSpec
 from bluegreen.errors import Problem
-from bluegreen.gates import ManualGate
-from bluegreen.spec import JSON, Analysis, BlueGreen, Hook, HookPoint, Metric, OnDeadline, Rollout, RouterSpec
 from bluegreen.testing.strategies.analyses import analyses
 from bluegreen.testing.strategies.manifests import documents
 from bluegreen.testing.strategies.policies import LAYERS

@@ -8,7 +8,7 @@ from typing import Any
 import yaml
 from hypothesis import strategies as st
 
-from bluegreen.spec import (
+from bluegreen.core.spec import (
     JSON,
     Analysis,
     Arg,

@@ -6,16 +6,8 @@ from typing import Any
 
 from hypothesis import strategies as st
 
-from bluegreen.gates import ClockGate, Gate, ManualGate
-from bluegreen.spec import (
-    Hook,
-    HookPoint,
-    LocalSpec,
-    ProbeSpec,
-    RolloutPolicy,
-    RouterSpec,
-    SecretKeyRef,
-)
+from bluegreen.core.gates import ClockGate, Gate, ManualGate
+from bluegreen.core.spec import Hook, HookPoint, LocalSpec, ProbeSpec, RolloutPolicy, RouterSpec, SecretKeyRef
 from bluegreen.testing import parameter_space as space
 from bluegreen.testing.strategies.common import Pins, fields, first, pinned
 

@@ -7,18 +7,10 @@ from typing import Any
 
 from hypothesis import strategies as st
 
-from bluegreen.spec import JSON, BlueGreen, PodMetadata, Rollout, RolloutPolicy, Service, ServicePort
+from bluegreen.core.spec import JSON, BlueGreen, PodMetadata, Rollout, RolloutPolicy, Service, ServicePort
 from bluegreen.testing import parameter_space as space
 from bluegreen.testing.strategies.analyses import analyses
-from bluegreen.testing.strategies.common import (
-    OWN_FIELDS,
-    POLICY_FIELDS,
-    STRATEGY_FIELDS,
-    Pins,
-    fields,
-    first,
-    pinned,
-)
+from bluegreen.testing.strategies.common import OWN_FIELDS, POLICY_FIELDS, STRATEGY_FIELDS, Pins, fields, first, pinned
 from bluegreen.testing.strategies.policies import gates, policies
 
 _AFFINITIES: tuple[Mapping[str, JSON], ...] = (

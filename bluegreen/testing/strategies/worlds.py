@@ -8,7 +8,7 @@ from typing import Any, Final
 from hypothesis import strategies as st
 
 from bluegreen.backends.memory import NEVER
-from bluegreen.spec import HookPoint, Rollout
+from bluegreen.core.spec import HookPoint, Rollout
 from bluegreen.testing.simulator.metric_series import BAD, Piece, Series, Silence, flapping, ramp, spike, steady, step
 from bluegreen.testing.simulator.world_spec import Build, LayerBehaviour, ScheduledRelease, SimulatedWorld
 from bluegreen.testing.strategies.common import first, seconds

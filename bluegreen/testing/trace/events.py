@@ -8,12 +8,12 @@ from typing import TypeAlias
 
 from attrs import frozen
 
-from bluegreen.actions import Action
-from bluegreen.decide import Decision
+from bluegreen.core.actions import Action
+from bluegreen.core.decide import Decision
+from bluegreen.core.record import Record
+from bluegreen.core.snapshot import Observed, RevisionState, RouterState, Shown
+from bluegreen.core.spec import RevisionId
 from bluegreen.engine.events import Event, Looked
-from bluegreen.record import Record
-from bluegreen.snapshot import Observed, RevisionState, RouterState, Shown
-from bluegreen.spec import RevisionId
 
 TraceEvent: TypeAlias = Event | str
 """An event of an engine; or a note, in words, of what somebody else did."""

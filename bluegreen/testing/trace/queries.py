@@ -8,9 +8,9 @@ from itertools import pairwise
 
 from attrs import frozen
 
-from bluegreen.record import RECOVERING, Degraded, Healthy, Phase, Progressing, Reason, Record
-from bluegreen.snapshot import Everything
-from bluegreen.spec import RevisionId
+from bluegreen.core.record import RECOVERING, Degraded, Healthy, Phase, Progressing, Reason, Record
+from bluegreen.core.snapshot import Everything
+from bluegreen.core.spec import RevisionId
 from bluegreen.testing.trace.events import Moment, Truth
 
 

@@ -7,9 +7,9 @@ from collections.abc import Callable, Mapping
 from datetime import datetime, timedelta
 
 from bluegreen.backends.memory import World
+from bluegreen.core.record import Phase
+from bluegreen.core.spec import RevisionId
 from bluegreen.engine.events import Acted, Decided, Looked, Observer
-from bluegreen.record import Phase
-from bluegreen.spec import RevisionId
 from bluegreen.testing.trace import queries
 from bluegreen.testing.trace.events import Landed, Moment, TraceEvent, TrueLayer, TrueRevision, Truth, Turn
 from bluegreen.testing.trace.queries import Promotion

@@ -8,11 +8,11 @@ from typing import Any
 
 from attrs import evolve, frozen
 
-from bluegreen.actions import Action
+from bluegreen.core.actions import Action
+from bluegreen.core.record import Record
+from bluegreen.core.snapshot import Everything, Foreign, Shown, Slot
+from bluegreen.core.spec import RevisionId
 from bluegreen.engine.events import Acted, Acting, Decided, Dropped, Failed, Looked, Resting, Saved
-from bluegreen.record import Record
-from bluegreen.snapshot import Everything, Foreign, Shown, Slot
-from bluegreen.spec import RevisionId
 from bluegreen.testing.trace.events import Moment, TraceEvent
 
 _SIMULATION = ("the release", "the faults", "the simulation")

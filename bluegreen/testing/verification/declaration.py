@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from attrs import evolve, frozen
 
-from bluegreen.gates import ManualGate
+from bluegreen.core.gates import ManualGate
+from bluegreen.core.spec import Metric, OnNoData, Rollout
+from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 from bluegreen.metrics.fields import Fields
 from bluegreen.metrics.load.plan import LoadPlan, plan_of
-from bluegreen.spec import Metric, OnNoData, Rollout
-from bluegreen.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 from bluegreen.testing.simulator.simulation import PATIENCE_S, long_enough_s
 from bluegreen.testing.verification.assumptions import Assumptions
 

@@ -9,10 +9,10 @@ from typing import Any
 from attrs import evolve, frozen
 
 from bluegreen.backends.memory import NEVER
-from bluegreen.gates import HookGate, Stage
-from bluegreen.record import PauseReason
-from bluegreen.spec import Rollout
-from bluegreen.spec.check import POST_ANALYSIS, PRE_ANALYSIS
+from bluegreen.core.gates import HookGate, Stage
+from bluegreen.core.record import PauseReason
+from bluegreen.core.spec import Rollout
+from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 from bluegreen.testing.simulator import (
     Ask,
     Build,

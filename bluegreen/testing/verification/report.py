@@ -7,7 +7,7 @@ from enum import StrEnum
 
 from attrs import asdict, frozen
 
-from bluegreen.spec import JSON, Rollout
+from bluegreen.core.spec import JSON, Rollout
 from bluegreen.testing.verification.assumptions import Assumptions
 from bluegreen.testing.verification.phrases import counted
 from bluegreen.testing.verification.scenario import ReleaseOutcome, Scenario

@@ -7,9 +7,9 @@ from itertools import pairwise
 
 from attrs import evolve, frozen
 
-from bluegreen.gates import ManualGate, Stage
-from bluegreen.record import Paused, Phase, Progressing, Promoting
-from bluegreen.spec import RevisionId, Rollout
+from bluegreen.core.gates import ManualGate, Stage
+from bluegreen.core.record import Paused, Phase, Progressing, Promoting
+from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.testing import invariants
 from bluegreen.testing.simulator import Ask, Build, Faults, Happening, LayerBehaviour, SimulatedWorld, simulate
 from bluegreen.testing.trace import Trace, Truth

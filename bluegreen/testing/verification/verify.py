@@ -9,8 +9,8 @@ from collections.abc import Callable, Generator, Iterator, Sequence
 from concurrent.futures import Executor, ProcessPoolExecutor
 from contextlib import contextmanager, suppress
 
+from bluegreen.core.spec import Rollout
 from bluegreen.manifests import UnitError, duration_s
-from bluegreen.spec import Rollout
 from bluegreen.testing.verification.assumptions import Assumptions
 from bluegreen.testing.verification.declaration import fitting
 from bluegreen.testing.verification.families import FirstFamily, SecondFamily

@@ -3,7 +3,7 @@ they saw, and says what happens here instead."""
 
 import pytest
 
-from bluegreen.backends.kubernetes.kinds import ANALYSIS_TEMPLATE
+from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_TEMPLATE
 from tests.controller.meter import meter
 from tests.controller.world import World
 

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from bluegreen.backends.kubernetes.kinds import ANALYSIS_TEMPLATE, HASH_LABEL, SERVICE
+from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_TEMPLATE, HASH_LABEL, SERVICE
 from tests.controller.meter import Meter, meter
 from tests.controller.shop import ACTIVE, PREVIEW, Shop
 from tests.controller.world import World

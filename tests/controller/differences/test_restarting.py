@@ -6,7 +6,7 @@ import pytest
 import yaml
 from attrs import evolve
 
-from bluegreen.backends.kubernetes.kinds import LEASE, Kind
+from bluegreen.backends.kubernetes.client.kinds import LEASE, Kind
 from bluegreen.controller.install.rbac import OWN_NAMESPACE
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from tests.controller.world import RBAC, World, beside

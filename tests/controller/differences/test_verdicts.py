@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from bluegreen.backends.kubernetes.kinds import ANALYSIS_RUN, ANALYSIS_TEMPLATE
+from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_RUN, ANALYSIS_TEMPLATE
 from tests.controller.meter import meter
 from tests.controller.shop import template
 from tests.controller.world import World

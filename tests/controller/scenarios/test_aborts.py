@@ -2,7 +2,7 @@
 
 import pytest
 
-from bluegreen.backends.kubernetes.kinds import POD
+from bluegreen.backends.kubernetes.client.kinds import POD
 from tests.controller.shop import PREVIEW
 from tests.controller.world import World
 

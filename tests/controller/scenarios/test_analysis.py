@@ -1,11 +1,12 @@
-"""Releases that are measured before or after they are live. The rules of verdicts are in tests/analysis: here is what
+"""Releases that are measured before or after they are live. The rules of verdicts are in tests/core/analysis: here
+is what
 they do to a release."""
 
 from typing import Any
 
 import pytest
 
-from bluegreen.backends.kubernetes.kinds import ANALYSIS_TEMPLATE, CLUSTER_ANALYSIS_TEMPLATE, SECRET
+from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_TEMPLATE, CLUSTER_ANALYSIS_TEMPLATE, SECRET
 from tests.controller.meter import meter
 from tests.controller.world import World
 

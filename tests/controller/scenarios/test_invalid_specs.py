@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from bluegreen.backends.kubernetes.kinds import SERVICE
+from bluegreen.backends.kubernetes.client.kinds import SERVICE
 from tests.controller.objects import condition
 from tests.controller.shop import ACTIVE, template
 from tests.controller.world import World

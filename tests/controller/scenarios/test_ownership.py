@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from bluegreen.backends.kubernetes.kinds import (
+from bluegreen.backends.kubernetes.client.kinds import (
     DEPLOYMENT,
     HASH_LABEL,
     INSTANCE,
@@ -15,7 +15,7 @@ from bluegreen.backends.kubernetes.kinds import (
     ROLLOUT,
     SERVICE,
 )
-from bluegreen.controller.handover_to_argo import AGAIN_S
+from bluegreen.controller.reconcilers.rollout.handover import AGAIN_S
 from tests.controller.shop import ACTIVE, PREVIEW, template
 from tests.controller.world import World
 

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from bluegreen.backends.kubernetes.kinds import ANALYSIS_TEMPLATE, ROLLOUT_POLICY, SERVICE
+from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_TEMPLATE, ROLLOUT_POLICY, SERVICE
 from tests.controller.meter import meter
 from tests.controller.world import World
 

@@ -8,13 +8,13 @@ from typing import Any
 import pytest
 import yaml
 
-from bluegreen.backends.kubernetes.kinds import ANALYSIS_TEMPLATE, ROLLOUT_POLICY
-from bluegreen.controller.policy_defaults import DEFAULTS
+from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_TEMPLATE, ROLLOUT_POLICY
+from bluegreen.controller.declaration.policy_defaults import DEFAULTS
+from tests.backends.kubernetes.test_cli import bluegreen
 from tests.cluster.cluster import Cluster
 from tests.controller.meter import meter
 from tests.controller.shop import Shop
 from tests.controller.world import World
-from tests.kubernetes.test_cli import bluegreen
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
 BY_HAND = {"autoPromotionEnabled": False}

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from bluegreen.backends.kubernetes.kinds import POD
+from bluegreen.backends.kubernetes.client.kinds import POD
 from tests.controller.shop import PREVIEW
 from tests.controller.waiting import There
 from tests.controller.world import World

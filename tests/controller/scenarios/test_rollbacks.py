@@ -2,7 +2,7 @@
 
 import pytest
 
-from bluegreen.backends.kubernetes.kinds import REPLICA_SET
+from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET
 from tests.controller.world import World
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]

@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from bluegreen.backends.kubernetes.kinds import DEPLOYMENT, REPLICA_SET, Kind
-from bluegreen.backends.kubernetes.workload_ref import KINDS
+from bluegreen.backends.kubernetes.client.kinds import DEPLOYMENT, REPLICA_SET, Kind
+from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from tests.controller.shop import template
 from tests.controller.waiting import There
 from tests.controller.world import World

@@ -7,10 +7,10 @@ import json
 from collections.abc import AsyncGenerator
 from typing import Any
 
-from bluegreen.backends.kubernetes.api import Api
-from bluegreen.backends.kubernetes.api_errors import error_for_status
-from bluegreen.backends.kubernetes.kinds import Kind, Object
-from bluegreen.backends.kubernetes.request_info import ApiRequest
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import error_for_status
+from bluegreen.backends.kubernetes.client.kinds import Kind, Object
+from bluegreen.backends.kubernetes.client.request_info import ApiRequest
 from bluegreen.errors import BackendError
 from tests.controller.simulated.server import Refusal, Server
 

@@ -10,8 +10,8 @@ from typing import Any
 from attrs import define
 
 from bluegreen.backends.kubernetes import Connection
-from bluegreen.backends.kubernetes.informer import Informers
-from bluegreen.backends.kubernetes.kinds import (
+from bluegreen.backends.kubernetes.cache.informer import Informers
+from bluegreen.backends.kubernetes.client.kinds import (
     ENDPOINT_SLICE,
     HASH_LABEL,
     ROLLOUT,

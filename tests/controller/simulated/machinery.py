@@ -7,8 +7,8 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 
-from bluegreen.backends.kubernetes.kinds import ENDPOINT_SLICE, POD, REPLICA_SET, SERVICE, SERVICE_LABEL, Object
-from bluegreen.backends.kubernetes.service_selector import SLICE_CONTROLLER, SLICE_MANAGER
+from bluegreen.backends.kubernetes.client.kinds import ENDPOINT_SLICE, POD, REPLICA_SET, SERVICE, SERVICE_LABEL, Object
+from bluegreen.backends.kubernetes.routers.service_selector import SLICE_CONTROLLER, SLICE_MANAGER
 from tests.controller.simulated.server import Change, Refusal, Server
 
 SOON_S: Final = 0.02

@@ -7,8 +7,8 @@ from collections.abc import Awaitable, Callable
 from random import Random
 from typing import Any
 
-from bluegreen.backends.kubernetes.kinds import REPLICA_SET
-from bluegreen.backends.kubernetes.revisions import ORDINAL
+from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET
+from bluegreen.backends.kubernetes.workloads.revisions import ORDINAL
 from bluegreen.testing import virtual_time
 from tests.controller.simulated.life import Process, Team
 from tests.controller.simulated.server import Server

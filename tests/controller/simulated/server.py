@@ -13,10 +13,10 @@ from typing import Any, Final
 
 from attrs import frozen
 
-from bluegreen.backends.kubernetes.kinds import POD, REPLICA_SET, ROLLOUT, Kind, Object
-from bluegreen.backends.kubernetes.label_selector import parse_selector
-from bluegreen.backends.kubernetes.request_info import ApiRequest
-from bluegreen.controller.status_writer import merge_patch
+from bluegreen.backends.kubernetes.cache.label_selector import parse_selector
+from bluegreen.backends.kubernetes.client.kinds import POD, REPLICA_SET, ROLLOUT, Kind, Object
+from bluegreen.backends.kubernetes.client.request_info import ApiRequest
+from bluegreen.controller.status.writer import merge_patch
 
 REMEMBERED: Final = 2000
 """So many changes back may a watch begin."""

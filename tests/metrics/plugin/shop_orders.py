@@ -2,10 +2,10 @@
 
 from collections.abc import Mapping, Sequence
 
+from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, Problem
 from bluegreen.metrics import Context
 from bluegreen.ports import NoData
-from bluegreen.spec import JSON
 
 
 class Orders:

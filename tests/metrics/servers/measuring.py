@@ -8,14 +8,14 @@ from typing import Any
 
 from attrs import evolve
 
-from bluegreen.actions import Measure
 from bluegreen.backends.memory import World, over
+from bluegreen.core.actions import Measure
+from bluegreen.core.snapshot import Key, Outcome
+from bluegreen.core.spec import JSON, SecretKeyRef
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.tasks import Tasks
 from bluegreen.errors import PermanentBackendError
 from bluegreen.metrics import Context, Providers
-from bluegreen.snapshot import Key, Outcome
-from bluegreen.spec import JSON, SecretKeyRef
 from tests.support.worlds import V1, rollout
 
 

@@ -10,10 +10,10 @@ from typing import Final
 
 from attrs import frozen
 
-from bluegreen.backends.kubernetes.api import Api
-from bluegreen.backends.kubernetes.api_errors import NotFound
-from bluegreen.backends.kubernetes.informer import Informers
-from bluegreen.backends.kubernetes.kinds import JOB, POD, Object, annotations_of
+from bluegreen.backends.kubernetes.cache.informer import Informers
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import NotFound
+from bluegreen.backends.kubernetes.client.kinds import JOB, POD, Object, annotations_of
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError
 
 LOOK_S: Final = 2.0

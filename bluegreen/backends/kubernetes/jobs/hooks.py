@@ -12,17 +12,16 @@ from typing import Final, Protocol
 
 from attrs import asdict
 
-from bluegreen.backends.kubernetes.api import Api
-from bluegreen.backends.kubernetes.api_errors import AlreadyExists, NotFound, OverQuota
-from bluegreen.backends.kubernetes.informer import Informers
+from bluegreen.backends.kubernetes.cache.informer import Informers
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import AlreadyExists, NotFound, OverQuota
+from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, JOB, ROLLOUT_LABEL, Object
 from bluegreen.backends.kubernetes.jobs.completion import JobWatcher, log_tail
 from bluegreen.backends.kubernetes.jobs.manifest import check_job, job_object, name_part
-from bluegreen.backends.kubernetes.kinds import CONFIG_MAP, JOB, Object
-from bluegreen.backends.kubernetes.revisions import ROLLOUT_LABEL
+from bluegreen.core.placeholders import unfilled
+from bluegreen.core.snapshot import Key, Outcome
+from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import BackendError, PermanentBackendError
-from bluegreen.placeholders import unfilled
-from bluegreen.snapshot import Key, Outcome
-from bluegreen.spec import JSON, Rollout
 
 AGAIN_S: Final = 1.0
 """A cluster that gave no answer is asked again after so long."""

@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from bluegreen.backends.kubernetes.kinds import Object
+from bluegreen.backends.kubernetes.client.kinds import Object
+from bluegreen.core.spec import JSON
 from bluegreen.errors import PermanentBackendError, Problem
-from bluegreen.spec import JSON
 
 TTL_S: Final = 7 * 86400
 """A Job that has ended is deleted after so long, unless it says otherwise: a driver may be away over a weekend."""

@@ -9,14 +9,14 @@ from contextlib import suppress
 from secrets import token_hex
 from typing import Any, Final, TypeAlias
 
-from bluegreen.backends.kubernetes.api import Api
-from bluegreen.backends.kubernetes.informer import Informers
+from bluegreen.backends.kubernetes.cache.informer import Informers
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_RUN, JOB, Object
 from bluegreen.backends.kubernetes.jobs.completion import JobResult, JobWatcher, log_tail
 from bluegreen.backends.kubernetes.jobs.manifest import TTL_MIN_S, check_job, job_object, name_part, problems
-from bluegreen.backends.kubernetes.kinds import ANALYSIS_RUN, JOB, Object
-from bluegreen.backends.kubernetes.replicaset_template import owner_reference
+from bluegreen.backends.kubernetes.workloads.replicaset_template import owner_reference
+from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import BackendError, PermanentBackendError, Problem
-from bluegreen.spec import JSON, Rollout
 
 DEADLINE_S: Final = 600
 """How long a Job may take that does not say so itself (`activeDeadlineSeconds`)."""

@@ -7,9 +7,9 @@ from contextlib import AbstractAsyncContextManager
 
 from attrs import field, frozen
 
+from bluegreen.core.snapshot import Key, Outcome
+from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.ports import Hooks
-from bluegreen.snapshot import Key, Outcome
-from bluegreen.spec import JSON, RevisionId
 from bluegreen.testing.conformance.calls import Calls, must
 
 

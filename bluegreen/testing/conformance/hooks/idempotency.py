@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Coroutine
 from typing import Any
 
-from bluegreen.snapshot import Outcome
+from bluegreen.core.snapshot import Outcome
 from bluegreen.testing.conformance.calls import must
 from bluegreen.testing.conformance.cancellation import cancelled_everywhere
 from bluegreen.testing.conformance.hooks.harness import HooksHarness, key, result_of

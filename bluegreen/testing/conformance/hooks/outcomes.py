@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import copy
 
+from bluegreen.core.snapshot import Outcome
 from bluegreen.errors import PermanentBackendError
-from bluegreen.snapshot import Outcome
 from bluegreen.testing.conformance.calls import must, must_be_in_words, must_be_storable
 from bluegreen.testing.conformance.hooks.harness import HooksHarness, key
 

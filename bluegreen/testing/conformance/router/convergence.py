@@ -7,7 +7,7 @@ from typing import Any
 
 from attrs import evolve
 
-from bluegreen.snapshot import NOTHING, Slot, Target
+from bluegreen.core.snapshot import NOTHING, Slot, Target
 from bluegreen.testing.conformance.calls import ConformanceError, Step, must, no_change_is_missed
 from bluegreen.testing.conformance.cancellation import cancelled_everywhere, repeated
 from bluegreen.testing.conformance.router.harness import RouterHarness, must_show, other_slot, revision_at

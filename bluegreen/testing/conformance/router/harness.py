@@ -7,9 +7,9 @@ from contextlib import AbstractAsyncContextManager
 
 from attrs import frozen
 
+from bluegreen.core.snapshot import RouterState, Shown, Slot, Target
+from bluegreen.core.spec import RevisionId
 from bluegreen.ports import Router
-from bluegreen.snapshot import RouterState, Shown, Slot, Target
-from bluegreen.spec import RevisionId
 from bluegreen.testing.conformance.calls import Calls, must, must_have_types
 
 

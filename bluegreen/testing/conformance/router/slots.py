@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from bluegreen.snapshot import RouterState, Slot
-from bluegreen.spec import RevisionId
+from bluegreen.core.snapshot import RouterState, Slot
+from bluegreen.core.spec import RevisionId
 from bluegreen.testing.conformance.calls import must
 from bluegreen.testing.conformance.router.harness import RouterHarness, must_show, other_slot, revision_at
 

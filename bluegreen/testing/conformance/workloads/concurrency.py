@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Coroutine
 from typing import Any
 
-from bluegreen.snapshot import RevisionState
+from bluegreen.core.snapshot import RevisionState
 from bluegreen.testing.conformance.calls import Step, must, no_change_is_missed
 from bluegreen.testing.conformance.cancellation import cancelled_everywhere, repeated
 from bluegreen.testing.conformance.workloads.harness import WorkloadsHarness, must_have_replicas

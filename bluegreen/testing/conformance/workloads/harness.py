@@ -7,10 +7,10 @@ from contextlib import AbstractAsyncContextManager
 
 from attrs import frozen
 
+from bluegreen.core.snapshot import RevisionState, WorkloadsState
+from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.errors import Conflict
 from bluegreen.ports import Workloads
-from bluegreen.snapshot import RevisionState, WorkloadsState
-from bluegreen.spec import RevisionId, Rollout
 from bluegreen.testing.conformance.calls import Calls, must, must_have_types
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from bluegreen.snapshot import WorkloadsState
+from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.testing.conformance.calls import must
 from bluegreen.testing.conformance.workloads.harness import WorkloadsHarness, must_have_replicas
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from bluegreen.decide.gates import gates_of
-from bluegreen.gates import HookGate, OnDeadline, Stage
-from bluegreen.spec import OnNoData
+from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.gates import HookGate, OnDeadline, Stage
+from bluegreen.core.spec import OnNoData
 from bluegreen.testing.simulator import sample_results_of
 from bluegreen.testing.simulator.sample_results import TRIES_MAX
 from bluegreen.testing.verification.declaration import DeclaredMetric, deciding_metrics, declared_metrics

@@ -5,10 +5,10 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
-from bluegreen.gates import ManualGate, OnDeadline, Stage
+from bluegreen.core.gates import ManualGate, OnDeadline, Stage
+from bluegreen.core.record import PauseReason
+from bluegreen.core.spec import Hook, HookPoint, OnFailure
 from bluegreen.metrics.load.plan import LoadPlan
-from bluegreen.record import PauseReason
-from bluegreen.spec import Hook, HookPoint, OnFailure
 from bluegreen.testing.invariants import INVARIANTS
 from bluegreen.testing.verification.assumptions import LONGEST_S
 from bluegreen.testing.verification.declaration import limits_of, load_of, too_slow

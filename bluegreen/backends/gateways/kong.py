@@ -1,0 +1,217 @@
+"""Kong with a database, outside a cluster, switched by its Admin API.
+
+    clients -> routes -> the service of a slot -> its `host`, an upstream -> the replicas of one revision
+
+An upstream for each revision that runs is named after it, and a switch changes the service's `host`. The routes, their
+plugins and everything else of the service stay as they are. What Kong must have is in docs/gateways.md.
+
+Kong has no condition on a write, and something as good for as long as its writers live: names are unique. Each write
+puts a new word into the service's tags, its version. Whoever wants to replace a version first makes a key set that is
+named after it, which one writer alone can, sees that the version still holds, writes, and deletes the key set. One that
+a dead writer has left counts for `CLAIM_S`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import secrets
+import uuid
+from collections.abc import AsyncGenerator, Collection, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
+from typing import Any, Final, NoReturn
+from urllib.parse import quote
+
+from attrs import frozen
+
+from bluegreen.backends.gateways.common.http import ApiAnswer, JsonApi, short_words
+from bluegreen.backends.gateways.common.options import OptionReader, read_secret
+from bluegreen.backends.router_context import RouterContext
+from bluegreen.core.snapshot import NOTHING, Foreign, Nothing, RouterState, Shown, Slot, Target
+from bluegreen.core.spec import RevisionId
+from bluegreen.errors import BackendError, Conflict, PermanentBackendError
+
+ANSWER_S: Final = 4.0
+CLAIM_S: Final = 60
+SETTLE_S: Final = 12.0
+"""Other nodes ask the database every 5 seconds (`db_update_frequency`), and their workers follow within 5 more
+(`worker_state_update_frequency`)."""
+_TAG: Final = "bluegreen-version-"
+_NAME: Final = r"[A-Za-z0-9._~-]{1,100}"
+
+
+class Kong:
+    """One Kong. Its options: `admin`, the address of its Admin API; `service` and `previewService`, which are the
+    slots; `token`, a Secret, and `tokenHeader`, in which it is sent."""
+
+    def __init__(self, layer: RouterContext) -> None:
+        options = OptionReader(layer.options)
+        self._api = JsonApi(options.url("admin", "the address of Kong's Admin API is needed"), "Kong", ANSWER_S)
+        remedy = "write the name of a service in Kong"
+        self._services = {Slot.ACTIVE: options.text("service", _NAME, "the service for live traffic is needed", remedy)}
+        if preview := options.text("previewService", _NAME, "it is no name of a service", remedy, default=""):
+            self._services[Slot.PREVIEW] = preview
+            if preview == self._services[Slot.ACTIVE]:
+                options.wrong("previewService", "it is that of live traffic", "write another one, or leave it out")
+        self._token, self._secrets = options.secret("token"), layer.secrets
+        header = "a header's name is needed", "write tokenHeader: Kong-Admin-Token"
+        self._header = options.text("tokenHeader", r"[A-Za-z0-9-]{1,100}", *header, default="Kong-Admin-Token")
+        self._settle_s = options.settle_s(SETTLE_S)
+        options.finish()
+        self.name = layer.name
+        self._mark = f"bluegreen-{layer.rollout.namespace}-{layer.rollout.name}-{layer.name}"
+        self._checked = False
+        self._refused_s: dict[str, float] = {}
+        """Since when a version was seen to be somebody else's to replace."""
+
+    async def close(self) -> None:
+        """Closes the connections to Kong."""
+        await self._api.close()
+
+    async def observe(self) -> RouterState:
+        services, upstreams = await self._look()
+        active = services[Slot.ACTIVE]
+        return RouterState(
+            active=self._shown(active, upstreams),
+            version=active.version,
+            preview=self._shown(services[Slot.PREVIEW], upstreams) if Slot.PREVIEW in services else None,
+            preview_version=services[Slot.PREVIEW].version if Slot.PREVIEW in services else None,
+            prepared=frozenset(Target(one, addresses) for one, addresses in upstreams.items()),
+            settle_s=self._settle_s,
+        )
+
+    async def prepare(self, targets: Collection[Target]) -> None:
+        services, before = await self._look()
+        shown = {self._shown(one, before) for one in services.values()}
+        for target in targets:
+            await self._fill(target, before.get(target.revision))
+        for revision in before.keys() - shown - {one.revision for one in targets}:
+            await self._ask("DELETE", f"/upstreams/{self._upstream(revision)}")
+
+    async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
+        if slot not in self._services:
+            raise PermanentBackendError(f"layer {self.name} has no preview", remedy="write previewService: NAME")
+        changes: dict[str, Any] = {"enabled": not isinstance(revision, Nothing)}
+        if not isinstance(revision, Nothing):
+            changes["host"] = self._upstream(revision)
+            if (await self._ask("GET", f"/upstreams/{changes['host']}", missing=True)) is None:
+                raise BackendError(f"revision {revision} is not prepared on layer {self.name} yet")
+        name = self._services[slot]
+        async with self._claimed(name, if_version):
+            found = await self._service(slot)
+            if found.version != if_version:
+                raise Conflict(f"Kong's service {name} changed since it was read")
+            tags = [*found.tags, _TAG + secrets.token_hex(8)]
+            await self._ask("PATCH", f"/services/{quote(name)}", {**changes, "tags": tags})
+
+    @asynccontextmanager
+    async def _claimed(self, service: str, version: str) -> AsyncGenerator[None]:
+        """Nobody else replaces this version of a service meanwhile."""
+        claim = "bluegreen-" + hashlib.sha256(f"{service} {version}".encode()).hexdigest()[:32]
+        mine, now_s = str(uuid.uuid4()), asyncio.get_running_loop().time()
+        try:
+            await self._ask("POST", "/key-sets", {"id": mine, "name": claim, "tags": [self._mark]})
+            self._refused_s.clear()
+            yield
+        except Conflict:
+            if now_s - self._refused_s.setdefault(claim, now_s) > CLAIM_S:
+                await self._ask("DELETE", f"/key-sets/{claim}")
+            raise
+        finally:  # also when nobody knows whether it was made
+            with suppress(BackendError):
+                await asyncio.shield(self._ask("DELETE", f"/key-sets/{mine}"))
+
+    async def _look(self) -> tuple[dict[Slot, _Service], dict[RevisionId, tuple[str, ...]]]:
+        """The services of the slots, and the upstreams of this rollout: their revisions and addresses."""
+        if not self._checked:
+            about = await self._ask("GET", "/")
+            if about.get("configuration", {}).get("database") == "off":
+                remedy = "give it a database; or change its declarative file, with a `webhook` router"
+                raise PermanentBackendError("this Kong has no database: its Admin API changes nothing", remedy=remedy)
+            self._checked = True
+        services, upstreams = await asyncio.gather(
+            asyncio.gather(*map(self._service, self._services)),
+            self._listed("/upstreams", f"tags={quote(self._mark)}"),
+        )
+        targets = await asyncio.gather(*(self._listed(f"/upstreams/{one['id']}/targets") for one in upstreams))
+        revisions = (RevisionId(one["name"].removeprefix(f"{self._mark}-")) for one in upstreams)
+        addresses = (tuple(sorted(one["target"] for one in each)) for each in targets)
+        return dict(zip(self._services, services, strict=True)), dict(zip(revisions, addresses, strict=True))
+
+    async def _fill(self, target: Target, before: Sequence[str] | None) -> None:
+        """The revision's upstream has its replicas, and no others. New ones come first."""
+        upstream = f"/upstreams/{self._upstream(target.revision)}"
+        if before is None:
+            await self._ask("PUT", upstream, {"tags": [self._mark]})
+        for address in sorted(set(target.addresses) - set(before or ())):
+            await self._ask("PUT", f"{upstream}/targets/{quote(address)}", {"target": address, "weight": 100})
+        for address in sorted(set(before or ()) - set(target.addresses)):
+            await self._ask("DELETE", f"{upstream}/targets/{quote(address)}")
+
+    def _upstream(self, revision: RevisionId) -> str:
+        return f"{self._mark}-{revision}"
+
+    def _shown(self, service: _Service, upstreams: Collection[RevisionId]) -> Shown:
+        if not service.enabled:
+            return NOTHING
+        found = (one for one in upstreams if self._upstream(one) == service.host)
+        return next(found, Foreign(f"host {service.host}"))
+
+    async def _service(self, slot: Slot) -> _Service:
+        name = self._services[slot]
+        found = await self._ask("GET", f"/services/{quote(name)}", missing=True)
+        if found is None:
+            raise PermanentBackendError(f"Kong has no service {name}", remedy="make it, with a route that leads to it")
+        tags = found.get("tags") or []
+        if "managed-by-ingress-controller" in tags:
+            remedy = "use the layer gatewayApi: what is written here would be taken back"
+            raise PermanentBackendError(f"Kong's service {name} is its Ingress Controller's", remedy=remedy)
+        mine = [one.removeprefix(_TAG) for one in tags if one.startswith(_TAG)]
+        version = f"{''.join(mine)}.{found.get('updated_at')}.{found['host']}.{found.get('enabled', True)}"
+        others = tuple(one for one in tags if not one.startswith(_TAG))
+        return _Service(found["host"], found.get("enabled", True), others, version)
+
+    async def _listed(self, path: str, query: str = "") -> list[Mapping[str, Any]]:
+        found, offset = list[Mapping[str, Any]](), ""
+        while True:
+            page = await self._ask("GET", f"{path}?size=1000&{query}{offset}")
+            found += page["data"]
+            if not page.get("offset"):
+                return found
+            offset = f"&offset={quote(page['offset'])}"
+
+    async def _ask(self, method: str, path: str, body: object = None, *, missing: bool = False) -> Any:
+        """What Kong answers; None for what is not there, where it may be `missing`."""
+        headers, token = dict[str, str](), ""
+        if self._token is not None:
+            token = await read_secret(self._secrets, self._token, "which Kong's Admin API is asked with")
+            headers[self._header] = token
+        answer = await self._api.ask(method, path, body, headers=headers)
+        if answer.status == 404 and (missing or method == "DELETE"):
+            return None
+        if not answer.ok or (answer.body is None and method != "DELETE"):
+            self._refuse(answer, token)
+        return answer.body
+
+    def _refuse(self, answer: ApiAnswer, token: str) -> NoReturn:
+        said = f"{self._api.place} answered {answer.status}"
+        if answer.status == 409:  # the name is somebody else's
+            raise Conflict(f"{said}: somebody else writes")
+        if answer.status in (401, 403):
+            raise PermanentBackendError(said, remedy="write token: the Secret with which the Admin API lets you in")
+        if 400 <= answer.status < 500 and answer.status not in (404, 408, 429):
+            words = short_words(answer.body.get("message") if isinstance(answer.body, dict) else "", token)
+            raise PermanentBackendError(
+                f"{said}: {words}", remedy="correct the router's options, or the service in Kong"
+            )
+        raise BackendError(said, retry_after_s=answer.again_s)
+
+
+@frozen
+class _Service:
+    """A service as it was found. `tags` are those of others."""
+
+    host: str
+    enabled: bool
+    tags: tuple[str, ...]
+    version: str

@@ -1,0 +1,1 @@
+"""The informer cache: local copies of Kubernetes objects, kept current by watches."""

@@ -1,0 +1,1 @@
+"""The Kubernetes API client: credentials, transport, rate limits and errors."""

@@ -1,0 +1,1 @@
+"""Routers that switch traffic by editing Kubernetes objects."""

@@ -1,0 +1,1 @@
+"""Runs revisions as ReplicaSets."""

@@ -1,0 +1,103 @@
+"""The ReplicaSet of a new revision: its labels, its annotations, and the pods' anti-affinity."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from contextlib import suppress
+from typing import Any
+
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import AlreadyExists, NotFound
+from bluegreen.backends.kubernetes.client.kinds import (
+    HASH_LABEL,
+    MANAGER,
+    REPLICA_SET,
+    ROLLOUT_LABEL,
+    SERVICE,
+    Object,
+    new_write,
+)
+from bluegreen.backends.kubernetes.workloads.pod_metadata import ephemeral_metadata, ephemeral_note
+from bluegreen.backends.kubernetes.workloads.pod_template import (
+    template_text,
+    with_anti_affinity,
+    with_hash_label,
+    with_metadata,
+)
+from bluegreen.backends.kubernetes.workloads.revisions import (
+    ARGO_REVISION,
+    MANAGED_BY,
+    ORDINAL,
+    TEMPLATE,
+    ReplicaSetRevision,
+)
+from bluegreen.core.spec import JSON, RevisionId, Rollout
+
+
+async def create_replicaset(
+    api: Api,
+    rollout: Rollout,
+    revision: RevisionId,
+    declared: Mapping[str, JSON],
+    replicas: int,
+    others: Collection[ReplicaSetRevision],
+    owner: Object | None,
+) -> bool:
+    """Makes the ReplicaSet, with its replicas at once; False when one of its name is there already."""
+    ordinal = str(1 + max((one.ordinal for one in others), default=0))
+    number = str(1 + max((max(one.ordinal, one.number) for one in others), default=0))
+    template = await add_anti_affinity(api, rollout, with_hash_label(declared, revision), others)
+    labels: dict[str, str] = template["metadata"]["labels"]
+    notes: dict[str, str | None] = {ORDINAL: ordinal, ARGO_REVISION: number, TEMPLATE: template_text(declared)}
+    first = not any(one.replicas for one in others)
+    if role := (await ephemeral_metadata(api, rollout, revision, first=first)).get(revision):
+        template, notes = with_metadata(template, role), {**notes, **ephemeral_note(role)}
+    metadata: dict[str, Any] = {
+        "name": f"{rollout.name}-{revision}",
+        "labels": replicaset_labels(rollout.name, revision),
+        "annotations": {**notes, **new_write()},
+    }
+    if owner is not None:
+        metadata["labels"] = {**labels, **metadata["labels"]}
+        metadata["ownerReferences"] = [owner_reference(owner)]
+    spec = {
+        "replicas": replicas,
+        "minReadySeconds": rollout.min_ready_seconds,
+        "selector": {"matchLabels": labels},
+        "template": template,
+    }
+    with suppress(AlreadyExists):
+        await api.create(REPLICA_SET, rollout.namespace, {"metadata": metadata, "spec": spec})
+        return True
+    return False
+
+
+def replicaset_labels(rollout: str, revision: RevisionId) -> dict[str, str]:
+    """The labels of a rollout's ReplicaSet. Without an owner it must have no others: a Deployment takes what it finds
+    with the labels of its own pods."""
+    return {HASH_LABEL: revision, ROLLOUT_LABEL: rollout, MANAGED_BY: MANAGER}
+
+
+async def add_anti_affinity(
+    api: Api, rollout: Rollout, template: Mapping[str, JSON], others: Collection[ReplicaSetRevision]
+) -> Mapping[str, JSON]:
+    """The template with the rollout's `antiAffinity`: against the revision that the active Service selects, or all that
+    run, where it selects no single one."""
+    how = rollout.strategy.anti_affinity
+    if not how:
+        return template
+    selected = None
+    with suppress(NotFound):
+        service = await api.get(SERVICE, rollout.namespace, rollout.strategy.active_service)
+        selected = (service["spec"].get("selector") or {}).get(HASH_LABEL)
+    own = template["metadata"]["labels"][HASH_LABEL]
+    return with_anti_affinity(
+        template, how, ({selected} if selected else {one.id for one in others if one.replicas}) - {own}
+    )
+
+
+def owner_reference(owner: Object) -> dict[str, Any]:
+    """The `ownerReferences` entry that has an object deleted together with its owner."""
+    metadata = owner["metadata"]
+    named = {"apiVersion": owner["apiVersion"], "kind": owner["kind"], "name": metadata["name"], "uid": metadata["uid"]}
+    return {**named, "controller": True, "blockOwnerDeletion": True}

@@ -1,0 +1,1 @@
+"""The Caddy reverse proxy that routes traffic to local replicas."""

@@ -1,0 +1,88 @@
+"""Supervises all replicas of a rollout. Only the process that drives it does."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from contextlib import closing
+
+from bluegreen.backends.local.proxy.proxy import Proxy
+from bluegreen.backends.local.replicas.replica import ReplicaSupervisor
+from bluegreen.backends.local.runtime.pod import read_pod
+from bluegreen.backends.local.state.database import DatabaseWatch
+from bluegreen.backends.local.state.log_times import LogKeeper
+from bluegreen.backends.local.state.state_dir import Place
+from bluegreen.backends.local.state.store import StateStore
+from bluegreen.core.spec import RevisionId
+from bluegreen.errors import BackendError, BluegreenError
+
+log = logging.getLogger("bluegreen")
+
+LOG_CHECK_S = 0.1
+LOG_RETRY_S = 30.0
+
+
+class Supervisor:
+    """Supervises every replica of the rollout's database, each in a task of its own."""
+
+    def __init__(self, place: Place, store: StateStore, proxy: Proxy) -> None:
+        self._place = place
+        self._store = store
+        self._proxy = proxy
+
+    async def run(self) -> None:
+        """For ever. Cancelled at will: replicas live on, and the next supervisor finds them."""
+        tasks: dict[tuple[RevisionId, int], asyncio.Task[None]] = {}
+        with closing(DatabaseWatch(self._place.database)) as watch:
+            async with asyncio.TaskGroup() as group:
+                group.create_task(self._keep_logs(), name="logs")
+                while True:
+                    try:
+                        watch.mark()
+                        for row in self._store.replicas():
+                            key = (row.revision, row.number)
+                            if key not in tasks or tasks[key].done():
+                                name = f"replica {key[0]}-{key[1]}"
+                                tasks[key] = group.create_task(self._supervise(*key), name=name)
+                        await watch.changed(timeout_s=1.0)
+                    except BluegreenError as error:
+                        log.error("the replicas cannot be looked after: %s", error)
+                        await asyncio.sleep(1.0)
+
+    async def _keep_logs(self) -> None:
+        keeper = LogKeeper(self._place)
+        while True:
+            try:
+                keeper.look()
+                await asyncio.sleep(LOG_CHECK_S)
+            except OSError as error:
+                log.warning("the logs of the replicas cannot be kept: %s", error)
+                await asyncio.sleep(LOG_RETRY_S)
+
+    async def stop_all(self) -> None:
+        """Stops every replica, each within its grace period, without waiting for the proxies."""
+        async with asyncio.TaskGroup() as group:
+            for row in self._store.replicas():
+                replica = self._replica(row.revision, row.number)
+                if replica is not None:
+                    group.create_task(replica.stop(row, drain=False))
+
+    async def _supervise(self, revision: RevisionId, number: int) -> None:
+        while True:
+            try:
+                replica = self._replica(revision, number)
+                if replica is None or self._store.replica(revision, number) is None:
+                    return
+                await replica.run()
+            except Exception:
+                log.exception("supervising replica %s-%s failed, and is tried again", revision, number)
+                await asyncio.sleep(1.0)
+
+    def _replica(self, revision: RevisionId, number: int) -> ReplicaSupervisor | None:
+        row = self._store.revision(revision)
+        if row is None:
+            return None
+        pod, found = read_pod(row.template, command=row.command, port=row.port)
+        if pod is None:
+            raise BackendError(f"revision {revision} cannot run here: " + "; ".join(map(str, found.problems)))
+        return ReplicaSupervisor(self._place, self._store, self._proxy, row, pod, number)

@@ -1,0 +1,1 @@
+"""Runs a pod template as a local process, with its probes."""

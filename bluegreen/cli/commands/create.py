@@ -1,0 +1,142 @@
+"""`create analysisrun`: run an analysis without a release."""
+
+from __future__ import annotations
+
+import asyncio
+from datetime import datetime
+from pathlib import Path
+
+import click
+from rich.console import RenderableType
+from rich.text import Text
+from rich.tree import Tree
+
+from bluegreen.backends import memory
+from bluegreen.cli.exit_codes import Exit
+from bluegreen.cli.options import CommonOptions, driving_command, manifest_option
+from bluegreen.cli.output.formats import OutputFormat
+from bluegreen.cli.output.render import add_measurements
+from bluegreen.cli.output.screen import Screen
+from bluegreen.cli.signals import StopSignal
+from bluegreen.cli.stores.secrets import check_secrets, secrets_in
+from bluegreen.core import analysis
+from bluegreen.core.runs import AnalysisPhase, AnalysisRun
+from bluegreen.core.spec import Analysis, BlueGreen, RevisionId, Rollout
+from bluegreen.engine.clock import Clock
+from bluegreen.engine.tasks import Tasks
+from bluegreen.errors import CommandError
+from bluegreen.metrics import Context, Providers
+from bluegreen.ports import Backend
+from bluegreen.views.analysis import new_measurements, run_data
+
+NONE = RevisionId("")
+_CODES = {
+    AnalysisPhase.SUCCESSFUL: Exit.OK,
+    AnalysisPhase.FAILED: Exit.DEGRADED,
+    AnalysisPhase.ERROR: Exit.DEGRADED,
+    AnalysisPhase.INCONCLUSIVE: Exit.PAUSED,
+}
+
+
+@click.group("create")
+def create() -> None:
+    """Run something outside a release."""
+
+
+@create.command("analysisrun")
+@manifest_option
+@click.option("--arg", "args", metavar="NAME=VALUE", multiple=True, help="Argument of the template.")
+@click.option("--timeout", "timeout_s", type=click.FloatRange(min=0), metavar="SECONDS", help="End after so long.")
+@driving_command
+async def analysisrun(
+    common: CommonOptions, screen: Screen, files: tuple[str, ...], args: tuple[str, ...], timeout_s: float | None
+) -> Exit:
+    """Run the analysis of an AnalysisTemplate now, without a release.
+
+    Ends with 0 when it is Successful, 3 when it Failed or ended in Error, 4 when it is Inconclusive.
+
+    Example: bluegreen create analysisrun -f template.yaml --arg app=shop
+    """
+    from bluegreen.manifests import read_analysis
+
+    declared = read_analysis(files[0], _arguments(args), *files[1:])
+    name = "-".join(declared.templates) or Path(files[0]).stem
+    await check_secrets((arg.secret for arg in declared.args), common.secrets, name)
+    with StopSignal(timeout_s) as stop:
+        run = await run_analysis(declared, name, common, screen, stop)
+    if screen.output is OutputFormat.TEXT:
+        screen.draw(_render_run(run))
+    else:
+        screen.data(run_data(run))
+    return stop.received or _CODES[run.phase]
+
+
+async def run_analysis(
+    declared: Analysis, name: str, common: CommonOptions, screen: Screen, stop: StopSignal
+) -> AnalysisRun:
+    """Measures until there is a verdict, or until the stop signal, which ends the run without one.
+
+    Raises `CommandError` for what only a release can measure.
+    """
+    _check_needs_no_release(declared)
+    providers = Providers(Context(rollout=name))
+    came, clock = asyncio.Event(), Clock()
+    backend = _backend(name, providers, common)
+    run = AnalysisRun(name, NONE, 0, clock.now(), definition=analysis.definition_of(declared))
+    try:
+        async with Tasks(backend, clock, lambda _outcome: came.set()) as tasks:
+            while True:
+                came.clear()
+                outcomes, before = tasks.outcomes(), run
+                progress = analysis.advance(declared, run, outcomes, analysis.About(NONE), clock.now())
+                tasks.acknowledge(outcomes)
+                run = progress.run
+                for line in new_measurements(before, run):
+                    screen.say(f"{datetime.now().astimezone():%H:%M:%S} {line}")
+                if run.phase.over:
+                    return run
+                if stop.received is not None:
+                    return run.ended(clock.now(), "it was stopped")
+                for task in progress.tasks:
+                    tasks.start(task)
+                due_s = (progress.when - clock.now()).total_seconds() if progress.when else None
+                waiting = asyncio.ensure_future(came.wait())
+                try:
+                    await stop.or_(waiting, max(due_s, 0) if due_s is not None else None)
+                finally:
+                    waiting.cancel()
+    finally:
+        await providers.close()
+
+
+def _backend(name: str, providers: Providers, common: CommonOptions) -> Backend:
+    """Providers and secrets for measuring. The rest is in memory, since nothing is released."""
+    world = memory.World(Rollout(name, BlueGreen(name)))
+    return memory.over(world, metrics=providers, secrets=secrets_in(common.secrets))
+
+
+def _check_needs_no_release(declared: Analysis) -> None:
+    for arg in declared.args:
+        if arg.pod_template_hash or arg.field:
+            raise CommandError(f"the argument {arg.name} is a release's own: give it with --arg {arg.name}=VALUE")
+    for metric in declared.metrics:
+        if metric.both:
+            raise CommandError(f"the metric {metric.name} measures two revisions, and only a release has both")
+
+
+def _arguments(words: tuple[str, ...]) -> dict[str, str]:
+    found: dict[str, str] = {}
+    for word in words:
+        name, equals, value = word.partition("=")
+        if not name or not equals:
+            raise click.UsageError(f"--arg {word}: expected NAME=VALUE")
+        if name in found:
+            raise click.UsageError(f"--arg {name} is given twice")
+        found[name] = value
+    return found
+
+
+def _render_run(run: AnalysisRun) -> RenderableType:
+    """The run as a tree of its metrics and their last measurements."""
+    title = Text(f"analysis {run.name}  ", style="bold").append(str(run.phase))
+    return add_measurements(Tree(title.append(f"  {run.message}" if run.message else "", style="not bold")), run)

@@ -1,0 +1,1 @@
+"""Terminal output: text, JSON and the live tree."""

@@ -1,0 +1,13 @@
+"""The output formats."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+
+class OutputFormat(StrEnum):
+    """The values of --output."""
+
+    TEXT = "text"
+    JSON = "json"
+    YAML = "yaml"

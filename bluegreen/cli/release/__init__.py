@@ -1,0 +1,1 @@
+"""Starts a release and follows it to its result."""

@@ -1,0 +1,1 @@
+"""Access to the rollouts on this machine or in a cluster."""

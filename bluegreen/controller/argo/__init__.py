@@ -1,0 +1,1 @@
+"""Coexistence with Argo Rollouts: detection, takeover and handover."""

@@ -1,0 +1,48 @@
+"""What a reconciler is made with: the key of its object, and what all reconcilers of a process share."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TypeAlias
+
+from attrs import field, frozen
+
+from bluegreen.backends.kubernetes import Connection
+from bluegreen.backends.kubernetes.cache.informer import Informers
+from bluegreen.backends.kubernetes.client.kinds import Kind, Object
+from bluegreen.controller.declaration.spec_reader import SpecReader
+from bluegreen.controller.status.writer import StatusWriter
+from bluegreen.engine.clock import Clock
+from bluegreen.engine.events import Event
+
+OnEvent: TypeAlias = Callable[[Object, Event], None]
+
+
+@frozen(cache_hash=True)
+class ObjectKey:
+    """Names an object that is reconciled: a Rollout, or an AnalysisRun."""
+
+    kind: Kind
+    namespace: str
+    name: str
+
+    def __str__(self) -> str:
+        return f"{self.namespace}/{self.name}"
+
+
+@frozen
+class Dependencies:
+    """What all reconcilers share."""
+
+    connection: Connection
+    informers: Informers
+    specs: SpecReader
+    clock: Clock
+    on_event: OnEvent
+    enqueue: Callable[[ObjectKey], None]
+    """Has an object reconciled at once."""
+    missing_fields: set[tuple[Kind, str]] = field(factory=set[tuple[Kind, str]])
+    """See `StatusRecords`."""
+    busy: Callable[[], bool] = bool
+    """Whether objects wait for a worker."""
+    statuses: StatusWriter = field(factory=StatusWriter)

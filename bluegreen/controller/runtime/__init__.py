@@ -1,0 +1,1 @@
+"""Generic controller machinery: work queue, leader election and cached reads."""

@@ -1,0 +1,79 @@
+"""What the user declares: a Rollout and its parts.
+
+Frozen, validated and defaulted once, self-contained: nothing here is looked up later. Defaults are Argo Rollouts' own;
+names are those of the manifest, in Python's spelling. Every number of seconds says so in its name.
+"""
+
+from __future__ import annotations
+
+from bluegreen.core.spec.analysis import (
+    Analysis,
+    Arg,
+    Comparison,
+    Direction,
+    Metric,
+    OnNoData,
+    PodTemplateHash,
+    SecretKeyRef,
+)
+from bluegreen.core.spec.check import problems
+from bluegreen.core.spec.policy import (
+    GateSpec,
+    Hook,
+    HookPoint,
+    LocalSpec,
+    OnDeadline,
+    OnFailure,
+    OnHookFailure,
+    PolicySource,
+    ProbeSpec,
+    RolloutPolicy,
+    RouterSpec,
+)
+from bluegreen.core.spec.policy_values import PolicyValue, policy_values
+from bluegreen.core.spec.rollout import (
+    BlueGreen,
+    PodMetadata,
+    Rollout,
+    ScaleDown,
+    Service,
+    ServicePort,
+    WorkloadRef,
+    revision_name,
+)
+from bluegreen.core.spec.values import JSON, RevisionId
+
+__all__ = [
+    "JSON",
+    "Analysis",
+    "Arg",
+    "BlueGreen",
+    "Comparison",
+    "Direction",
+    "GateSpec",
+    "Hook",
+    "HookPoint",
+    "LocalSpec",
+    "Metric",
+    "OnDeadline",
+    "OnFailure",
+    "OnHookFailure",
+    "OnNoData",
+    "PodMetadata",
+    "PodTemplateHash",
+    "PolicySource",
+    "PolicyValue",
+    "ProbeSpec",
+    "RevisionId",
+    "Rollout",
+    "RolloutPolicy",
+    "RouterSpec",
+    "ScaleDown",
+    "SecretKeyRef",
+    "Service",
+    "ServicePort",
+    "WorkloadRef",
+    "policy_values",
+    "problems",
+    "revision_name",
+]

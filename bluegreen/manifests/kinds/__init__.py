@@ -1,0 +1,1 @@
+"""Readers for the Rollout, RolloutPolicy and Service kinds."""

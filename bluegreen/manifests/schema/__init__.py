@@ -1,0 +1,1 @@
+"""Field readers and the schemas of Kubernetes types."""

@@ -1,0 +1,137 @@
+"""The value of an unquoted YAML scalar. Words that YAML 1.1 and 1.2 read differently are errors, with both readings."""
+
+from __future__ import annotations
+
+import re
+from math import isfinite
+
+from bluegreen.core.spec import JSON
+
+_FIRST = frozenset("0123456789+-.~nNtTfFyYoO")
+_NULLS = frozenset(("", "~", "null", "Null", "NULL"))
+
+
+def _spelled(*words: str) -> frozenset[str]:
+    return frozenset(form for word in words for form in (word, word.capitalize(), word.upper()))
+
+
+_TRUE, _FALSE = _spelled("true"), _spelled("false")
+_TRUE_11, _FALSE_11 = _TRUE | _spelled("yes", "y", "on"), _FALSE | _spelled("no", "n", "off")
+
+_OCTAL = re.compile("0[oO]?[0-7]+")
+_INT_12 = re.compile(r"[-+]?[0-9]+|0o[0-7]+|0x[0-9a-fA-F]+")
+_FLOAT_12 = re.compile(r"[-+]?(?:\.[0-9]+|[0-9]+(?:\.[0-9]*)?)(?:[eE][-+]?[0-9]+)?")
+_INT_11 = re.compile(r"[-+]?(?:0[bB][01_]+|0[0-7_]*|[1-9][0-9_]*(?::[0-5]?[0-9])*|0[xX][0-9a-fA-F_]+)")
+_FLOAT_11 = re.compile(r"[-+]?(?:(?:[0-9][0-9_]*)?\.[0-9_]*(?:[eE][-+][0-9]+)?|[0-9][0-9_]*(?::[0-5]?[0-9])+\.[0-9_]*)")
+_NOT_FINITE = re.compile(r"[-+]?\.(?:inf|Inf|INF)|\.(?:nan|NaN|NAN)")
+
+_NUMBER_LENGTH_MAX = 40
+_WHOLE_MAX = 2**63 - 1
+"""The largest integer of Kubernetes; a larger one would be rounded."""
+
+
+class AmbiguousScalar(Exception):
+    """The scalar is ambiguous, or a number that JSON does not have.
+
+    `discreet` is the message without the value, for places that hold secrets.
+    """
+
+    def __init__(self, message: str, remedy: str, discreet: str) -> None:
+        self.message, self.remedy, self.discreet = message, remedy, discreet
+        super().__init__(message)
+
+
+def scalar_value(word: str) -> JSON:
+    """The JSON value of an unquoted scalar. Dates are text, as everywhere in Kubernetes.
+
+    Raises `AmbiguousScalar` where YAML 1.1 and 1.2 differ, or JSON has no such number.
+    """
+    if word in _NULLS:
+        return None
+    if word[0] not in _FIRST:
+        return word
+    if _NOT_FINITE.fullmatch(word):
+        raise AmbiguousScalar(
+            f"{word} is no number that JSON can hold", f'write "{word}" for the text', "not a finite number"
+        )
+    if len(word) > _NUMBER_LENGTH_MAX:
+        if _INT_12.fullmatch(word) or _FLOAT_12.fullmatch(word) or _INT_11.fullmatch(word) or _FLOAT_11.fullmatch(word):
+            raise _too_large(word)
+        return word
+    old, new = _yaml_11(word), _yaml_12(word)
+    if type(old) is not type(new) or old != new:
+        remedy = " or ".join(repr_json(one) for one in (old, new) if not isinstance(one, str))
+        raise AmbiguousScalar(
+            f"{word} is {_describe(old)} in YAML 1.1, and {_describe(new)} in YAML 1.2",
+            f'write {remedy}, or "{word}" in quotes for the text',
+            "without quotes, this is one thing in YAML 1.1 and another in YAML 1.2",
+        )
+    if (isinstance(new, int) and abs(new) > _WHOLE_MAX) or (isinstance(new, float) and not isfinite(new)):
+        raise _too_large(word)
+    return new
+
+
+def file_mode(word: str) -> int | None:
+    """The file mode that an unquoted scalar writes in octal, `0755` or `0o755`; None if it writes none.
+
+    Kubernetes' YAML library reads both as 493. Elsewhere a leading zero is rather a mistake.
+    """
+    return int(word.lower().removeprefix("0o"), 8) if len(word) <= 10 and _OCTAL.fullmatch(word) else None
+
+
+def repr_json(value: JSON) -> str:
+    """A scalar as a manifest would write it."""
+    if isinstance(value, bool):
+        return "true" if value else "false"
+    return f'"{value}"' if isinstance(value, str) else str(value)
+
+
+def _too_large(word: str) -> AmbiguousScalar:
+    shown = word if len(word) <= _NUMBER_LENGTH_MAX else f"{word[:_NUMBER_LENGTH_MAX]}…"
+    return AmbiguousScalar(
+        f"{shown} is too large a number", "write a smaller one, or the text in quotes", "this is too large a number"
+    )
+
+
+def _describe(value: JSON) -> str:
+    if isinstance(value, bool):
+        return repr_json(value)
+    return f"the text {repr_json(value)}" if isinstance(value, str) else f"the number {value}"
+
+
+def _yaml_12(word: str) -> JSON:
+    if word in _TRUE or word in _FALSE:
+        return word in _TRUE
+    if _INT_12.fullmatch(word):
+        base = {"0o": 8, "0x": 16}.get(word[:2], 10)
+        return int(word, base)
+    return float(word) if _FLOAT_12.fullmatch(word) else word
+
+
+def _yaml_11(word: str) -> JSON:
+    if word in _TRUE_11 or word in _FALSE_11:
+        return word in _TRUE_11
+    if _INT_11.fullmatch(word):
+        return _whole_11(word)
+    if _FLOAT_11.fullmatch(word) and re.search("[0-9]", word):
+        digits = word.replace("_", "")
+        return _sexagesimal(digits) if ":" in digits else float(digits)
+    return word
+
+
+def _whole_11(word: str) -> JSON:
+    digits = word.replace("_", "").lower()
+    sign, digits = (-1, digits[1:]) if digits[0] == "-" else (1, digits.removeprefix("+"))
+    if ":" in digits:
+        return int(sign * _sexagesimal(digits))
+    base = {"0b": 2, "0x": 16}.get(digits[:2], 8 if digits.startswith("0") else 10)
+    # "0x_" is left with no digit at all.
+    return sign * int(digits, base) if digits not in ("0x", "0b") else word
+
+
+def _sexagesimal(digits: str) -> float:
+    total = 0.0
+    sign, digits = (-1, digits[1:]) if digits[0] == "-" else (1, digits.removeprefix("+"))
+    for part in digits.split(":"):
+        total = total * 60 + float(part)
+    return sign * total

@@ -1,0 +1,272 @@
+"""Converts nodes to JSON values. What is ambiguous, repeated or no JSON is an error, and has its position."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from attrs import frozen
+
+from bluegreen.core.spec import JSON
+from bluegreen.manifests.syntax.copied_text import HIDDEN, HIDDEN_AT_AN_END, hidden_character
+from bluegreen.manifests.syntax.escapes import PAIR, character
+from bluegreen.manifests.syntax.nodes import (
+    DEPTH_MAX,
+    NODES_MAX,
+    ListNode,
+    MapNode,
+    Node,
+    ParseError,
+    ScalarNode,
+    explain_braces,
+)
+from bluegreen.manifests.syntax.problems import Path, ProblemList
+from bluegreen.manifests.syntax.scalars import AmbiguousScalar, file_mode, scalar_value
+from bluegreen.manifests.syntax.source import Mark, Source
+
+_TAG = "tag:yaml.org,2002:"
+_TEXT_TAG = f"{_TAG}str"
+MERGES_MAX = 100
+_SILENT_TAGS = {ScalarNode: _TEXT_TAG, ListNode: f"{_TAG}seq", MapNode: f"{_TAG}map"}
+
+_FILE_MODES = ("mode", "defaultMode")
+"""The fields of a pod's volumes that hold a file mode."""
+
+_HEX = {"x": 2, "u": 4, "U": 8}
+_ESCAPES = dict(zip("0abt\tnvfreN_LP", "\0\a\b\t\t\n\v\f\r\x1b\x85\xa0\u2028\u2029", strict=True))
+"""What a letter behind a backslash stands for; anything else stands for itself."""
+
+
+@frozen(eq=False)
+class Document:
+    """One object of a manifest: `value` as JSON, `root` to find positions in."""
+
+    source: Source
+    root: MapNode
+    value: dict[str, JSON]
+    reported: set[Path]
+    """Paths that have an error: what follows from it is not reported too."""
+
+    def mark(self, path: Path, *, key: bool = False) -> Mark:
+        """The position of the value at `path`; of its key if `key`, or if it is a list or a mapping.
+
+        What is missing has the position of what it should be in.
+        """
+        mark, node = self._found(path)
+        return mark if key or not isinstance(node, ScalarNode) or not node.word else node.mark
+
+    def within(self, path: Path, index: int) -> Mark:
+        """The position of one character of the text at `path`; the text's own where that is unclear."""
+        node = self._found(path)[1]
+        mark = text_position(self.source, node, index) if isinstance(node, ScalarNode) else None
+        return mark or self.mark(path)
+
+    def _found(self, path: Path) -> tuple[Mark, Node | None]:
+        """The position of the key (or item) at `path`, and its node; None if it is missing."""
+        node: Node = self.root
+        mark = first_key(self.root)
+        for part in path:
+            if isinstance(node, MapNode):
+                pair = next(
+                    (one for one in _pairs(node) if isinstance(one[0], ScalarNode) and one[0].word == part), None
+                )
+                if pair is None:
+                    return mark, None
+                mark, node = pair[0].mark, pair[1]
+            elif isinstance(node, ListNode) and isinstance(part, int) and part < len(node.items):
+                node = node.items[part]
+                mark = first_key(node)
+            else:
+                return mark, None
+        return mark, node
+
+
+def first_key(node: Node) -> Mark:
+    """The position of a node as people see it: its first field, not a brace."""
+    return node.pairs[0][0].mark if isinstance(node, MapNode) and node.pairs else node.mark
+
+
+class DocumentReader:
+    """Reads the documents of one source. What aliases multiply is limited for all of them together."""
+
+    def __init__(self, source: Source, problems: ProblemList) -> None:
+        self._source, self._problems = source, problems
+        self._count = 0
+        self._reported: set[Path] = set()
+        self.spent = False
+        """Whether a limit was reached: the rest of the source is not read."""
+
+    def document(self, root: MapNode) -> Document | None:
+        """The document as JSON; None, and an error in `problems`, when it is beyond the limits."""
+        self._reported = set()
+        try:
+            return Document(self._source, root, self._mapping(root, ()), self._reported)
+        except ParseError as error:
+            self.spent = True
+            self._problems.unread(self._source, error.mark, error.message, error.remedy)
+            return None
+
+    def _value(self, node: Node, path: Path) -> JSON:
+        self._count += 1
+        if self._count > NODES_MAX:
+            raise ParseError(node.mark, f"aliases multiply this to more than {NODES_MAX} values", "use fewer aliases")
+        if len(path) > DEPTH_MAX:
+            raise ParseError(node.mark, f"aliases nest this more than {DEPTH_MAX} deep", "write it out")
+        if node.tag is not None and node.tag != _SILENT_TAGS[type(node)]:
+            tag = node.tag.replace(_TAG, "!!")
+            self._error(path, node.mark, f"the tag {tag} has no place here", "remove the tag")
+            return None
+        match node:
+            case ScalarNode():
+                return self._scalar(node, path)
+            case ListNode():
+                return [self._value(item, (*path, index)) for index, item in enumerate(node.items)]
+            case MapNode():
+                return self._mapping(node, path)
+
+    def _scalar(self, node: ScalarNode, path: Path) -> JSON:
+        if node.quoted or node.tag == _TEXT_TAG:
+            return node.word
+        if self._reports_hidden(node, path, HIDDEN_AT_AN_END):
+            return None
+        if path[-1] in _FILE_MODES and (mode := file_mode(node.word)) is not None:
+            return mode
+        try:
+            return scalar_value(node.word)
+        except AmbiguousScalar as unclear:
+            discreet = path[-1:] == ("value",) and not node.word.isalpha() and not {"env", "headers"}.isdisjoint(path)
+            message = unclear.discreet if discreet else unclear.message
+            remedy = "put it in quotes" if discreet else unclear.remedy
+            self._error(path, node.mark, message, remedy)
+            return None
+
+    def _reports_hidden(self, node: ScalarNode, path: Path, pattern: re.Pattern[str]) -> bool:
+        """Whether an unquoted word has a character that nobody sees where it cannot be meant."""
+        if node.word.isascii() or not (found := pattern.search(node.word)):
+            return False
+        mark = Mark(node.mark.line, node.mark.column + found.start())
+        self._error(path, mark, *hidden_character(found))
+        return True
+
+    def _error(self, path: Path, mark: Mark, message: str, remedy: str) -> None:
+        if self._problems.full:
+            raise ParseError(mark, "too much is wrong to read on")
+        self._reported.add(path)
+        self._problems.add(self._source, path, mark, message, remedy)
+
+    def _mapping(self, node: MapNode, path: Path) -> dict[str, JSON]:
+        value: dict[str, JSON] = {}
+        first: dict[str, Mark] = {}
+        own = {id(key) for key, _ in node.pairs}
+        for key, child in _pairs(node):
+            word = self._key(key, path)
+            if word is None:
+                continue
+            if word not in first:
+                first[word] = key.mark
+                value[word] = self._value(child, (*path, word))
+            elif id(key) in own:
+                message, again = f"given twice, first in line {first[word].line + 1}", self._value(child, (*path, word))
+                if repr(again) == repr(value[word]):
+                    self._problems.warn(
+                        self._source, (*path, word), key.mark, message, "keep one of them", rule="given-twice"
+                    )
+                else:
+                    self._error((*path, word), key.mark, f"{message} with another value", "keep one of them")
+        return value
+
+    def _key(self, node: Node, path: Path) -> str | None:
+        if not isinstance(node, ScalarNode):
+            other = "a list or a mapping cannot be the name of a field", "a text that begins so needs quotes"
+            self._error(path, node.mark, *(explain_braces(self._source.lines[node.mark.line]) or other))
+            return None
+        if _is_merge(node):
+            message = "<< merges a mapping, or a list of mappings"
+            self._error(path, node.mark, message, "write << : *anchor, where &anchor names a mapping")
+            return None
+        try:
+            if not node.quoted and self._reports_hidden(node, (*path, node.word), HIDDEN):
+                return None
+            word = node.word if node.quoted or node.tag == _TEXT_TAG else scalar_value(node.word)
+            message = "the name of a field must be a text"
+        except AmbiguousScalar as unclear:
+            word, message = None, unclear.message
+        if isinstance(word, str):
+            return word
+        self._error((*path, node.word), node.mark, message, f'write "{node.word}" in quotes' if node.word else "")
+        return None
+
+
+def _pairs(node: MapNode) -> Iterator[tuple[Node, Node]]:
+    """A mapping's own pairs, and after them those that `<<` merges in, the nearer first."""
+    waiting, seen = [node], {id(node)}
+    while waiting:
+        merged: list[MapNode] = []
+        for key, value in waiting.pop().pairs:
+            if _is_merge(key) and (maps := _mappings(value)):
+                merged += [one for one in maps if id(one) not in seen]
+                seen |= {id(one) for one in maps}
+                if len(seen) > MERGES_MAX:
+                    raise ParseError(key.mark, f"merges more than {MERGES_MAX} mappings", "write it out")
+            else:
+                yield key, value
+        waiting += reversed(merged)
+
+
+def _is_merge(key: Node) -> bool:
+    return isinstance(key, ScalarNode) and key.word == "<<" and not key.quoted
+
+
+def _mappings(node: Node) -> list[MapNode]:
+    nodes = node.items[: MERGES_MAX + 1] if isinstance(node, ListNode) else [node]
+    maps = [one for one in nodes if isinstance(one, MapNode)]
+    return maps if len(maps) == len(nodes) else []
+
+
+def text_position(source: Source, node: ScalarNode, index: int) -> Mark | None:
+    """The position of the character of `node.word` with this index (up to one past its end); None if it is unclear.
+
+    YAML changes only white space by folding and indenting, so the other characters of both texts are compared.
+    """
+    solid = [(at, char) for at, char in enumerate(node.word[: index + 1]) if not char.isspace()]
+    last: tuple[int, int, int] | None = None
+    for (at, char), (written, line, column, width) in zip(solid, _visible_characters(source, node), strict=False):
+        if char != written:
+            return None
+        if at == index:
+            return Mark(line, column, width)
+        last = (line, column, width)
+    return Mark(last[0], last[1] + last[2]) if last else None
+
+
+def _visible_characters(source: Source, node: ScalarNode) -> Iterator[tuple[str, int, int, int]]:
+    """The source's characters from the node on that are no white space, each with line, column and written width."""
+    line, column = node.mark.line, node.mark.column + (node.style in ("'", '"'))
+    if node.style in ("|", ">"):
+        line, column = line + 1, 0
+    while line < len(source.lines):
+        text = source.lines[line]
+        while column < len(text):
+            char, width = _character_at(text, column, node.style)
+            if char and not char.isspace():
+                yield char, line, column, width
+            column += width
+        line, column = line + 1, 0
+
+
+def _character_at(text: str, column: int, style: str) -> tuple[str, int]:
+    """The character at this column, unescaped (empty if it is none), and its written width."""
+    char, following = text[column], text[column + 1 : column + 2]
+    if style == "'" and char == following == "'":
+        return char, 2
+    if style != '"' or char != "\\":
+        return char, 1
+    if pair := PAIR.match(text, column):
+        return character(pair[1], pair[2]), len(pair[0])
+    if following in _HEX:
+        width = 2 + _HEX[following]
+        try:
+            return chr(int(text[column + 2 : column + width], 16)), width
+        except (ValueError, OverflowError):
+            return "", width
+    return _ESCAPES.get(following, following), 2

@@ -1,0 +1,213 @@
+"""An ALB beside what people and Terraform have there; health, draining, and what AWS refuses."""
+
+import pytest
+
+from bluegreen.backends.gateways.alb import Alb
+from bluegreen.backends.router_context import RouterContext
+from bluegreen.core.snapshot import Foreign, Slot, Target
+from bluegreen.errors import BackendError, PermanentBackendError, SpecError
+from bluegreen.ports import Conflict
+from tests.backends.gateways.alb.elb_server import BALANCER, Group
+from tests.backends.gateways.alb.load_balancer import SHOP, LoadBalancer, load_balancer, options, to_group
+from tests.metrics.servers.running import eventually
+from tests.support.manual import documented
+
+pytestmark = [pytest.mark.real, pytest.mark.filterwarnings("ignore::DeprecationWarning:botocore")]
+A, B, C = (Target(f"v{one}", (f"127.0.0.{one}:8080",)) for one in (11, 12, 13))
+
+
+async def live(router: Alb, target: Target, *others: Target) -> None:
+    """The target's revision gets live traffic."""
+    await router.prepare([target, *others])
+    await router.point(Slot.ACTIVE, target.revision, if_version=(await router.observe()).version)
+
+
+async def test_the_rule_that_served_stays_behind_ours_as_the_way_out(edge: LoadBalancer) -> None:
+    own = edge.add_rule(2000)
+    for number in range(10):
+        edge.add_rule(3000 + number, host="other.example")  # so that AWS answers by pages
+    before = dict(edge.aws.rules[own])
+    router = edge.router()
+    assert (await router.observe()).active == Foreign("the listener's rule 2000")
+    for target in (A, B, A):
+        await live(router, target, A, B)
+        assert (await router.observe()).active == target.revision
+        assert edge.aws.rules[own] == before
+    assert {one["Priority"] for one in edge.aws.rules.values() if one["Priority"] < 2000} == {1001, 1002}
+    edge.aws.delete_rule(edge.rule_at(1001)["RuleArn"])
+    assert (await router.observe()).active == Foreign("the listener's rule 2000")
+
+
+async def test_a_rule_of_somebody_elses_at_our_priority_is_never_replaced(edge: LoadBalancer) -> None:
+    theirs = edge.add_rule(1001, host="other.example")
+    with pytest.raises(
+        PermanentBackendError, match=r"1001 that is not of default/shop/edge \(give it another priority"
+    ):
+        await live(edge.router(), A)
+    assert theirs in edge.aws.rules
+
+
+@pytest.mark.parametrize(
+    ("rule", "said"),
+    [
+        ({"path": "/static/*"}, r"rule 2000 is for some of these requests, and would get none .*between 2000 and"),
+        (
+            {"actions": [{"Type": "authenticate-oidc"}, to_group(Group("legacy"))]},
+            "rule 2000 has the action authenticate-oidc, and a rule before it would skip that",
+        ),
+    ],
+)
+async def test_the_first_rule_of_ours_hides_nothing_but_the_one_that_it_replaces(rule, said) -> None:
+    async with load_balancer() as edge:
+        edge.add_rule(2000, **rule)
+        edge.add_rule(2001, host="*.example")
+        with pytest.raises(PermanentBackendError, match=said):
+            await live(edge.router(), A)
+
+
+async def test_a_listener_whose_controller_deletes_the_rules_of_others_is_refused(edge: LoadBalancer) -> None:
+    edge.aws.tags[BALANCER] = [{"Key": "elbv2.k8s.aws/cluster", "Value": "production"}]
+    for call in (edge.router().observe(), edge.router().prepare([A])):
+        with pytest.raises(PermanentBackendError, match=r"deletes the rules of others \(write the layer gatewayApi"):
+            await call
+    assert edge.aws.rules == {}
+
+
+async def test_a_rule_that_comes_before_ours_is_told(edge: LoadBalancer) -> None:
+    router = edge.router()
+    await live(router, A)
+    edge.add_rule(10, path="/static/*")
+    assert (await router.observe()).converged
+    edge.add_rule(11, host="*.EXAMPLE")
+    state = await router.observe()
+    assert state.settle_s == 20
+    assert (state.converged, state.note) == (False, "the listener's rule 11 comes before ours, and takes its requests")
+
+
+async def test_target_groups_that_somebody_else_uses_are_left_alone(edge: LoadBalancer) -> None:
+    edge.aws.groups["shop-2"].registered["10.0.0.9:80"] = 0
+    with pytest.raises(PermanentBackendError, match=r"shop-2 has targets that are not of this rollout: 10\.0\.0\.9:80"):
+        await edge.router().prepare([A, B, C])
+    assert list(edge.aws.groups["shop-2"].registered) == ["10.0.0.9:80"]
+    edge.aws.groups["shop-2"].kind = "instance"
+    with pytest.raises(PermanentBackendError, match="shop-2 is for instances"):
+        await edge.router().prepare([A])
+
+
+async def test_a_lost_ledger_is_written_again_from_what_the_groups_have(edge: LoadBalancer) -> None:
+    router = edge.router()
+    await live(router, A, B)
+    edge.aws.delete_rule(edge.rule_at(1002)["RuleArn"])
+    assert (await router.observe()).prepared == frozenset()
+    await router.prepare([A, B])
+    state = await router.observe()
+    assert (state.active, state.prepared) == (A.revision, {A, B})
+
+
+async def test_no_replica_counts_before_aws_has_found_it_healthy(monkeypatch) -> None:
+    monkeypatch.setattr("bluegreen.backends.gateways.alb.target_groups.MOVING_S", 0.01)
+    async with load_balancer(healthy_s=1000) as edge:
+        router = edge.router()
+        await router.prepare([A])
+        state = await router.observe()
+        assert state.prepared == {Target(A.revision)}
+        assert state.note == "AWS sends nothing to 127.0.0.11:8080 of revision v11: initial (Elb.InitialHealthChecking)"
+        edge.aws.healthy_s = 0
+
+        async def healthy() -> bool:
+            return (await router.observe()).prepared == {A}
+
+        await eventually(healthy)
+
+
+async def test_a_revision_whose_replicas_drain_is_in_use(monkeypatch) -> None:
+    async with load_balancer(drain_s=1000) as edge:
+        router = edge.router()
+        await live(router, A, B)
+        await live(router, B, A)
+        assert (await router.observe()).drained
+        await router.prepare([B, Target(A.revision)])
+        state = await router.observe()
+        assert (state.drained, state.busy(A.revision), state.busy(B.revision)) == (False, True, False)
+
+
+async def test_sessions_never_stay_with_the_old_revision(edge: LoadBalancer) -> None:
+    """Targets may be sticky: our rule leads to one group alone. A rule that is made sticky by hand is not ours."""
+    for one in edge.aws.groups.values():
+        one.sticky = True
+    router = edge.router()
+    await live(router, A, B)
+    version = (await router.observe()).version
+    rule = edge.rule_at(1001)
+    rule["Actions"][0]["ForwardConfig"]["TargetGroupStickinessConfig"] = {"Enabled": True, "DurationSeconds": 60}
+    assert (await router.observe()).active == Foreign("the listener's rule 1001")
+    with pytest.raises(Conflict):
+        await router.point(Slot.ACTIVE, B.revision, if_version=version)
+
+
+async def test_aws_is_left_alone_once_it_has_refused_requests_for_their_rate(edge: LoadBalancer) -> None:
+    router = edge.router()
+    await live(router, A, B)
+    version = (await router.observe()).version
+    edge.aws.refuse["DescribeRules"] = "Throttling"
+    with pytest.raises(BackendError, match="refuses requests for their rate") as refused:
+        await router.observe()
+    assert refused.value.retry_after_s == 1
+    del edge.aws.refuse["DescribeRules"]
+    asked = len(edge.aws.calls)
+    for look in (router.observe, lambda: router.prepare([A])):
+        with pytest.raises(BackendError, match="is asked again in"):
+            await look()
+    assert len(edge.aws.calls) == asked
+    await router.point(Slot.ACTIVE, B.revision, if_version=version)  # which may be the way back
+    assert await edge.router().observe()
+
+
+@pytest.mark.parametrize(
+    ("operation", "code", "kind", "said"),
+    [
+        ("DescribeRules", "AccessDenied", PermanentBackendError, "AccessDenied .allow these credentials what"),
+        ("DescribeRules", "ExpiredToken", PermanentBackendError, "ExpiredToken .check the credentials"),
+        ("DescribeRules", "InternalFailure", BackendError, "AWS refused: InternalFailure$"),
+        ("CreateRule", "TooManyRules", PermanentBackendError, "TooManyRules.*ask AWS for more rules"),
+    ],
+)
+async def test_refusals_say_what_to_do(operation, code, kind, said) -> None:
+    async with load_balancer(refuse={operation: code}) as edge:
+        with pytest.raises(kind, match=said):
+            await live(edge.router(), A)
+
+
+async def test_a_listener_that_is_not_there_is_told(edge: LoadBalancer) -> None:
+    with pytest.raises(PermanentBackendError, match=r"ListenerNotFound.*write the listener's ARN as it is now"):
+        await edge.router(listener=options()["listener"][:-1] + "0").observe()
+
+
+@pytest.mark.parametrize(
+    ("changes", "said"),
+    [
+        ({"listener": "edge"}, ["listener: the ARN of an Application Load Balancer's listener is needed"]),
+        ({"hosts": None}, ["hosts: which requests are for this rollout?"]),
+        ({"hosts": [], "weight": 1}, ["hosts: a list of hosts is needed", "weight: unknown field"]),
+        ({"priorities": 50_000}, ["priorities: the first of 20 priorities"]),
+        ({"targetGroups": ["shop-1"]}, ["targetGroups: the names of two to five target groups"]),
+        ({"targetGroups": ["a", "a"]}, ["targetGroups.1: a is here twice (remove it)"]),
+        ({"previewHeader": {"name": "X-Preview"}}, ["previewHeader.value: the header's value is needed"]),
+        ({"paths": ["/a", "/b", "/c", "/d"]}, ["hosts: an ALB takes 5 hosts, paths and headers in one rule"]),
+        ({"credentials": {"accessKeyId": "AKIA1"}}, ["credentials.accessKeyId: a reference to a Secret is needed"]),
+        ({"credentials": {}}, ["credentials.accessKeyId: it is missing"]),
+        ({"settleSeconds": "20s"}, ["settleSeconds: a number of seconds is needed"]),
+        ({"endpoint": "http://me:pass@aws.example"}, ["endpoint: the address of the API is no URL"]),
+    ],
+)
+def test_wrong_options_are_told_with_their_place_before_anything_is_asked(changes, said) -> None:
+    with pytest.raises(SpecError) as caught:
+        Alb(RouterContext("edge", SHOP, options(**changes)))
+    found = [str(one) for one in caught.value.problems]
+    assert [one[: len(wanted)] for one, wanted in zip(found, said, strict=True)] == said
+    assert not any(secret in str(caught.value) for secret in ("AKIA1", "pass@"))
+
+
+def test_the_options_in_the_manual_are_right() -> None:
+    (given,) = documented("alb")
+    assert Alb(RouterContext("edge", SHOP, given)).name == "edge"

@@ -1,0 +1,65 @@
+"""Envoy, as its Python package has it."""
+
+import asyncio
+import json
+import sys
+from collections.abc import AsyncGenerator
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import Any, ClassVar
+
+from bluegreen.backends.gateways.envoy import Envoy
+from bluegreen.core.snapshot import Slot
+from tests.backends.gateways.file_proxies.proxy import Proxy, fenced
+from tests.metrics.servers.running import Server, eventually
+
+
+class EnvoyProxy(Proxy):
+    """One Envoy."""
+
+    kind = Envoy
+    preview: ClassVar = {"X-Preview": "yes"}
+
+    @property
+    def file(self) -> Path:
+        """What has its clusters."""
+        return self.folder / "shop.json"
+
+    def options(self) -> dict[str, Any]:
+        return {"file": str(self.file), "admin": f"http://127.0.0.1:{self.admin}"}
+
+    def configure(self) -> Server:
+        (text,) = fenced("envoy")
+        places = {
+            "/etc/envoy/bluegreen": self.folder,
+            "0.0.0.0, port_value: 80}": f"127.0.0.1, port_value: {self.ports[Slot.ACTIVE]}}}",
+            "port_value: 9901": f"port_value: {self.admin}",
+        }
+        (self.folder / "envoy.yaml").write_text(self.here(text, **places))
+        self.file.write_text(fenced("json")[0])
+        program = str(Path(sys.executable).with_name("envoy"))
+        quiet = ("--concurrency", "2", "--log-level", "error", "--use-dynamic-base-id")
+        command = [program, "-c", str(self.folder / "envoy.yaml"), *quiet]
+        return Server(command, f"http://127.0.0.1:{self.admin}/ready", self.folder)
+
+    def edited(self, text: str, slot: Slot, pool: str) -> str:
+        found = json.loads(text)
+        (one,) = (one for one in found["resources"] if one["name"] == f"shop_{slot}")
+        one["cluster_type"]["typed_config"]["clusters"] = [pool]
+        return json.dumps(found)
+
+    @asynccontextmanager
+    async def busy(self) -> AsyncGenerator[None]:
+        """A request is in flight, whose end is yet to be sent."""
+        reader, writer = await asyncio.open_connection("127.0.0.1", self.ports[Slot.ACTIVE])
+        writer.write(b"POST / HTTP/1.1\r\nHost: shop\r\nContent-Length: 1\r\nConnection: close\r\n\r\n")
+        edge = self.router()
+
+        async def seen() -> bool:
+            return bool((await edge.in_force()).busy)
+
+        await eventually(seen)
+        yield
+        writer.write(b"x")
+        assert b" 200 OK" in await reader.readline()
+        writer.close()

@@ -1,0 +1,108 @@
+"""Real proxies with the configuration of the manual, on loopback, in a folder of the test."""
+
+from __future__ import annotations
+
+import re
+from abc import ABC, abstractmethod
+from collections.abc import AsyncGenerator, Callable
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from pathlib import Path
+from typing import Any, ClassVar
+
+from aiohttp import ClientError, ClientSession, TCPConnector
+
+from bluegreen.backends.gateways.common.file_router import FileRouter
+from bluegreen.backends.router_context import RouterContext
+from bluegreen.core.snapshot import Slot
+from bluegreen.core.spec import BlueGreen, RevisionId, Rollout
+from tests.metrics.servers.running import Server, free_port
+from tests.support.manual import PAGE
+
+SHOP = Rollout(name="shop", strategy=BlueGreen("shop", preview_service="shop-preview"))
+
+
+def fenced(kind: str) -> list[str]:
+    """What stands in the fences of this kind in the manual."""
+    return re.findall(rf"^```{kind}\n(.*?)^```", PAGE.read_text(), re.MULTILINE | re.DOTALL)
+
+
+class Proxy(ABC):
+    """One proxy. `file` is what its rollout writes."""
+
+    kind: type[FileRouter]
+    file: Path
+    busy: Callable[[], AbstractAsyncContextManager[None]] | None = None
+    """While it lasts, a request is in flight to whom the active slot shows. Where the proxy tells."""
+    preview: ClassVar[dict[str, str]] = {}
+    """The header by which the preview is reached, if it has no port of its own."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.ports = {slot: free_port() for slot in Slot}
+        self.admin = free_port()
+        self.server: Server
+        self._routers: list[FileRouter] = []
+
+    @abstractmethod
+    def options(self) -> dict[str, Any]:
+        """Those of a router."""
+
+    @abstractmethod
+    def configure(self) -> Server:
+        """Writes its files, and says how it is started."""
+
+    @abstractmethod
+    def edited(self, text: str, slot: Slot, pool: str) -> str:
+        """The file, with this slot elsewhere."""
+
+    def told(self) -> None:  # noqa: B027
+        """What a person does after an edit."""
+
+    def here(self, text: str, **places: object) -> str:
+        """What the manual says, with the places that it has here."""
+        for old, new in places.items():
+            assert old in text, f"the manual no longer has {old!r}"
+            text = text.replace(old, str(new))
+        return text
+
+    def router(self, **changes: object) -> FileRouter:
+        """An adapter for it."""
+        self._routers.append(self.kind(RouterContext("edge", SHOP, {**self.options(), **changes})))
+        return self._routers[-1]
+
+    async def edit(self, slot: Slot, revision: RevisionId) -> None:
+        """A person leads one slot elsewhere."""
+        text = self.edited(self.file.read_text(), slot, f"shop-{revision}")
+        self.file.with_suffix(".new").write_text(text)
+        self.file.with_suffix(".new").rename(self.file)
+        self.told()
+
+    async def answers(self, slot: Slot) -> RevisionId | None:
+        """Who answers a new connection; None when nobody does."""
+        headers = self.preview if slot is Slot.PREVIEW else {}
+        url = f"http://127.0.0.1:{self.ports[Slot.ACTIVE if self.preview else slot]}/"
+        async with ClientSession(connector=TCPConnector(force_close=True)) as http:
+            try:
+                async with http.get(url, headers=headers) as reply:
+                    return RevisionId(reply.headers["X-Revision"]) if "X-Revision" in reply.headers else None
+            except ClientError:
+                return None
+
+    @asynccontextmanager
+    async def cut(self) -> AsyncGenerator[None]:
+        """Nobody reaches it."""
+        await self.server.stop()
+        yield
+        await self.server.start()
+
+    @asynccontextmanager
+    async def running(self) -> AsyncGenerator[Proxy]:
+        """It runs, until the block ends."""
+        self.folder.mkdir(exist_ok=True)
+        self.server = self.configure()
+        try:
+            async with self.server:
+                yield self
+        finally:
+            for one in self._routers:
+                await one.close()

@@ -1,0 +1,55 @@
+"""Traefik, as its Python package has it."""
+
+import sys
+from pathlib import Path
+from typing import Any, ClassVar
+
+import yaml
+
+from bluegreen.backends.gateways.traefik import Traefik
+from bluegreen.core.snapshot import Slot
+from tests.backends.gateways.file_proxies.proxy import Proxy, fenced
+from tests.metrics.servers.running import Server
+
+OFFLINE = "global: {checkNewVersion: false, sendAnonymousUsage: false}\n"
+
+
+def manual_file(name: str) -> str:
+    """The file of this name below /etc/traefik, as the manual shows it."""
+    (text,) = (one for one in fenced("yaml") if one.startswith(f"# /etc/traefik/{name}\n"))
+    return text
+
+
+class TraefikProxy(Proxy):
+    """One Traefik."""
+
+    kind = Traefik
+    preview: ClassVar = {"X-Preview": "yes"}
+    throttle = "0s"
+
+    @property
+    def file(self) -> Path:
+        """What has the rollout's services."""
+        return self.folder / "dynamic" / "shop.yaml"
+
+    def options(self) -> dict[str, Any]:
+        return {"file": str(self.file), "api": f"http://127.0.0.1:{self.admin}"}
+
+    def configure(self) -> Server:
+        self.file.parent.mkdir()
+        for name in ("dynamic/routers.yaml", "dynamic/shop.yaml"):
+            (self.folder / name).write_text(manual_file(name))
+        places = {
+            "/etc/traefik": self.folder,
+            '":80"': f'"127.0.0.1:{self.ports[Slot.ACTIVE]}"',
+            "127.0.0.1:8080": f"127.0.0.1:{self.admin}",
+            "Duration: 0s": f"Duration: {self.throttle}",
+        }
+        (self.folder / "traefik.yaml").write_text(OFFLINE + self.here(manual_file("traefik.yaml"), **places))
+        command = [str(Path(sys.executable).with_name("traefik")), f"--configFile={self.folder}/traefik.yaml"]
+        return Server(command, f"http://127.0.0.1:{self.admin}/api/http/services/shop_active@file", self.folder)
+
+    def edited(self, text: str, slot: Slot, pool: str) -> str:
+        found = yaml.safe_load(text)
+        found["http"]["services"][f"shop_{slot}"]["weighted"]["services"][0]["name"] = pool
+        return yaml.safe_dump(found)

@@ -1,0 +1,156 @@
+"""A load balancer of Google's beside what others have in its URL map; late operations, quotas, and refusals."""
+
+import asyncio
+import copy
+
+import pytest
+
+from bluegreen.backends.gateways.google_cloud import GoogleCloud
+from bluegreen.backends.router_context import RouterContext
+from bluegreen.core.snapshot import NOTHING, Foreign, Slot, Target
+from bluegreen.errors import BackendError, PermanentBackendError, SpecError
+from tests.backends.gateways.google_cloud.compute_server import SHOP, GoogleEdge, google_edge, options
+from tests.support.manual import documented
+
+pytestmark = pytest.mark.real
+A, B = (Target(f"v{one}", (f"10.0.0.{one}:80",)) for one in (1, 2))
+
+
+async def live(edge: GoogleEdge, target: Target) -> GoogleCloud:
+    """The target's revision gets live traffic."""
+    router = edge.router()
+    await router.prepare([A, B])
+    await router.point(Slot.ACTIVE, target.revision, if_version=(await router.observe()).version)
+    return router
+
+
+async def test_nothing_else_in_the_url_map_changes() -> None:
+    async with google_edge() as edge:
+        before = copy.deepcopy(edge.google.map)
+        before["pathMatchers"][0]["pathRules"] = [{"paths": ["/static/*"], "service": "legacy"}]
+        edge.google.map = copy.deepcopy(before)
+        assert (await edge.router().observe()).active == Foreign("backend service legacy")
+        router = await live(edge, A)
+        state = await router.observe()
+        assert (state.active, state.preview) == (A.revision, Foreign("backend service legacy"))
+        after = edge.google.map
+        assert after["pathMatchers"][1:] == before["pathMatchers"][1:]
+        assert after["pathMatchers"][0]["pathRules"] == before["pathMatchers"][0]["pathRules"]
+        assert after["pathMatchers"][0]["description"].startswith("Shop, for everybody [bluegreen ")
+        assert {key: one for key, one in after.items() if key != "pathMatchers"} == {
+            key: one for key, one in before.items() if key != "pathMatchers"
+        }
+
+
+async def test_a_preview_that_shows_nothing_is_answered_by_the_load_balancer() -> None:
+    async with google_edge() as edge:
+        router = await live(edge, A)
+        for revision, leads in ((A.revision, "shop-1"), (NOTHING, ""), (B.revision, "shop-2")):
+            await router.point(Slot.PREVIEW, revision, if_version=(await router.observe()).version)
+            assert ((await router.observe()).preview, edge.google.leads(Slot.PREVIEW)) == (revision, leads)
+
+
+async def test_sessions_that_would_stay_with_the_old_revision_are_refused() -> None:
+    async with google_edge(affinity="GENERATED_COOKIE") as edge:
+        with pytest.raises(PermanentBackendError, match=r"affinity GENERATED_COOKIE, .*they would go on to the old"):
+            await edge.router().prepare([A])
+
+
+async def test_endpoints_of_somebody_else_are_left_alone() -> None:
+    async with google_edge() as edge:
+        edge.google.groups["shop-3"] = {"10.9.9.9:80"}
+        with pytest.raises(PermanentBackendError, match=r"shop-3 has endpoints that are not of this rollout: 10\.9"):
+            await edge.router().prepare([A])
+        assert edge.google.groups["shop-3"] == {"10.9.9.9:80"}
+
+
+async def test_no_replica_counts_before_google_has_found_it_healthy() -> None:
+    async with google_edge(healthy=False) as edge:
+        router = edge.router()
+        await router.prepare([A])
+        state = await router.observe()
+        assert state.prepared == {Target(A.revision)}
+        assert state.note == "Google Cloud has not found 10.0.0.1:80 of revision v1 healthy"
+
+
+async def test_an_operation_that_takes_longer_than_the_engine_waits_is_told(monkeypatch) -> None:
+    async with google_edge() as edge:
+        router = await live(edge, A)
+        version = (await router.observe()).version
+        monkeypatch.setattr("bluegreen.backends.gateways.google_cloud.client.DONE_S", 0.05)
+        edge.google.late_s = 1000
+        with pytest.raises(BackendError, match=r"has accepted a change, and has not made it within 0\.05 s"):
+            await router.point(Slot.ACTIVE, B.revision, if_version=version)
+        with pytest.raises(BackendError, match="has not made it"):  # what a look would show is about to be replaced
+            await router.observe()
+        edge.google.hurry()
+        assert (await router.observe()).active == B.revision
+
+
+@pytest.mark.parametrize("call", ["urlMaps.patch", "networkEndpointGroups.detachNetworkEndpoints"])
+async def test_what_a_cancelled_prepare_has_begun_does_not_undo_the_next_one(call) -> None:
+    async with google_edge(late_s=0.2) as edge:
+        router = await live(edge, A)
+        edge.google.calls.clear()
+        cancelled = asyncio.create_task(router.prepare([A]))
+        while f"compute.{call}" not in edge.google.calls:
+            await asyncio.sleep(0.001)
+        cancelled.cancel()
+        await router.prepare([A, B])
+        edge.google.hurry()
+        assert (await edge.router().observe()).prepared == {A, B}
+
+
+async def test_a_403_for_a_quota_passes_and_another_is_for_a_person() -> None:
+    async with google_edge() as edge:
+        router = edge.router()
+        edge.google.refuse["compute.urlMaps.get"] = (403, "rateLimitExceeded")
+        with pytest.raises(BackendError, match="refuses requests for their rate") as refused:
+            await router.observe()
+        assert (refused.value.permanent, refused.value.retry_after_s) == (False, 30)
+        asked = len(edge.google.calls)
+        with pytest.raises(BackendError, match="is asked again in 30 s"):
+            await router.observe()
+        assert len(edge.google.calls) == asked
+        edge.google.refuse["compute.urlMaps.get"] = (403, "forbidden")
+        with pytest.raises(PermanentBackendError, match=r"answered 403 forbidden \(give these credentials"):
+            await edge.router().observe()
+
+
+@pytest.mark.parametrize("key", ["sesame", '{"type": "service_account", "private_key": "sesame"}'])
+async def test_a_wrong_key_is_told_without_its_text(key) -> None:
+    async with google_edge() as edge:
+        edge.key = key
+        with pytest.raises(PermanentBackendError, match="no key of a service account") as told:
+            await edge.router().observe()
+        assert "sesame" not in str(told.value)
+
+
+async def test_a_path_matcher_that_is_not_there_is_told() -> None:
+    async with google_edge() as edge:
+        with pytest.raises(PermanentBackendError, match=r"edge has no path matcher shops .*one of \['shop', 'shop-pre"):
+            await edge.router(pathMatcher="shops").observe()
+
+
+@pytest.mark.parametrize(
+    ("changes", "said"),
+    [
+        ({"urlMap": "edge"}, ["urlMap: the URL map of the load balancer is needed"]),
+        ({"urlMap": "projects/acme/global/urlMaps/k8s2-um-4x8"}, ["urlMap: the URL map has a name of GKE's"]),
+        ({"pathMatcher": None, "hosts": []}, ["pathMatcher: the path matcher for live", "hosts: unknown field"]),
+        ({"previewPathMatcher": "shop"}, ["previewPathMatcher: it is that of live traffic"]),
+        ({"backendServices": ["shop"]}, ["backendServices: the names of two to ten backend services"]),
+        ({"credentials": "{private_key: sesame}"}, ["credentials: a reference to a Secret is needed"]),
+    ],
+)
+def test_wrong_options_are_told_with_their_place_before_anything_is_asked(changes, said) -> None:
+    with pytest.raises(SpecError) as caught:
+        GoogleCloud(RouterContext("edge", SHOP, options(**changes)))
+    found = [str(one) for one in caught.value.problems]
+    assert [one[: len(wanted)] for one, wanted in zip(found, said, strict=True)] == said
+    assert "sesame" not in str(caught.value)
+
+
+def test_the_options_in_the_manual_are_right() -> None:
+    (given,) = documented("googleCloud")
+    assert GoogleCloud(RouterContext("edge", SHOP, given)).name == "edge"

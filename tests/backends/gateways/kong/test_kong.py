@@ -1,0 +1,137 @@
+"""Kong keeps every rule for routers: a server after its description of the Admin API, whose nodes follow late."""
+
+import asyncio
+from collections.abc import AsyncGenerator
+from contextlib import asynccontextmanager
+from itertools import pairwise
+
+import pytest
+
+from bluegreen.backends.gateways.kong import Kong
+from bluegreen.backends.router_context import RouterContext
+from bluegreen.core.snapshot import Foreign, Slot, Target
+from bluegreen.core.spec import RevisionId
+from bluegreen.errors import Conflict, PermanentBackendError, SpecError
+from bluegreen.testing.conformance import router
+from tests.backends.gateways.alb.load_balancer import replicas
+from tests.backends.gateways.kong.kong_server import SHOP, TOKEN, kong, options
+from tests.metrics.servers.running import free_port
+from tests.support.late_nodes import nodes
+from tests.support.load import load
+from tests.support.manual import documented
+from tests.support.router_rules import RULES
+
+pytestmark = pytest.mark.real
+TARGETS = tuple(Target(RevisionId(name * 10), (f"10.0.0.{at}:80",)) for at, name in enumerate("abc", 1))
+A, B, _ = TARGETS
+
+
+@pytest.mark.parametrize("rule", RULES)
+async def test_kong_keeps_the_rule(rule) -> None:
+    @asynccontextmanager
+    async def make() -> AsyncGenerator[router.RouterStage]:
+        async with kong() as made:
+
+            async def answers(slot: Slot) -> RevisionId | None:
+                return next((one.revision for one in TARGETS if made.leads(slot) in one.addresses), None)
+
+            yield router.RouterStage(made.router(), made.router(), made.edit, answers, made.cut)
+
+    await router.check(rule, router.RouterCase(make, TARGETS, limit_s=30, unknown_version="no-such-version"))
+
+
+async def test_twenty_releases_under_load_lose_no_request() -> None:
+    """POSTs, which nobody sends twice, on kept connections and on one for each request."""
+    late_s = 0.1
+    async with replicas(range(50, 71), free_port()) as revisions, kong() as made:
+        edge = made.router()
+        await edge.prepare(revisions[:1])
+        await edge.point(Slot.ACTIVE, revisions[0].revision, if_version=(await edge.observe()).version)
+        async with (
+            nodes(lambda: made.leads(Slot.ACTIVE), late_s) as url,
+            load(url, per_s=20, connections=2) as kept,
+            load(url, per_s=10, connections=1, keep=False) as fresh,
+        ):
+            for old, new in pairwise(revisions):
+                await edge.prepare([old, new])
+                await edge.point(Slot.ACTIVE, new.revision, if_version=(await edge.observe()).version)
+                await asyncio.sleep(1.5 * late_s)  # the layer's settle time
+                await edge.prepare([new])
+            for sent in (kept, fresh):
+                await sent.answered(revisions[-1].revision, times=2)
+        assert (kept.failed, fresh.failed) == ([], [])
+        assert len(kept.bodies + fresh.bodies) > 10
+
+
+async def test_the_rest_of_a_service_stays_as_it_is() -> None:
+    async with kong(page=1) as made:
+        edge = made.router()
+        assert (await edge.observe()).active == Foreign("host legacy.internal")
+        await edge.prepare([A, B])
+        assert (await edge.observe()).prepared == {A, B}
+        await edge.point(Slot.ACTIVE, A.revision, if_version=(await edge.observe()).version)
+        tags = made.tables["services"]["shop"]["tags"]
+        assert (tags[0], len(tags)) == ("team-a", 2)
+        assert made.tables["services"]["shop-preview"]["tags"] == ["team-a"]
+        assert made.tables["key-sets"] == {}
+
+
+async def test_what_a_dead_writer_has_claimed_is_free_again_after_a_while(monkeypatch) -> None:
+    async with kong() as made:
+        edge = made.router()
+        await edge.prepare([A])
+        version = (await edge.observe()).version
+        async with edge._claimed("shop", version):
+            with pytest.raises(Conflict):
+                await made.router().point(Slot.ACTIVE, A.revision, if_version=version)
+            other = made.router()
+            monkeypatch.setattr("bluegreen.backends.gateways.kong.CLAIM_S", -1)
+            with pytest.raises(Conflict):
+                await other.point(Slot.ACTIVE, A.revision, if_version=version)
+            await other.point(Slot.ACTIVE, A.revision, if_version=version)
+
+
+async def test_a_kong_without_a_database_is_refused() -> None:
+    async with kong(database="off") as made:
+        for call in (made.router().observe(), made.router().prepare([A])):
+            with pytest.raises(PermanentBackendError, match="has no database: its Admin API changes nothing"):
+                await call
+
+
+async def test_a_service_of_its_ingress_controller_is_refused() -> None:
+    async with kong() as made:
+        made.put("services", "shop", tags=["k8s-name:shop", "managed-by-ingress-controller"])
+        with pytest.raises(PermanentBackendError, match=r"shop is its Ingress Controller's \(use the layer gatewayApi"):
+            await made.router().observe()
+
+
+async def test_refusals_say_what_to_do_and_no_secret() -> None:
+    async with kong() as made:
+        with pytest.raises(PermanentBackendError, match=r"Kong has no service shops \(make it"):
+            await made.router(service="shops").observe()
+        with pytest.raises(PermanentBackendError, match=r"answered 401 \(write token") as refused:
+            await made.router(tokenHeader="apikey").observe()
+        assert TOKEN not in str(refused.value)
+
+
+@pytest.mark.parametrize(
+    ("changes", "said"),
+    [
+        ({"admin": "kong:8001"}, ["admin: the address of Kong's Admin API is needed"]),
+        ({"admin": "http://me:sesame@kong:8001"}, ["admin: the address of Kong's Admin API is needed"]),
+        ({"service": None, "route": "shop"}, ["service: the service for live traffic", "route: unknown field"]),
+        ({"previewService": "shop"}, ["previewService: it is that of live traffic"]),
+        ({"token": "sesame"}, ["token: a reference to a Secret is needed"]),
+    ],
+)
+def test_wrong_options_are_told_with_their_place_before_anything_is_asked(changes, said) -> None:
+    with pytest.raises(SpecError) as caught:
+        Kong(RouterContext("edge", SHOP, options(**changes)))
+    found = [str(one) for one in caught.value.problems]
+    assert [one[: len(wanted)] for one, wanted in zip(found, said, strict=True)] == said
+    assert "sesame" not in str(caught.value)
+
+
+def test_the_options_in_the_manual_are_right() -> None:
+    (given,) = documented("kong")
+    assert Kong(RouterContext("edge", SHOP, given)).name == "edge"

@@ -1,0 +1,181 @@
+"""The servers of `examples/webhook/`: Caddy for real, and Apigee by Google's description of its API."""
+
+import re
+from collections.abc import AsyncGenerator
+from contextlib import asynccontextmanager
+from itertools import pairwise
+from pathlib import Path
+
+import pytest
+from aiohttp import ClientError, ClientSession, TCPConnector, web
+
+from bluegreen.backends.gateways.webhook import Webhook
+from bluegreen.backends.local.proxy.caddy import binary
+from bluegreen.core.snapshot import Foreign, Slot, Target
+from bluegreen.core.spec import RevisionId
+from bluegreen.errors import BackendError
+from bluegreen.testing.conformance import router
+from examples.webhook import apigee, caddy, edge
+from tests.backends.gateways.alb.load_balancer import replicas
+from tests.backends.gateways.webhook.server import SECRET, served, webhook
+from tests.metrics.servers.running import Server, free_port
+from tests.support.discovery import discovery
+from tests.support.load import load
+from tests.support.manual import PAGE
+
+pytestmark = pytest.mark.real
+PORTS = {slot: free_port() for slot in Slot}
+
+
+def test_the_manual_prints_the_server() -> None:
+    (source,) = re.findall(r"^```python\n(.*?)^```", PAGE.read_text(), re.MULTILINE | re.DOTALL)
+    assert source == Path(edge.__file__).read_text()
+
+
+@asynccontextmanager
+async def running_caddy(folder: Path, port: int) -> AsyncGenerator[None]:
+    """A real one, with the Caddyfile of the example, before replicas at this port."""
+    text = (caddy.__doc__ or "").split("Caddyfile:\n")[1].split("\nCaddy reads")[0]
+    for old, new in (
+        ("preview.shop.example {", f"http://127.0.0.1:{PORTS[Slot.PREVIEW]} {{\n\tbind 127.0.0.1"),
+        ("\nshop.example {", f"\nhttp://127.0.0.1:{PORTS[Slot.ACTIVE]} {{\n\tbind 127.0.0.1"),
+        ("/run/shop", str(folder / "shop")),
+        (":8080", f":{port}"),
+    ):
+        assert old in text
+        text = text.replace(old, new)
+    (folder / "Caddyfile").write_text("{\n\tadmin off\n\tauto_https off\n}\n" + text + ":0 {\n\tbind 127.0.0.1\n}\n")
+    ready = free_port()
+    (folder / "Caddyfile").write_text(
+        (folder / "Caddyfile").read_text().replace(":0 {", f"http://127.0.0.1:{ready} {{")
+    )
+    command = [str(binary()), "run", "--config", str(folder / "Caddyfile")]
+    async with Server(command, f"http://127.0.0.1:{ready}", folder, env={"HOME": str(folder)}):
+        yield
+
+
+async def answers(slot: Slot) -> RevisionId | None:
+    """Who answers a new connection; None when nobody does."""
+    async with ClientSession(connector=TCPConnector(force_close=True)) as http:
+        try:
+            async with http.get(f"http://127.0.0.1:{PORTS[slot]}/") as reply:
+                return RevisionId(reply.headers["X-Revision"]) if "X-Revision" in reply.headers else None
+        except ClientError:
+            return None
+
+
+@asynccontextmanager
+async def behind(there: edge.Edge) -> AsyncGenerator[Webhook]:
+    """An adapter for a server of the example."""
+    async with served(there.app()) as port:
+        made = webhook(port)
+        yield made
+        await made.close()
+
+
+async def switch(router: Webhook, to: Target, *others: Target) -> None:
+    """The slot for live traffic shows the target's revision."""
+    await router.prepare([to, *others])
+    await router.point(Slot.ACTIVE, to.revision, if_version=(await router.observe()).version)
+
+
+async def test_caddy_is_switched_twenty_times_and_loses_no_request(tmp_path: Path) -> None:
+    """POSTs, which nobody sends twice, on kept connections and on one for each request. The server itself starts anew
+    in between, and knows what it has done."""
+    port, folder = free_port(), tmp_path / "shop"
+    async with replicas(range(80, 101), port) as revisions:
+        first = caddy.CaddyEdge(SECRET, folder)
+        async with behind(first) as router:
+            await switch(router, revisions[0])
+        async with running_caddy(tmp_path, port), behind(caddy.CaddyEdge(SECRET, folder)) as router:
+            assert (await router.observe()).active == revisions[0].revision
+            url = f"http://127.0.0.1:{PORTS[Slot.ACTIVE]}/"
+            async with (
+                load(url, per_s=40, connections=2) as kept,
+                load(url, per_s=20, connections=1, keep=False) as fresh,
+            ):
+                for old, new in pairwise(revisions):
+                    await switch(router, new, old)
+                    assert await answers(Slot.ACTIVE) == new.revision
+                    await router.prepare([new])
+                for sent in (kept, fresh):
+                    await sent.answered(revisions[-1].revision, times=2)
+            assert (kept.failed, fresh.failed) == ([], [])
+
+
+async def test_caddy_keeps_every_rule(tmp_path: Path) -> None:
+    port = free_port()
+    async with replicas((11, 12, 13), port) as (a, b, c), running_caddy(tmp_path, port):
+
+        @asynccontextmanager
+        async def make() -> AsyncGenerator[router.RouterStage]:
+            there = caddy.CaddyEdge(SECRET, tmp_path / "shop")
+            async with served(there.app()) as at:
+                one, another = webhook(at), webhook(at)
+
+                async def edit(slot: Slot, revision: RevisionId) -> None:
+                    await there.move(slot.value, revision)
+
+                yield router.RouterStage(one, another, edit, answers)
+                await one.close()
+                await another.close()
+
+        for rule in router.RULES:
+            await router.check(rule, router.RouterCase(make, (a, b, c), limit_s=30, unknown_version="no-such-version"))
+
+
+class Apigee:
+    """Target servers, by Google's description (`apigee.v1`, revision 20261201 in google-api-python-client 2.204.1)."""
+
+    METHODS = tuple(f"apigee.organizations.environments.targetservers.{one}" for one in ("get", "update"))
+
+    def __init__(self) -> None:
+        self.servers = {name: {"name": name, "host": "legacy.internal"} for name in apigee.SERVERS}
+        self.down = False
+
+    async def handle(self, request: web.Request) -> web.Response:
+        """Answers one request."""
+        api = discovery("apigee.v1")
+        name, path = api.method(request.method, request.path, *self.METHODS)
+        assert request.headers["Authorization"] == "Bearer ya29.fake"
+        if self.down:
+            return web.json_response({"error": {"code": 503}}, status=503)
+        server = path["targetserversId"]
+        if request.method == "PUT":
+            body = await request.json()
+            assert api.misfits(name, "request", body) == []
+            self.servers[server] = body  # replaced whole
+        assert api.misfits(name, "response", self.servers[server]) == []
+        return web.json_response(self.servers[server])
+
+
+async def test_apigee_leads_to_the_replicas_of_the_live_revision() -> None:
+    google, environment = Apigee(), "organizations/acme/environments/prod"
+    app = web.Application()
+    app.router.add_route("*", "/{path:.*}", google.handle)
+    a, b = (Target(RevisionId(f"v{one}"), (f"10.0.0.{one}:8080", f"10.0.1.{one}:8080")) for one in (1, 2))
+
+    def hosts() -> list[str]:
+        return [one["host"] for one in google.servers.values()]
+
+    async with served(app) as port:
+
+        def server() -> apigee.ApigeeEdge:
+            return apigee.ApigeeEdge(SECRET, environment, lambda: "ya29.fake", f"http://127.0.0.1:{port}")
+
+        async with behind(server()) as router:
+            await switch(router, a, b)
+            assert hosts() == ["10.0.0.1", "10.0.1.1", "10.0.0.1"]
+            await switch(router, b, a)
+            await router.prepare([Target(b.revision, ("10.0.2.2:8080",))])
+            assert hosts() == ["10.0.2.2"] * 3
+            google.servers["shop-2"]["description"] = ""
+            assert (await router.observe()).active == Foreign("several revisions")
+            google.down = True
+            with pytest.raises(BackendError, match="answered 502"):
+                await router.observe()
+            google.down = False
+            await switch(router, b)
+        async with behind(server()) as router:  # one that starts anew
+            await router.prepare([b])
+            assert (await router.observe()).active == b.revision

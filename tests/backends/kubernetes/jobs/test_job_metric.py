@@ -1,0 +1,131 @@
+"""Jobs of a real cluster as measurements, and load that is sent from there."""
+
+import asyncio
+import json
+from datetime import UTC, datetime
+from typing import Any
+
+import pytest
+from aiohttp import web
+
+from bluegreen.backends.kubernetes.cache.informer import Informers
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import JOB
+from bluegreen.backends.kubernetes.jobs import JobMetric, NoCluster, completion
+from bluegreen.core.analysis.measurement import judge
+from bluegreen.core.json_values import encoded
+from bluegreen.core.runs import AnalysisPhase
+from bluegreen.core.snapshot import Key, Outcome
+from bluegreen.core.spec import JSON, Metric, RevisionId
+from bluegreen.errors import PermanentBackendError
+from bluegreen.testing.conformance import metrics
+from tests.backends.kubernetes.jobs.support import job, rollout_in
+
+pytestmark = [pytest.mark.real, pytest.mark.cluster]
+
+ALONE = {"cancelled at any await it stays usable and leaks nothing", "closed, it leaves nothing behind"}
+"""The rules that count what else runs in this process."""
+
+
+def judged(result: JSON, success: str = JobMetric.SUCCESS_CONDITION, failure: str = "") -> tuple[AnalysisPhase, str]:
+    """What a result counts as, and why."""
+    now = datetime.now(UTC)
+    metric = Metric("smoke", "job", success_condition=success, failure_condition=failure)
+    found = judge(metric, Outcome(Key(RevisionId("bbb"), 1, "run", "smoke"), now, now, encoded(result)))
+    return found.phase, found.why
+
+
+def case(api: Api, caches: Informers, namespace: str) -> metrics.MetricsCase:
+    """Jobs whose commands run on this machine."""
+    return metrics.MetricsCase(
+        make=lambda: JobMetric(api, caches, rollout_in(namespace)),
+        query=job("echo well"),
+        numbered=lambda number: job(f"echo '{json.dumps({'number': number})}'"),
+        tells=lambda number, answer: answer["number"] == number,
+        failing={"a Job that the API server refuses": job("", backoffLimit=-1)},
+        permanent={"a Job that the API server refuses"},
+        limit_s=40,
+    )
+
+
+async def test_job_metrics_keep_every_rule(api: Api, caches: Informers, namespace: str) -> None:
+    async with asyncio.TaskGroup() as group:
+        for rule in metrics.RULES.keys() - ALONE:
+            group.create_task(metrics.check(rule, case(api, caches, namespace)))
+
+
+@pytest.mark.parametrize("rule", sorted(ALONE))
+async def test_a_job_metric_leaves_nothing_behind(rule: str, api: Api, caches: Informers, namespace: str) -> None:
+    await asyncio.gather(*(api.list(JOB, namespace) for _ in range(10)))  # the connections are the cluster's, and stay
+    await metrics.check(rule, case(api, caches, namespace))
+
+
+@pytest.mark.parametrize(
+    ("asked", "phase", "words"),
+    [
+        (job("echo fine"), AnalysisPhase.SUCCESSFUL, ""),
+        (job("echo no route to shop; exit 4"), AnalysisPhase.FAILED, "exit code 4"),
+        (job("", does={"test.bluegreen.dev/fate": "image-pull"}), AnalysisPhase.INCONCLUSIVE, "cannot be pulled"),
+    ],
+)
+async def test_a_job_is_judged_as_argo_judges_it(
+    asked: dict[str, Any],
+    phase: AnalysisPhase,
+    words: str,
+    api: Api,
+    caches: Informers,
+    namespace: str,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(completion, "IMAGE_S", 0)
+    result = await JobMetric(api, caches, rollout_in(namespace)).measure(asked)
+    found, why = judged(result, failure=JobMetric.FAILURE_CONDITION)
+    assert found is phase
+    assert words in why
+
+
+async def test_load_is_sent_from_inside_and_judged(api: Api, caches: Informers, namespace: str) -> None:
+    """By the very load provider, in a Job beside the Service."""
+
+    async def hello(request: web.Request) -> web.Response:
+        return web.Response(status=503 if request.path == "/bad" else 200)
+
+    app = web.Application()
+    app.router.add_get("/{path:.*}", hello)
+    runner = web.AppRunner(app)
+    await runner.setup()
+    try:
+        await web.TCPSite(runner, "127.0.0.1", 0).start()
+        url = f"http://127.0.0.1:{runner.addresses[0][1]}"
+        query = json.dumps({"rate": 20, "duration": "500ms", "paths": [{"path": "/"}, {"path": "/bad"}], "seed": 1})
+        result = await JobMetric(api, caches, rollout_in(namespace)).measure(
+            job(f"exec python -m bluegreen.metrics.load {url} '{query}'")
+        )
+    finally:
+        await runner.cleanup()
+    assert result["count"] == 10
+    assert 0 < result["success"] < 1
+    assert judged(result, "result.success >= 0.99")[0] is AnalysisPhase.FAILED
+    assert judged(result, "result.success > 0 && result.p99 < 5000")[0] is AnalysisPhase.SUCCESSFUL
+
+
+async def test_where_there_is_no_cluster_a_query_is_checked_and_not_measured() -> None:
+    nowhere = NoCluster(None)
+    assert not nowhere.check(job("true"))
+    assert [str(one) for one in nowhere.check({"spec": {"template": {"spec": {"containers": [1]}}}, "image": "x"})] == [
+        "image: unknown field (there are: metadata, spec)",
+        "spec.template.spec.containers.0: a container is a mapping (write its name, image and command)",
+    ]
+    assert nowhere.takes_s(job("true", activeDeadlineSeconds=90)) == 150
+    with pytest.raises(PermanentBackendError, match="runs in a cluster"):
+        await nowhere.measure(job("true"))
+
+
+async def test_a_measurement_that_nobody_waits_for_leaves_no_job(api: Api, caches: Informers, namespace: str) -> None:
+    measuring = asyncio.create_task(JobMetric(api, caches, rollout_in(namespace)).measure(job("exec sleep 600")))
+    while not (await api.list(JOB, namespace))[0]:
+        await asyncio.sleep(0.05)
+    measuring.cancel()
+    await asyncio.wait([measuring])
+    left = [one for one in (await api.list(JOB, namespace))[0] if not one["metadata"].get("deletionTimestamp")]
+    assert left == []

@@ -1,0 +1,104 @@
+"""The program on a cluster: the same verbs, the same exit codes, and no more rights than it prints."""
+
+import json
+import subprocess
+import sys
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from tests.cluster.cluster import Cluster
+
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(240)]
+ROOT = Path(__file__).parents[3]
+LABELS = {"app": "shop"}
+
+
+@pytest.fixture
+def shop(tmp_path: Path) -> Callable[..., str]:
+    """Writes the manifest of a rollout whose pods say a word and are ready at once, and returns its path."""
+
+    def write(image: str, **strategy: Any) -> str:
+        command = ["sh", "-c", f"echo here is {image}; exec sleep 600"]
+        container = {"name": "shop", "image": image, "command": command, "ports": [{"containerPort": 8080}]}
+        runs = {"test.bluegreen.dev/run": "true"}
+        spec = {
+            "replicas": 2,
+            "selector": {"matchLabels": LABELS},
+            "template": {"metadata": {"labels": LABELS, "annotations": runs}, "spec": {"containers": [container]}},
+            "strategy": {"blueGreen": {"activeService": "shop", "scaleDownDelaySeconds": 0, **strategy}},
+        }
+        service = {"selector": LABELS, "ports": [{"port": 80, "targetPort": 8080}]}
+        policy = {"rolloutRef": {"name": "shop"}, "settleSeconds": 0, "drain": {"minSeconds": 0}}
+        documents = [
+            ("argoproj.io/v1alpha1", "Rollout", spec),
+            ("v1", "Service", service),
+            ("bluegreen.dev/v1alpha1", "RolloutPolicy", policy),
+        ]
+        path = tmp_path / "shop.yaml"
+        path.write_text(
+            yaml.safe_dump_all(
+                {"apiVersion": version, "kind": kind, "metadata": {"name": "shop"}, "spec": one}
+                for version, kind, one in documents
+            )
+        )
+        return str(path)
+
+    return write
+
+
+def bluegreen(kubeconfig: Path, namespace: str, *words: str, code: int = 0) -> str:
+    """What the program prints; `code` is the exit code that it must have."""
+    place = ("--backend", "kubernetes", "--namespace", namespace)
+    done = subprocess.run(
+        [sys.executable, "-m", "bluegreen", *words, *place],
+        cwd=ROOT,
+        env={"KUBECONFIG": str(kubeconfig), "PATH": "/usr/bin", "PYTHONPATH": str(ROOT)},
+        capture_output=True,
+        text=True,
+        timeout=100,
+        check=False,
+    )
+    assert done.returncode == code, f"{words}: {done.returncode}\n{done.stdout}\n{done.stderr}"
+    return done.stdout
+
+
+def test_a_release_waits_for_a_person_and_goes_on_when_they_say_so(
+    cluster: Cluster, namespace: str, shop: Callable[..., str]
+) -> None:
+    def run(*words: str, code: int = 0) -> str:
+        return bluegreen(cluster.kubeconfig, namespace, *words, code=code)
+
+    assert "created Service shop" in run("run", "-f", shop("shop:v1"))
+    said = run("run", "-f", shop("shop:v2", autoPromotionEnabled=False), code=4)
+    assert "bluegreen promote" in said
+    assert f"--backend kubernetes --namespace {namespace}" in said, "what is printed can be typed as it is"
+    run("promote")
+    seen = json.loads(run("get", "-o", "json"))
+    images = {one["id"]: one["images"] for one in seen["revisions"]}
+    assert (seen["phase"], images[seen["layers"][0]["active"]]) == ("Healthy", ["shop:v2"])
+    assert run("logs").count("here is shop:v2") == 2
+    run("delete", "--yes")
+    assert "no rollout is kept" in run("list")
+
+
+def test_it_needs_no_more_rights_than_it_prints(
+    cluster: Cluster, namespace: str, shop: Callable[..., str], tmp_path: Path
+) -> None:
+    manifest = shop("shop:v1")
+    account = f"/api/v1/namespaces/{namespace}/serviceaccounts"
+    rights = f"/apis/rbac.authorization.k8s.io/v1/namespaces/{namespace}"
+    printed = bluegreen(cluster.kubeconfig, namespace, "rbac", "-f", manifest)
+    for one in yaml.safe_load_all(printed):
+        path = {"ServiceAccount": account, "Role": f"{rights}/roles", "RoleBinding": f"{rights}/rolebindings"}
+        cluster.ask("POST", path[one["kind"]], json.dumps(one))
+    given = cluster.ask("POST", f"{account}/bluegreen/token", '{"apiVersion": "authentication.k8s.io/v1"}')
+    kubeconfig = yaml.safe_load(cluster.kubeconfig.read_text())
+    kubeconfig["users"][0]["user"] = {"token": given["status"]["token"]}
+    (tmp_path / "kubeconfig").write_text(yaml.safe_dump(kubeconfig))
+    for image in ("shop:v1", "shop:v2"):
+        assert "Healthy" in bluegreen(tmp_path / "kubeconfig", namespace, "run", "-f", shop(image))
+    bluegreen(tmp_path / "kubeconfig", "default", "list", code=6)

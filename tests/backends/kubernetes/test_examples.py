@@ -1,0 +1,91 @@
+"""What the examples do on a cluster: a CI job, and a controller of one's own."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+
+import pytest
+import yaml
+
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, SERVICE, Kind
+from examples import ci_release, custom_controller
+from tests.backends.kubernetes import shop
+from tests.backends.kubernetes.replicasets import replica_sets
+from tests.cluster.cluster import Cluster
+
+pytestmark = [pytest.mark.real, pytest.mark.cluster]
+ROOT = Path(__file__).parents[3]
+
+
+def image_behind(api: Api, namespace: str, service: str) -> Callable[[], Awaitable[str]]:
+    """What asks for the image of the revision that a Service selects; empty as long as it selects none."""
+
+    async def ask() -> str:
+        selector = (await api.get(SERVICE, namespace, service))["spec"]["selector"]
+        known = {one["metadata"]["labels"][HASH_LABEL]: one for one in (await replica_sets(api, namespace)).values()}
+        found = known.get(selector.get(HASH_LABEL, ""))
+        return found["spec"]["template"]["spec"]["containers"][0]["image"] if found else ""
+
+    return ask
+
+
+@pytest.fixture
+def manifest(tmp_path: Path, namespace: str) -> str:
+    """The example's manifest, for a namespace of its own, with nothing to wait for."""
+    documents = list(yaml.safe_load_all((ROOT / "examples" / "minimal.yaml").read_text()))
+    for one in documents:
+        one["metadata"]["namespace"] = namespace
+        if one["kind"] == "RolloutPolicy":
+            one["spec"]["settleSeconds"] = 0
+    path = tmp_path / "shop.yaml"
+    path.write_text(yaml.safe_dump_all(documents))
+    return str(path)
+
+
+async def test_a_ci_job_releases_and_says_what_became_of_it(
+    cluster: Cluster, api: Api, namespace: str, manifest: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
+    await shop.expose(api, namespace, "shop")
+    await shop.expose(api, namespace, "shop-preview")
+    image = image_behind(api, namespace, "shop")
+    for wanted in ("shop:v1", "shop:v2"):
+        assert await ci_release.main(manifest, wanted) == 0
+        assert await image() == wanted
+
+
+async def test_a_controller_of_ones_own_minds_objects_of_its_own_kind(
+    cluster: Cluster, api: Api, namespace: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    definition = yaml.safe_load((ROOT / "examples" / "custom_controller.yaml").read_text())
+    crds = Kind("apiextensions.k8s.io/v1", "CustomResourceDefinition", "customresourcedefinitions")
+    await api.create(crds, "", definition)
+    monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
+    await shop.expose(api, namespace, "books", selector={"app": "books"})
+    await shop.eventually(lambda: served(api, namespace))
+    await api.create(custom_controller.SHOP, namespace, {"metadata": {"name": "books"}, "spec": {"image": "books:v1"}})
+    image = image_behind(api, namespace, "books")
+    minding = asyncio.create_task(custom_controller.control(namespace))
+    try:
+        for wanted in ("books:v1", "books:v2"):
+            await api.patch(custom_controller.SHOP, namespace, "books", {"spec": {"image": wanted}})
+
+            async def there(wanted: str = wanted) -> bool:
+                assert not minding.done()
+                return await image() == wanted
+
+            await shop.eventually(there, within_s=30)
+    finally:
+        minding.cancel()
+        await asyncio.gather(minding, return_exceptions=True)
+        await api.delete(crds, "", definition["metadata"]["name"])
+
+
+async def served(api: Api, namespace: str) -> bool:
+    """The API server serves the new kind."""
+    try:
+        await api.list(custom_controller.SHOP, namespace)
+    except Exception:
+        return False
+    return True

@@ -1,0 +1,264 @@
+"""The stand-in for a kubelet, held against the real controllers that read what it writes."""
+
+from __future__ import annotations
+
+import asyncio
+import subprocess
+import sys
+from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
+from datetime import datetime, timedelta
+from pathlib import Path
+from typing import Any
+
+import pytest
+from aiohttp import ClientError, ClientSession, TCPConnector
+
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import NotFound
+from bluegreen.backends.kubernetes.client.kinds import ENDPOINT_SLICE, JOB, POD, REPLICA_SET, SERVICE, Object
+
+pytestmark = [pytest.mark.real, pytest.mark.cluster]
+
+APP = {"name": "app", "image": "shop:v1", "ports": [{"name": "http", "containerPort": 8080}]}
+SHOP = {"metadata": {"name": "shop"}, "spec": {"selector": {"app": "shop"}, "ports": [{"port": 80}]}}
+SERVED = APP | {
+    "command": ["python", "-m", "tests.cluster.node.app"],
+    "env": [{"name": "REVISION", "valueFrom": {"fieldRef": {"fieldPath": "metadata.labels['app']"}}}],
+    "readinessProbe": {"httpGet": {"path": "/healthz", "port": "http"}, "periodSeconds": 1},
+}
+
+
+def script(**annotations: str | None) -> Mapping[str, str | None]:
+    """Annotations for the node: `ready_after="2s"`."""
+    return {f"test.bluegreen.dev/{key.replace('_', '-')}": value for key, value in annotations.items()}
+
+
+def pod(container: Mapping[str, Any] = APP, spec: Mapping[str, Any] | None = None, **annotations: str | None) -> Any:
+    """A pod, or the template of one."""
+    meta = {"labels": {"app": "shop"}, "annotations": script(**annotations)}
+    return {"metadata": meta, "spec": {"containers": [container], **(spec or {})}}
+
+
+async def until(look: Callable[[], Awaitable[Any]], within_s: float = 60) -> Any:
+    """What a look returns, once that is something."""
+    async with asyncio.timeout(within_s):
+        while not (found := await look()):
+            await asyncio.sleep(0.05)
+    return found
+
+
+def conditions(pod: Object) -> Mapping[str, str]:
+    """The status of each condition of a pod."""
+    return {one["type"]: one["status"] for one in pod.get("status", {}).get("conditions", ())}
+
+
+def why(pod: Object) -> str:
+    """Why a pod's container waits."""
+    statuses = pod.get("status", {}).get("containerStatuses") or [{}]
+    return str(statuses[0].get("state", {}).get("waiting", {}).get("reason", ""))
+
+
+class Seen:
+    """What the API server says of the objects of a namespace."""
+
+    def __init__(self, api: Api, namespace: str) -> None:
+        self.api, self.namespace = api, namespace
+
+    async def pod(self, name: str) -> Object:
+        """A pod."""
+        return await self.api.get(POD, self.namespace, name)
+
+    async def ready(self, name: str) -> Object | None:
+        """A pod, if it is ready."""
+        found = await self.pod(name)
+        return found if conditions(found).get("Ready") == "True" else None
+
+    async def endpoints(self) -> dict[str, Mapping[str, bool]]:
+        """The addresses behind all Services, and their conditions."""
+        slices, _ = await self.api.list(ENDPOINT_SLICE, self.namespace)
+        return {one["addresses"][0]: one["conditions"] for part in slices for one in part["endpoints"] or ()}
+
+
+@pytest.fixture
+def seen(api: Api, namespace: str) -> Seen:
+    """The test's namespace."""
+    return Seen(api, namespace)
+
+
+async def create(seen: Seen, name: str, body: dict[str, Any]) -> None:
+    """A pod of this name."""
+    await seen.api.create(POD, seen.namespace, body | {"metadata": {**body["metadata"], "name": name}})
+
+
+async def test_a_replica_set_is_available_and_its_service_has_every_address(seen: Seen) -> None:
+    await seen.api.create(SERVICE, seen.namespace, SHOP)
+    selector = {"matchLabels": {"app": "shop"}}
+    replicas = {"metadata": {"name": "shop"}, "spec": {"replicas": 20, "selector": selector, "template": pod()}}
+    await seen.api.create(REPLICA_SET, seen.namespace, replicas)
+
+    async def available() -> bool:
+        found = await seen.api.get(REPLICA_SET, seen.namespace, "shop")
+        return bool(found["status"].get("availableReplicas") == 20)
+
+    async def everywhere() -> bool:
+        return sum(one["ready"] for one in (await seen.endpoints()).values()) == 20
+
+    await until(available)
+    await until(everywhere)
+
+
+async def test_a_pod_falls_ill_and_recovers_as_its_annotations_say(seen: Seen) -> None:
+    await create(seen, "shop", pod())
+    await until(lambda: seen.ready("shop"))
+
+    async def crashes() -> Object | None:
+        found = await seen.pod("shop")
+        return found if why(found) == "CrashLoopBackOff" and conditions(found)["Ready"] == "False" else None
+
+    await seen.api.patch(POD, seen.namespace, "shop", {"metadata": {"annotations": script(fate="crash-loop")}})
+    await until(crashes)
+    await seen.api.patch(POD, seen.namespace, "shop", {"metadata": {"annotations": script(fate=None)}})
+    well = await until(lambda: seen.ready("shop"))
+    assert well["status"]["containerStatuses"][0]["restartCount"] >= 1
+
+
+async def test_a_pod_that_is_not_ready_says_why(seen: Seen) -> None:
+    for fate in ("image-pull", "never-ready", "unschedulable"):
+        await create(seen, fate, pod(fate=fate))
+    await create(seen, "slow", pod(ready_after="2s"))
+    await create(seen, "slower", pod(ready_after="1h"))  # a busy machine may let two seconds pass unseen
+
+    async def pulls() -> bool:
+        return why(await seen.pod("image-pull")) == "ImagePullBackOff"
+
+    async def waits() -> bool:
+        return conditions(await seen.pod("unschedulable")).get("PodScheduled") == "False"
+
+    await until(pulls)
+    await until(waits)
+    slow = (await until(lambda: seen.ready("slow")))["status"]
+    since = next(one["lastTransitionTime"] for one in slow["conditions"] if one["type"] == "Ready")
+    assert datetime.fromisoformat(since) - datetime.fromisoformat(slow["startTime"]) >= timedelta(seconds=1)
+    assert conditions(await seen.pod("slower"))["Ready"] == "False"
+    assert (await seen.pod("never-ready"))["status"]["phase"] == "Running"
+    assert conditions(await seen.pod("never-ready"))["Ready"] == "False"
+    assert "nodeName" not in (await seen.pod("unschedulable"))["spec"]
+
+
+@pytest.mark.recent
+async def test_a_job_ends_as_its_pods_do(seen: Seen) -> None:
+    command = {**APP, "command": ["sh", "-c", "echo '{\"migrated\": 7}'; exit 3"]}
+    templates = {
+        "good": pod(spec={"restartPolicy": "Never"}),
+        "bad": pod(spec={"restartPolicy": "Never"}, result="failure", after="100ms"),
+        "real": pod(command, {"restartPolicy": "Never"}, run="true"),
+    }
+    for name, template in templates.items():
+        job = {"metadata": {"name": name}, "spec": {"backoffLimit": 0, "template": template}}
+        await seen.api.create(JOB, seen.namespace, job)
+
+    async def ended() -> dict[str, str] | None:
+        jobs, _ = await seen.api.list(JOB, seen.namespace)
+        found = {
+            job["metadata"]["name"]: one["type"]
+            for job in jobs
+            for one in job["status"].get("conditions", ())
+            if one["type"] in ("Complete", "Failed")
+        }
+        return found if len(found) == len(templates) else None
+
+    assert await until(ended) == {"good": "Complete", "bad": "Failed", "real": "Failed"}
+    pods, _ = await seen.api.list(POD, seen.namespace, labels="batch.kubernetes.io/job-name=real")
+    assert await seen.api.get(POD, seen.namespace, pods[0]["metadata"]["name"], "log") == {"migrated": 7}
+
+
+@pytest.fixture
+async def http() -> AsyncGenerator[ClientSession]:
+    """A client that opens a new connection for each request."""
+    async with ClientSession(connector=TCPConnector(force_close=True)) as http:
+        yield http
+
+
+@pytest.mark.recent
+async def test_a_real_pod_serves_until_its_grace_is_over(seen: Seen, http: ClientSession) -> None:
+    await seen.api.create(SERVICE, seen.namespace, SHOP)
+    lifecycle = {"preStop": {"sleep": {"seconds": 15}}}  # in which the endpoint controller and this test have to look
+    await create(seen, "shop", pod(SERVED | {"lifecycle": lifecycle}, run="true"))
+    address = (await until(lambda: seen.ready("shop")))["status"]["podIP"]
+    url = f"http://{address}:8080/"
+    async with http.get(url) as reply:
+        assert reply.headers["X-Revision"] == "shop"
+    await seen.api.delete(POD, seen.namespace, "shop")
+
+    async def ends() -> bool:
+        return (await seen.endpoints()).get(address) == {"ready": False, "serving": True, "terminating": True}
+
+    await until(ends)
+    async with http.get(url) as reply:
+        assert reply.status == 200
+
+    async def gone() -> bool:
+        try:
+            await seen.pod("shop")
+        except NotFound:
+            return True
+        return False
+
+    await until(gone)
+    with pytest.raises(ClientError):
+        await http.get(url)
+
+
+async def test_a_process_whose_liveness_fails_is_replaced(seen: Seen, tmp_path: Path) -> None:
+    alive = tmp_path / "alive"
+    probe = {"exec": {"command": ["test", "-e", str(alive)]}, "periodSeconds": 1, "failureThreshold": 1}
+    container = {
+        "command": ["sh", "-c", f"touch {alive}; exec sleep 60"],
+        "readinessProbe": probe,
+        "livenessProbe": probe | {"initialDelaySeconds": 1},
+    }
+    await create(seen, "shop", pod(APP | container, run="true"))
+    await until(lambda: seen.ready("shop"))
+    alive.unlink()
+
+    async def replaced() -> bool:
+        found = await seen.ready("shop")
+        return found is not None and found["status"]["containerStatuses"][0]["restartCount"] == 1
+
+    await until(replaced)
+
+
+NODE = """\
+import asyncio, pathlib
+from tests.cluster.node.probes import Target
+from tests.cluster.node.real import Process
+
+async def main():
+    target = Target({"command": ["sleep", "60"]}, "127.0.0.1", {"PATH": "/usr/bin:/bin"})
+    started = await Process.start(target, pathlib.Path("/dev/null"))
+    print(started.process.pid, flush=True)
+    await asyncio.sleep(60)
+
+asyncio.run(main())
+"""
+
+
+async def test_a_process_dies_with_the_node() -> None:
+    with subprocess.Popen([sys.executable, "-c", NODE], stdout=subprocess.PIPE, text=True) as node:
+        assert node.stdout
+        running = Path("/proc", node.stdout.readline().strip(), "cmdline")
+
+        async def runs() -> bool:
+            # Before that it is setpriv, which has the word among its arguments, and has yet to tie it to the node.
+            return running.read_bytes().startswith(b"sleep")
+
+        await until(runs)
+        node.kill()
+
+    async def gone() -> bool:
+        try:
+            return not running.read_bytes()  # nobody may have reaped it yet
+        except (FileNotFoundError, ProcessLookupError):
+            return True
+
+    await until(gone)

@@ -1,0 +1,202 @@
+"""Processes in sessions of their own: started, known again, stopped whole."""
+
+import asyncio
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import AsyncIterator, Callable
+from pathlib import Path
+
+import pytest
+
+from bluegreen.backends.local.runtime import process
+from bluegreen.backends.local.runtime.process import Process
+
+PATH = {"PATH": "/usr/bin:/bin"}
+Start = Callable[[str], Process]
+
+
+async def ended(started):
+    """The exit code, once the process has ended."""
+    while process.alive(started):
+        await asyncio.sleep(0.01)
+    return process.exit_code(started)
+
+
+@pytest.fixture
+async def shell(tmp_path: Path) -> AsyncIterator[Start]:
+    """Starts a shell script in the test's folder; whatever is left of it is killed afterwards."""
+    started: list[Process] = []
+
+    def start(script: str) -> Process:
+        started.append(process.spawn(["sh", "-c", script], PATH, folder=tmp_path, log=tmp_path / "log"))
+        return started[-1]
+
+    yield start
+    for one in started:
+        process.kill(one)
+        await process.stop(one, 0)
+
+
+async def written(path: Path) -> str:
+    """A file's content, once there is any."""
+    async with asyncio.timeout(60):
+        while not path.exists() or not path.read_text().endswith("\n"):
+            await asyncio.sleep(0.01)
+    return path.read_text()
+
+
+async def test_a_process_is_the_leader_of_its_session_in_its_folder_with_its_output_in_a_log(
+    shell: Start, tmp_path: Path
+) -> None:
+    started = shell("echo out; echo err >&2; pwd > where; env > env; sleep 60")
+    assert await written(tmp_path / "where") == f"{tmp_path}\n"
+    assert (tmp_path / "log").read_text() == "out\nerr\n"
+    assert os.getsid(started.pid) == started.pid
+    variables = await written(tmp_path / "env")
+    assert set(os.environ) - {"PATH", "PWD"} - {line.split("=")[0] for line in variables.split()}
+    assert process.adopt(started.pid) == started
+    assert process.alive(started)
+    assert not process.alive(Process(started.pid, "another start"))
+
+
+async def test_how_a_process_ended_is_told_once(shell: Start) -> None:
+    failed, killed = shell("exit 7"), shell("sleep 60")
+    assert await ended(failed) == 7
+    assert process.exit_code(failed) is None
+    os.kill(killed.pid, signal.SIGKILL)
+    assert await ended(killed) == -9
+    assert process.adopt(killed.pid) is None
+
+
+@pytest.mark.parametrize(
+    ("program", "folder", "words"),
+    [
+        ("no-such-program", ".", "there is no program no-such-program in its PATH"),
+        ("./no-such-program", ".", "there is no program ./no-such-program in {here}"),
+        ("sh", "no-such-folder", "there is no folder {here}/no-such-folder"),
+        ("./plain", ".", "./plain may not be run"),
+        ("./nothing", ".", "./nothing is no program: a script begins with #! and what runs it"),
+        ("./lost", ".", "what runs ./lost is not there: its first line names it"),
+    ],
+)
+def test_what_is_missing_is_said_in_words(tmp_path: Path, program: str, folder: str, words: str) -> None:
+    for name, text in (("plain", "#!/bin/sh\n"), ("nothing", "echo\n"), ("lost", "#!/no/such/python\n")):
+        (tmp_path / name).write_text(text)
+        (tmp_path / name).chmod(0o600 if name == "plain" else 0o700)
+    with pytest.raises(OSError) as failed:  # noqa: PT011  its words are what counts
+        process.spawn([program], PATH, folder=os.path.normpath(tmp_path / folder), log=tmp_path / "log")
+    assert failed.value.strerror == words.format(here=tmp_path)
+
+
+def test_an_output_that_cannot_be_written_is_named(tmp_path: Path) -> None:
+    with pytest.raises(OSError) as failed:  # noqa: PT011  its words are what counts
+        process.spawn(["true"], PATH, folder=tmp_path, log=tmp_path / "gone" / "log")
+    assert failed.value.strerror == f"its output cannot be written to {tmp_path}/gone/log: No such file or directory"
+
+
+async def test_a_program_has_the_very_words_and_variables_that_it_was_given(tmp_path: Path) -> None:
+    """No shell in between would leave them as they are."""
+    env = {**PATH, "spring.profiles.active": "prod", "a-b": "$HOME `x`", "grüße": "ü \N{ROCKET}"}
+    folder = tmp_path / "für uns"
+    folder.mkdir()
+    script = (
+        "import json, os, sys\n"
+        "variables = {name.decode(): value.decode() for name, value in os.environb.items()}\n"
+        "words = [os.fsencode(word).decode() for word in sys.argv[1:]]\n"
+        "print(json.dumps([variables, words, os.getcwdb().decode()]))"
+    )
+    words = ["", "two words", "$PATH", "ü", "--"]
+    process.spawn([sys.executable, "-ISc", script, *words], env, folder=folder, log=tmp_path / "log")
+    seen = json.loads(await written(tmp_path / "log"))
+    seen[0].pop("LC_CTYPE", None)  # Python's own doing
+    assert seen == [env, words, str(folder)]
+
+
+def test_it_is_as_if_nobody_had_ignored_or_blocked_a_signal_or_left_a_file_open(tmp_path: Path) -> None:
+    """As under `nohup`, `flock` and some supervisors; in a thread, with more files open than `select` takes."""
+    script = """
+import os, signal, sys, threading, time
+from bluegreen.backends.local import process
+for number in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM, signal.SIGUSR1, signal.SIGPIPE):
+    signal.signal(number, signal.SIG_IGN)
+signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
+many = [os.open("/dev/null", os.O_RDONLY) for _ in range(1100)]
+os.set_inheritable(many[50], True)
+def start():
+    env, place = {"PATH": "/usr/bin:/bin"}, sys.argv[1]
+    process.spawn(["grep", "Sig[BI]", "/proc/self/status"], env, folder=place, log=place + "/state")
+    program = "ls /proc/$$/fd > files; echo > done; exec sleep 60"
+    started = process.spawn(["sh", "-c", program], env, folder=place, log="/dev/null")
+    while not (os.path.exists(place + "/done") and os.path.getsize(place + "/state")):
+        time.sleep(0.01)
+    os.kill(started.pid, signal.SIGHUP)
+    while process.alive(started):
+        time.sleep(0.01)
+    print(process.exit_code(started))
+thread = threading.Thread(target=start)
+thread.start()
+thread.join()
+"""
+    command = ["sh", "-c", 'ulimit -n 4096; exec "$@"', "sh", sys.executable, "-c", script, str(tmp_path)]
+    run = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True)
+    assert run.stdout == f"{-signal.SIGHUP}\n"
+    signals = [int(line.split()[1], 16) for line in (tmp_path / "state").read_text().splitlines()]
+    assert [one & 0x7FFFFFFF for one in signals] == [0, 0]  # beyond those the C library has its own
+    assert set((tmp_path / "files").read_text().split()) <= {"0", "1", "2", "10"}  # sh keeps what it needs at 10
+
+
+async def test_a_child_that_outlives_the_leader_is_killed_when_the_grace_period_is_over(
+    shell: Start, tmp_path: Path
+) -> None:
+    started = shell("(trap '' TERM; echo up > up; exec sleep 90) & echo $! > child; wait")
+    child = int(await written(tmp_path / "child"))
+    await written(tmp_path / "up")
+    began = time.monotonic()
+    await process.stop(started, 0.5)
+    assert 0.5 <= time.monotonic() - began < 60
+    assert process.adopt(child) is None
+
+
+async def test_a_polite_process_is_not_waited_for_longer_than_it_needs(shell: Start, tmp_path: Path) -> None:
+    started = shell("trap 'exit 0' TERM; echo up > up; while true; do sleep 0.05; done")
+    await written(tmp_path / "up")
+    began = time.monotonic()
+    await process.stop(started, 30)
+    assert time.monotonic() - began < 20
+    await process.stop(started, 30)
+    assert time.monotonic() - began < 20
+
+
+async def test_the_orphans_of_a_dead_leader_are_found_and_a_stranger_s_session_is_not(
+    shell: Start, tmp_path: Path
+) -> None:
+    started = shell("sleep 60 & echo $! > child; wait")
+    child = int(await written(tmp_path / "child"))
+    assert set(process.session(started)) == {started.pid, child}
+    assert process.session(Process(started.pid, "another start")) == []
+    process.kill(Process(started.pid, "another start"))
+    assert process.alive(started)
+    os.kill(started.pid, signal.SIGKILL)
+    await ended(started)
+    assert process.session(started) == [child]
+    process.kill(started)
+    async with asyncio.timeout(60):
+        while process.adopt(child):
+            await asyncio.sleep(0.01)
+
+
+async def test_a_process_has_ended_only_with_its_last_thread() -> None:
+    """A proxy has its ports until then."""
+    code = "import ctypes, threading, time; threading.Thread(target=time.sleep, args=[100]).start(); "
+    with subprocess.Popen([sys.executable, "-c", code + "ctypes.CDLL(None).pthread_exit(0)"]) as child:
+        try:
+            async with asyncio.timeout(60):
+                while "State:\tZ" not in Path(f"/proc/{child.pid}/status").read_text():
+                    await asyncio.sleep(0.01)
+            assert process.adopt(child.pid) is not None
+        finally:
+            child.kill()

@@ -1,0 +1,183 @@
+"""What is said, before anything starts, of a program that could not start."""
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+from attrs import evolve
+
+from bluegreen.backends.local import check
+from bluegreen.core.spec import LocalSpec, RolloutPolicy
+from bluegreen.manifests import read
+from tests.backends.local.test_check import rollout
+
+ROOT = Path(__file__).parents[4]
+BOX = "spec.template.spec.containers.0"
+
+
+@pytest.fixture
+def home(tmp_path: Path) -> Path:
+    """The folder of a manifest, with scripts of all kinds in it."""
+    scripts = {
+        "good": "#!/bin/sh\n",
+        "by-env": "#!/usr/bin/env -S LANG=C sh -e\n",
+        "windows": "#!/bin/sh\r\necho\r\n",
+        "windows-env": "#!/usr/bin/env sh\r\n",
+        "lost": "#!/opt/no/python3 -u\n",
+        "lost-env": "#!/usr/bin/env no-such-python\n",
+        "marked": "\ufeff#!/bin/sh\n",
+        "bare": "echo\n",
+    }
+    for name, text in scripts.items():
+        (tmp_path / name).write_text(text, newline="")
+        (tmp_path / name).chmod(0o755)
+    (tmp_path / "closed").write_text("#!/bin/sh\n")
+    (tmp_path / "app.py").write_text("")
+    (tmp_path / "inner").mkdir()
+    return tmp_path
+
+
+def warnings(home: Path, *command: str, **box: Any) -> list[str]:
+    """What is warned of, as people read it."""
+    policy = RolloutPolicy(local=LocalSpec(folder=str(home)))
+    one = rollout(box={"command": list(command), **box}, policy=policy)
+    problems, found = check(one, lowest_port=1024)
+    assert problems == []
+    assert {each.rule for each in found} <= {"cannot-start"}
+    return [str(evolve(each, rule="")).replace(str(home), "HOME").removeprefix(f"{BOX}.") for each in found]
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        ("sh", "-c", "exec app --port $PORT"),
+        ("bash", "-ec", "exec app --port ${PORT}"),
+        ("env", "A=1", "sh", "-c", "echo $HOME"),
+        ("./good", "--port", "$(PORT)", "costs $5, $word"),
+        ("./by-env",),
+        ("/bin/sh",),
+        ("python3", "app.py"),
+        ("python3", "-m", "no.such.module"),
+        ("node.js-of-mine/../good",),
+    ],
+)
+def test_what_can_start_is_not_warned_of(home: Path, command: tuple[str, ...]) -> None:
+    (home / "node.js-of-mine").mkdir()
+    assert warnings(home, *command) == []
+
+
+@pytest.mark.parametrize(
+    ("command", "said"),
+    [
+        (
+            ("no-such",),
+            "command.0: there is no program no-such in the PATH of a replica (install it, or write its whole path)",
+        ),
+        (("good",), "command.0: there is no program good in the PATH of a replica (write ./good)"),
+        (("./gone",), "command.0: there is no program HOME/gone (make it, or write its path from HOME)"),
+        (("./closed",), "command.0: HOME/closed may not be run (type chmod +x HOME/closed)"),
+        (("./inner",), "command.0: there is no program HOME/inner (make it, or write its path from HOME)"),
+        (("./good", "-p", "$PORT"), "command.2: $PORT stays as it is: no shell reads this (write $(PORT))"),
+        (("./good", "--bind=:${PORT}"), "command.1: ${PORT} stays as it is: no shell reads this (write $(PORT))"),
+        (("$HOME/app",), "command.0: $HOME stays as it is: no shell reads this (write $(HOME))"),
+        (("sh", "./good", "$PORT"), "command.2: $PORT stays as it is: no shell reads this (write $(PORT))"),
+        (("python3", "api.py"), "command.1: there is no file HOME/api.py (make it, or write its path from HOME)"),
+        (
+            ("./windows",),
+            "command.0: HOME/windows has the line ends of Windows, which the system takes for a part of its first line"
+            " (save it with the line ends of Unix (LF))",
+        ),
+        (
+            ("./windows-env",),
+            "command.0: HOME/windows-env has the line ends of Windows, which the system takes for a part of its"
+            " first line (save it with the line ends of Unix (LF))",
+        ),
+        (("./lost",), "command.0: HOME/lost is run by /opt/no/python3, which is not there (write another first line)"),
+        (
+            ("./lost-env",),
+            "command.0: HOME/lost-env is run by no-such-python, which is not in the PATH of a replica"
+            " (install it, or write its whole path into the first line)",
+        ),
+        (
+            ("./marked",),
+            "command.0: HOME/marked does not say what runs it"
+            " (begin it with a line like #!/bin/sh, and with nothing before that)",
+        ),
+        (
+            ("./bare",),
+            "command.0: HOME/bare does not say what runs it"
+            " (begin it with a line like #!/bin/sh, and with nothing before that)",
+        ),
+    ],
+)
+def test_what_cannot_start_is_told_with_what_to_write(home: Path, command: tuple[str, ...], said: str) -> None:
+    assert warnings(home, *command) == [said]
+
+
+def test_it_is_looked_up_as_the_replica_would(home: Path) -> None:
+    """In the folder that it starts in, on the PATH that it is given, with its variables filled in."""
+    assert warnings(home, "../good", workingDir="inner") == []
+    assert warnings(home, "./good", workingDir="inner") == [
+        "command.0: there is no program HOME/inner/good (make it, or write its path from HOME/inner)"
+    ]
+    assert warnings(home, "good", env=[{"name": "PATH", "value": str(home)}]) == []
+    assert warnings(home, "$(WHERE)/good", env=[{"name": "WHERE", "value": str(home)}]) == []
+    assert warnings(home, "./good", args=["$WHERE"], env=[{"name": "WHERE", "value": "x"}]) == [
+        "args.0: $WHERE stays as it is: no shell reads this (write $(WHERE))"
+    ]
+
+
+def test_a_folder_that_is_not_there_is_told_alone(home: Path) -> None:
+    assert warnings(home, "./good", workingDir="no/such") == [
+        "workingDir: there is no folder HOME/no/such, and no replica could start"
+        " (make it, or write another: it counts from HOME)"
+    ]
+
+
+def test_the_policys_command_is_shown_where_it_is_written(home: Path) -> None:
+    one = rollout(
+        box={"command": [], "args": ["$PORT"]}, policy=RolloutPolicy(local=LocalSpec(("./gone",), folder=str(home)))
+    )
+    assert [each.path for each in check(one, lowest_port=1024)[1]] == [
+        ("spec", "template", "spec", "containers", 0, "args", 0),
+        ("spec", "policy", "local", "command", 0),
+    ]
+
+
+def test_our_own_example_can_start_wherever_it_is_run_from(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    assert read(ROOT / "examples/demo/demo.yaml", check=check).warnings == ()
+
+
+def test_the_programs_of_probes_and_hooks_are_looked_for_too(home: Path) -> None:
+    manifest = home / "shop.yaml"
+    container = """command: [./good]
+        readinessProbe: {exec: {command: [./ready, $PORT]}}
+        lifecycle: {preStop: {exec: {command: [./good]}}}"""
+    policy = """
+  hooks:
+    beforePreview:
+    - {name: told, webhook: {url: "http://127.0.0.1:9/"}}
+    - {name: migrate, command: [migrate, "$LEVEL"], env: [{name: LEVEL, value: head}]}
+    afterPromotion:
+    - {name: fine, command: [./good]}
+"""
+    text = (ROOT / "examples/minimal.yaml").read_text().replace("image: shop:v1", container)
+    manifest.write_text(text.rstrip() + policy)
+    found = {one.path: f"{one.message} ({one.remedy})" for one in read(manifest, check=check).warnings}
+    probe = ("spec", "template", "spec", "containers", 0, "readinessProbe", "exec", "command")
+    hook = ("spec", "hooks", "beforePreview", 1, "command")
+    assert found == {
+        (*probe, 0): f"there is no program {home}/ready (make it, or write its path from {home})",
+        (*probe, 1): "$PORT stays as it is: no shell reads this (write $(PORT))",
+        (*hook, 0): "there is no program migrate in the PATH of hook migrate (install it, or write its whole path)",
+        (*hook, 1): "$LEVEL stays as it is: no shell reads this (write [sh, -c, 'PROGRAM ARGUMENT'])",
+    }
+
+
+def test_a_manifest_is_linted_in_its_own_folder(home: Path) -> None:
+    manifest = home / "shop.yaml"
+    manifest.write_text((ROOT / "examples/minimal.yaml").read_text().replace("image: shop:v1", "command: [./gone]"))
+    found = [one for one in read(manifest, check=check).warnings if "command" in one.path]
+    assert [one.message for one in found] == [f"there is no program {home}/gone"]
+    assert "command: [./gone]" in found[0].text

@@ -1,0 +1,73 @@
+"""What the tests of the local backend do again and again, and a client that forgives nothing."""
+
+import asyncio
+import os
+import signal
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+
+from bluegreen.backends import local
+from bluegreen.backends.local.state.store import ReplicaRow, StateStore
+from bluegreen.core.snapshot import Nothing, RevisionState, Slot
+from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.io.processes import Process, alive
+from bluegreen.ports import Backend
+
+APP = str(Path(__file__).with_name("app.py"))
+
+MakeRollout = Callable[..., Rollout]
+
+
+def rows(state_dir: Path) -> list[ReplicaRow]:
+    """The replicas as the database has them."""
+    store = StateStore(local.place(state_dir, "shop"))
+    try:
+        return store.replicas()
+    finally:
+        store.close()
+
+
+async def eventually(condition: Callable[[], Awaitable[bool]], within_s: float = 60) -> None:
+    """Waits until the condition holds; fails when it does not in time."""
+    async with asyncio.timeout(within_s):
+        while not await condition():
+            await asyncio.sleep(0.05)
+
+
+async def end(victim: Process | None) -> None:
+    """Kills it, and returns once it has let go of its sockets."""
+    assert victim is not None
+    os.kill(victim.pid, signal.SIGKILL)
+    while alive(victim):
+        await asyncio.sleep(0.01)
+
+
+async def available(backend: Backend, rollout: Rollout, replicas: int) -> RevisionState:
+    """Waits until the rollout's revision has exactly so many available replicas, and returns it."""
+    seen: list[RevisionState] = []
+
+    async def there() -> bool:
+        state = await backend.workloads.observe(rollout)
+        seen[:] = [one for one in state.revisions if one.id == state.template]
+        return bool(seen) and seen[0].available == replicas
+
+    await eventually(there)
+    return seen[0]
+
+
+async def start(backend: Backend, rollout: Rollout, replicas: int = 1) -> RevisionState:
+    """The rollout's revision, with so many available replicas."""
+    revision = (await backend.workloads.observe(rollout)).template
+    await backend.workloads.ensure(rollout, revision, replicas)
+    return await available(backend, rollout, replicas)
+
+
+async def point(backend: Backend, revision: RevisionId | Nothing, slot: Slot = Slot.ACTIVE) -> None:
+    """Points the slot at the revision (or at nothing), whatever it shows now."""
+    state = await backend.routers[0].observe()
+    await backend.routers[0].point(slot, revision, if_version=state.token(slot))
+
+
+def active_url(rollout: Rollout, path: str = "/") -> str:
+    """Where live traffic goes."""
+    return f"http://{rollout.policy.local.listen['shop']}{path}"

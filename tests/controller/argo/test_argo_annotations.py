@@ -1,0 +1,120 @@
+"""The annotations that Argo's clients read: `Rev:2` in Argo CD, the plugin's `delay:`, and which template it is."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from datetime import datetime, timedelta
+from random import Random
+from typing import Any
+
+import pytest
+
+from bluegreen.backends.kubernetes.client.kinds import DEPLOYMENT, REPLICA_SET, ROLLOUT
+from bluegreen.testing import virtual_time
+from tests.controller.simulated.life import Process, Team
+from tests.controller.simulated.server import Refusal, Server
+
+NAME = "shop-0"
+
+
+def play(scene: Callable[[Server, Team, Process], Awaitable[None]]) -> None:
+    """Plays a scene with a rollout that is about to start."""
+
+    async def main() -> None:
+        server = Server()
+        team = Team(server, Random(1), 1)
+        blue_green = {"autoPromotionEnabled": True, "scaleDownDelaySeconds": 300, "previewReplicaCount": None}
+        team.change(NAME, {"spec": {"strategy": {"blueGreen": blue_green}}})
+        process = Process.start(server)
+        await scene(server, team, process)
+        await process.kill()
+
+    virtual_time.run(main())
+
+
+def notes(server: Server, kind: Any, name: str) -> dict[str, str]:
+    """The annotations of an object."""
+    found: dict[str, str] = server.get(kind, NAME, name)["metadata"].get("annotations") or {}
+    return found
+
+
+def test_the_rollout_says_its_revision_and_the_old_replicaset_until_when_it_stays() -> None:
+    async def scene(server: Server, team: Team, process: Process) -> None:
+        await asyncio.sleep(30)
+        assert notes(server, ROLLOUT, NAME)["rollout.argoproj.io/revision"] == "1"
+        old = f"{NAME}-{team.shows(NAME)}"
+        team.release(NAME)
+        released = server.now()
+        await asyncio.sleep(60)
+        assert notes(server, ROLLOUT, NAME)["rollout.argoproj.io/revision"] == "2"
+        until = datetime.fromisoformat(notes(server, REPLICA_SET, old)["scale-down-deadline"])
+        assert timedelta(seconds=300) <= until - released < timedelta(seconds=330)
+        calls = process.api.calls
+        await asyncio.sleep(120)
+        assert process.api.calls == calls, "nothing is written twice"
+        await asyncio.sleep(300)
+        assert server.get(REPLICA_SET, NAME, old)["spec"]["replicas"] == 0
+        assert "scale-down-deadline" not in notes(server, REPLICA_SET, old)
+
+    play(scene)
+
+
+def test_the_status_says_which_generation_of_the_deployment_it_is_about() -> None:
+    async def scene(server: Server, team: Team, process: Process) -> None:
+        template = team.rollout(NAME)["spec"]["template"]
+        deployment = {"replicas": 0, "selector": {"matchLabels": {"app": NAME}}, "template": template}
+        server.create(DEPLOYMENT, NAME, {"metadata": {"name": "web"}, "spec": deployment})
+        ref = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+        team.change(NAME, {"spec": {"template": None, "workloadRef": ref}})
+        for image in "shop:v0", "shop:v8":
+            pods = {"containers": [{"name": "shop", "image": image}]}
+            server.patch(DEPLOYMENT, NAME, "web", {"spec": {"template": {"spec": pods}}})
+            await asyncio.sleep(60)
+            generation = str(server.get(DEPLOYMENT, NAME, "web")["metadata"]["generation"])
+            assert team.rollout(NAME)["status"]["phase"] == "Healthy"
+            assert team.rollout(NAME)["status"]["workloadObservedGeneration"] == generation
+            assert notes(server, ROLLOUT, NAME)["rollout.argoproj.io/workload-generation"] == generation
+        assert generation > "1"
+
+    play(scene)
+
+
+def test_an_account_that_may_not_write_them_releases_as_well(monkeypatch: pytest.MonkeyPatch) -> None:
+    patch = Server.patch
+
+    def refuse(server: Server, kind: Any, namespace: str, name: str, change: Any, part: str = "") -> Any:
+        if kind is ROLLOUT and not part and "annotations" in change.get("metadata", {}):
+            raise Refusal(403, 'User "controller" cannot patch resource "rollouts"')
+        return patch(server, kind, namespace, name, change, part)
+
+    async def scene(server: Server, team: Team, process: Process) -> None:
+        await asyncio.sleep(30)
+        monkeypatch.setattr(Server, "patch", refuse)
+        team.release(NAME)
+        await asyncio.sleep(60)
+        status = team.rollout(NAME)["status"]
+        assert (status["phase"], status["stableRS"]) == ("Healthy", team.shows(NAME))
+        calls = process.api.calls
+        await asyncio.sleep(120)
+        assert process.api.calls == calls
+
+    play(scene)
+
+
+def test_a_deadline_that_is_over_is_not_written() -> None:
+    async def scene(server: Server, team: Team, process: Process) -> None:
+        await asyncio.sleep(30)
+        old = f"{NAME}-{team.shows(NAME)}"
+        team.release(NAME)
+        await asyncio.sleep(60)
+        await process.kill()
+        server.patch(REPLICA_SET, NAME, old, {"metadata": {"annotations": {"scale-down-deadline": None}}})
+        await asyncio.sleep(600)
+        successor = Process.start(server)
+        await asyncio.sleep(20)
+        assert server.get(REPLICA_SET, NAME, old)["spec"]["replicas"], "a new process lives through a delay first"
+        assert "scale-down-deadline" not in notes(server, REPLICA_SET, old)
+        await successor.kill()
+
+    play(scene)

@@ -1,0 +1,146 @@
+"""Whose turn it is in a namespace where Argo's controller may be at work, by what was written there, and when."""
+
+from __future__ import annotations
+
+import asyncio
+from datetime import UTC, datetime
+from typing import Any, cast
+
+import pytest
+
+from bluegreen.backends.kubernetes.cache.entry import CachedObject
+from bluegreen.backends.kubernetes.cache.managed_fields import ARGO
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import MANAGER, ROLLOUT, Kind, Object
+from bluegreen.controller.argo.presence import ArgoPresence
+from bluegreen.controller.status.conditions import STANDBY
+from bluegreen.engine.clock import Clock
+from bluegreen.errors import Conflict
+from tests.controller.objects import merged
+from tests.support.engines import virtual
+
+LONG_AGO = datetime(2020, 1, 1, tzinfo=UTC)
+
+
+class Shops:
+    """The Rollouts of a namespace, and Argo's controller, which corrects their messages while it `runs`."""
+
+    def __init__(self, *names: str, runs: bool = False) -> None:
+        self.clock, self.runs, self.asked, self.stale = Clock(), runs, list[str](), False
+        self.there: dict[str, Any] = {}
+        for name in names:
+            self.there[name] = {"metadata": {"namespace": "shops", "name": name, "resourceVersion": "1"}}
+            self.write(name, ARGO, {"phase": "Healthy"}, LONG_AGO)
+        self.presence = ArgoPresence(cast(Api, self), lambda _: map(self.cached, self.there), self.clock)
+
+    def cached(self, name: str) -> Object:
+        """A Rollout as the informer has it."""
+        body = merged({}, self.there[name])
+        return CachedObject.of(ROLLOUT, body, None).body
+
+    def write(self, name: str, by: str, status: Object, at: datetime | None = None) -> None:
+        """Somebody writes a status."""
+        entry = {"manager": by, "time": f"{at or self.clock.now():%Y-%m-%dT%H:%M:%SZ}", "fieldsV1": {"f:status": {}}}
+        one = self.there[name] = merged(self.there[name], {"status": status})
+        others = [each for each in one["metadata"].get("managedFields", ()) if each["manager"] != by]
+        one["metadata"]["managedFields"] = [*others, entry]
+
+    async def patch(self, _: Kind, __: str, name: str, body: Any, *, part: str) -> None:
+        """What ours writes; Argo's answers within a second."""
+        assert part == "status"
+        if self.stale:
+            raise Conflict(name)
+        self.asked.append(name)
+        self.write(name, MANAGER, body["status"])
+        if self.runs:
+            self.write(name, ARGO, {"message": None})
+
+    async def wait_s(self, name: str) -> float | None:
+        """How long this one is to be left alone."""
+        return await self.presence.stand_by(self.cached(name))
+
+    async def taken_over_s(self, name: str) -> float:
+        """After how many seconds it is."""
+        began_s = self.clock.lived_s()
+        while (wait_s := await self.wait_s(name)) is not None:
+            await asyncio.sleep(wait_s)
+        return self.clock.lived_s() - began_s
+
+
+@virtual
+async def test_what_argos_controller_has_left_is_taken_over_when_it_does_not_answer() -> None:
+    shops = Shops("shop", "cart")
+    assert await asyncio.gather(shops.taken_over_s("shop"), shops.taken_over_s("cart")) == pytest.approx([12, 12])
+    assert len(shops.asked) == 1, "one question is enough for a namespace"
+    assert list(shops.presence.at_work()) == []
+
+
+@virtual
+async def test_what_ours_has_written_last_is_its_own_at_once() -> None:
+    shops = Shops("shop")
+    shops.write("shop", MANAGER, {"phase": "Paused"})
+    assert await shops.wait_s("shop") is None
+    assert shops.asked == []
+
+
+@virtual
+async def test_who_was_seen_to_give_up_its_lease_is_not_asked() -> None:
+    shops = Shops("shop")
+    shops.presence.renews_lease = lambda: False
+    assert await shops.wait_s("shop") is None
+    assert shops.asked == []
+
+
+@virtual
+async def test_while_it_answers_all_its_rollouts_are_left_to_it_and_say_so() -> None:
+    shops = Shops("shop", "cart", runs=True)
+    for _ in range(100):
+        for name in shops.there:
+            assert await shops.wait_s(name)
+        await asyncio.sleep(5)
+    assert list(shops.presence.at_work()) == ["shops"]
+    for one in shops.there.values():
+        assert [each["type"] for each in one["status"]["conditions"]] == [STANDBY]
+        assert "message" not in one["status"]
+    assert len(shops.asked) < 15, "about once a minute, beside the first time for each"
+
+    shops.write("cart", ARGO, {"phase": "Progressing"})
+    shops.runs = False
+    assert await shops.taken_over_s("cart") == pytest.approx(60, abs=1), "a minute after its last write"
+    assert await shops.wait_s("shop") is None
+
+
+@virtual
+async def test_one_that_starts_later_is_seen_by_its_first_write() -> None:
+    shops = Shops("shop", "cart")
+    await shops.taken_over_s("shop")
+    shops.write("shop", ARGO, {"phase": "Progressing"})
+    assert await shops.wait_s("shop")
+    assert await shops.wait_s("cart")
+    assert shops.presence.wait_s("shops")
+    shops.there.clear()
+    await asyncio.sleep(60)
+    assert shops.presence.wait_s("shops") is None, "with its Rollouts gone nobody can be asked"
+    assert list(shops.presence.at_work()) == []
+
+
+@virtual
+async def test_nobody_else_is_taken_for_it() -> None:
+    shops = Shops("shop")
+    await shops.taken_over_s("shop")
+    for who in ("kubectl-argo-rollouts", "argocd-server", "kubectl-edit"):
+        shops.write("shop", who, {"abort": True, "phase": "Degraded"})
+        assert await shops.wait_s("shop") is None, who
+
+
+@virtual
+async def test_a_question_that_came_too_late_is_asked_again() -> None:
+    shops = Shops("shop")
+    await shops.wait_s("shop")
+    await asyncio.sleep(5)
+    shops.stale = True
+    wait_s = await shops.wait_s("shop")
+    assert wait_s is not None
+    assert wait_s < 1
+    shops.stale = False
+    assert await shops.taken_over_s("shop") == pytest.approx(10), "it has its whole time to answer"

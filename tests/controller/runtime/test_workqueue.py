@@ -1,0 +1,176 @@
+"""The workqueue: each key once, due in time, with back-off and fairness."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+
+import pytest
+
+from bluegreen.controller.runtime.workqueue import LAST_BACKOFF_S, RATE_LIMIT, WorkQueue
+from bluegreen.testing import virtual_time
+
+
+def play(scene: Callable[[WorkQueue[str]], Awaitable[None]]) -> None:
+    """Plays a scene in virtual time."""
+
+    async def main() -> None:
+        await scene(WorkQueue())
+
+    virtual_time.run(main())
+
+
+def now() -> float:
+    """Seconds of virtual time."""
+    return asyncio.get_running_loop().time()
+
+
+def test_whoever_asks_often_gets_one_turn() -> None:
+    async def scene(queue: WorkQueue[str]) -> None:
+        for _ in range(10_000):
+            queue.add("loud")
+        queue.add("quiet")
+        assert [await queue.take(), await queue.take()] == ["loud", "quiet"]
+        assert len(queue) == 0
+
+    play(scene)
+
+
+def test_of_several_times_the_soonest_counts() -> None:
+    async def scene(queue: WorkQueue[str]) -> None:
+        queue.add("shop", 60)
+        queue.add("shop", 5)
+        queue.add("shop", 30)
+        await queue.take()
+        assert now() == pytest.approx(5)
+        queue.done("shop")
+        assert len(queue) == 0
+
+    play(scene)
+
+
+def test_a_key_that_is_asked_for_meanwhile_comes_again_and_is_never_in_two_hands() -> None:
+    async def scene(queue: WorkQueue[str]) -> None:
+        queue.add("shop")
+        await queue.take()
+        queue.add("shop")
+        with pytest.raises(TimeoutError):
+            async with asyncio.timeout(10):
+                await queue.take()
+        queue.done("shop")
+        assert await queue.take() == "shop"
+
+    play(scene)
+
+
+def test_one_that_rings_without_end_leaves_the_others_their_turns() -> None:
+    async def scene(queue: WorkQueue[str]) -> None:
+        turns = 0
+        queue.add("other", 9.5)
+        queue.add("mad")
+        while await queue.take() == "mad":
+            turns += 1
+            queue.done("mad", 0.0)
+        assert turns <= (1 + 9.5) * RATE_LIMIT
+
+    play(scene)
+
+
+def test_one_that_has_used_its_turns_up_waits_for_the_next_and_not_for_a_second() -> None:
+    async def scene(queue: WorkQueue[str]) -> None:
+        for _ in range(RATE_LIMIT + 1):
+            queue.add("busy")
+            queue.done(await queue.take())
+        assert now() == pytest.approx(1 / RATE_LIMIT, abs=0.002)
+
+    play(scene)
+
+
+def test_what_fails_is_tried_again_later_each_time_until_it_works() -> None:
+    async def scene(queue: WorkQueue[str]) -> None:
+        queue.add("shop")
+        waits = list[float]()
+        for _ in range(14):
+            before = now()
+            await queue.take()
+            waits.append(now() - before)
+            queue.done("shop", failed=True)
+        assert waits == sorted(waits)
+        assert waits[1] < 0.2
+        assert waits[-1] == pytest.approx(LAST_BACKOFF_S)
+        await queue.take()
+        queue.done("shop")
+        queue.add("shop")
+        await queue.take()
+        queue.done("shop", failed=True)
+        before = now()
+        await queue.take()
+        assert now() - before < 0.2
+
+    play(scene)
+
+
+def test_what_is_dropped_does_not_come() -> None:
+    async def scene(queue: WorkQueue[str]) -> None:
+        queue.add("gone", 1)
+        queue.add("shop", 2)
+        queue.drop("gone")
+        assert await queue.take() == "shop"
+
+    play(scene)
+
+
+def test_timers_that_ring_a_little_early_do_not_keep_workers_awake_for_ever() -> None:
+    async def scene(queue: WorkQueue[str]) -> None:
+        await asyncio.sleep(107_983.4)  # where clocks and timers round differently
+        queue.add("shop", 5e-10)
+        workers = list[asyncio.Task[str]]()
+        for _ in range(8):
+            workers.append(asyncio.create_task(queue.take()))
+            await asyncio.sleep(0)  # none does the same as another at any moment
+        done, left = await asyncio.wait(workers, return_when=asyncio.FIRST_COMPLETED)
+        assert [one.result() for one in done] == ["shop"]
+        for one in left:
+            one.cancel()
+
+    play(scene)
+
+
+def test_what_is_urgent_goes_before_all_that_waits_longer() -> None:
+    async def scene(queue: WorkQueue[str]) -> None:
+        for name in ("first", "second", "aborted"):
+            queue.add(name)
+        assert await queue.take() == "first"
+        queue.add("first", urgent=True)  # it is out: it comes again, and first, when it is back
+        queue.add("aborted", urgent=True)
+        assert await queue.take() == "aborted"
+        queue.done("first")
+        assert [await queue.take(), await queue.take()] == ["first", "second"]
+
+    play(scene)
+
+
+def test_a_server_that_wants_to_be_left_alone_is_for_so_long() -> None:
+    async def scene(queue: WorkQueue[str]) -> None:
+        queue.add("shop")
+        await queue.take()
+        queue.done("shop", 7.0, failed=True)
+        await queue.take()
+        assert now() == pytest.approx(7, abs=0.1)
+
+    play(scene)
+
+
+def test_it_is_behind_while_something_that_is_due_waits() -> None:
+    async def scene(queue: WorkQueue[str]) -> None:
+        queue.add("early", 0.5)
+        queue.add("early")
+        queue.add("later", 10)
+        assert not queue.is_behind()
+        await asyncio.sleep(1)
+        assert queue.is_behind()
+        assert await queue.take() == "early"
+        assert not queue.is_behind()
+        assert await queue.take() == "later"
+
+    play(scene)

@@ -1,0 +1,93 @@
+"""What a manifest brings along from where it was copied is named, with its place and a remedy."""
+
+from pathlib import Path
+
+import pytest
+
+from bluegreen.manifests import ManifestError, load, read_text
+
+MINIMAL = (Path(__file__).parents[2] / "examples" / "minimal.yaml").read_text()
+DELETE = "delete it, or write a plain space"
+NOTHING = "a zero width space (U+200B) stands here, which nobody sees"
+SPACE = "a non-breaking space (U+00A0) stands here, which nobody sees"
+WIDE = "\uff32\uff4f\uff4c\uff4c\uff4f\uff55\uff54"
+FILL = "fill it in first, as with envsubst < FILE | bluegreen lint -f -"
+WAIT = "autoPromotionEnabled: false waits for a person, autoPromotionSeconds: 60 for a minute"
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "place", "message", "remedy"),
+    [
+        ("kind: Rollout", "kind:\u00a0Rollout", (3, 6), SPACE, DELETE),
+        ("  name: shop\nspec", "  name: my\u00a0shop\nspec", (5, 11), SPACE, DELETE),
+        ("  replicas: 2", "\u00a0\u00a0replicas: 2", (7, 1), SPACE, DELETE),
+        ("  replicas: 2", "  replicas\u00a0: 2", (7, 11), SPACE, DELETE),
+        ("  replicas: 2", "  replicas: 2\u00a0", (7, 14), SPACE, DELETE),
+        ("image: shop:v1", "image: shop:v1\u200b", (16, 23), NOTHING, DELETE),
+        (
+            "# The least",
+            "```yaml\n# The least",
+            (1, 1),
+            "the fence of a code block in Markdown is no part of a manifest",
+            "delete it, at both ends",
+        ),
+        ("# The least", "// The least", (1, 1), "a comment cannot begin with //", "begin it with #"),
+        ("kind: Rollout", f"kind: {WIDE}", (3, 7), "no such kind in argoproj.io/v1alpha1", "did you mean Rollout?"),
+        (
+            "activeService: shop",
+            "activeService: ${APP}-active",
+            (19, 22),
+            "${APP} is a placeholder that nobody filled in",
+            FILL,
+        ),
+        ("replicas: 2", "replicas: $REPLICAS", (7, 13), "$REPLICAS is a placeholder that nobody filled in", FILL),
+        (
+            "  name: shop\nspec",
+            "  name: <your-app>\nspec",
+            (5, 9),
+            "<your-app> is a placeholder that nobody filled in",
+            FILL,
+        ),
+        (
+            "      activeService",
+            "      pause: {duration: 0s}\n      activeService",
+            (19, 7),
+            "blueGreen has no pause",
+            WAIT,
+        ),
+        (
+            "      activeService",
+            "      stableService: shop\n      activeService",
+            (19, 7),
+            "blueGreen has no stableService",
+            "write activeService",
+        ),
+    ],
+)
+def test_what_was_copied_is_named(old: str, new: str, place: tuple[int, int], message: str, remedy: str) -> None:
+    with pytest.raises(ManifestError) as caught:
+        load(MINIMAL.replace(old, new, 1), "shop.yaml")
+    first = caught.value.problems[0]
+    assert ((first.line, first.column), first.message, first.remedy) == (place, message, remedy)
+
+
+def test_a_control_character_does_not_reach_the_terminal() -> None:
+    with pytest.raises(ManifestError) as caught:
+        load(MINIMAL.replace("  name: shop\nspec", '  name: "\\e[32mshop"\nspec'))
+    assert caught.value.problems[0].message == "a character (U+001B) stands here, which nobody sees"
+    assert "\x1b" not in str(caught.value)
+
+
+def test_a_text_may_have_any_character_where_people_read_it() -> None:
+    notes = "{one: 'dix\u00a0pour cent, ${APP}', other: dix\u00a0pour}"
+    head = "  template:\n    metadata:\n"
+    read = load(MINIMAL.replace(head, f"{head}      annotations: {notes}\n")).template["metadata"]["annotations"]
+    assert read == {"one": "dix\u00a0pour cent, ${APP}", "other": "dix\u00a0pour"}
+
+
+def test_a_field_given_twice_with_one_value_is_warned_of() -> None:
+    loaded = read_text(MINIMAL.replace("  replicas: 2", "  replicas: 2\n  replicas: 2"))
+    assert [one.message for one in loaded.warnings] == ["given twice, first in line 7"]
+    assert loaded.rollouts == (load(MINIMAL),)
+    with pytest.raises(ManifestError, match="given twice, first in line 7 with another value"):
+        load(MINIMAL.replace("  replicas: 2", "  replicas: 1\n  replicas: true"))

@@ -1,0 +1,143 @@
+"""RolloutPolicies that are the default for many rollouts: what counts for each rollout, and where it comes from."""
+
+from typing import Any
+
+import pytest
+import yaml
+
+from bluegreen import manifests
+from bluegreen.codec import dump_rollout, load_rollout
+from bluegreen.core.spec import (
+    BlueGreen,
+    OnNoData,
+    PolicySource,
+    PolicyValue,
+    Rollout,
+    RolloutPolicy,
+    policy_values,
+    revision_name,
+)
+from bluegreen.manifests import ManifestError
+
+OWN, NAMESPACE, CLUSTER, BUILT_IN = PolicySource
+
+
+def metric(name: str, **fields: Any) -> dict[str, Any]:
+    return {"name": name, "provider": {"command": {"argv": ["true"]}}, "successCondition": "result == 0", **fields}
+
+
+def shop(name: str = "shop", namespace: str = "shops", metrics: Any = ()) -> dict[str, Any]:
+    analysis = {"prePromotionAnalysis": {"metrics": list(metrics)}} if metrics else {}
+    labels = {"app": name}
+    return {
+        "apiVersion": "argoproj.io/v1alpha1",
+        "kind": "Rollout",
+        "metadata": {"name": name, "namespace": namespace},
+        "spec": {
+            "selector": {"matchLabels": labels},
+            "template": {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "a", "image": "a:v1"}]}},
+            "strategy": {"blueGreen": {"activeService": name, **analysis}},
+        },
+    }
+
+
+def policy(name: str, namespace: str = "shops", **spec: Any) -> dict[str, Any]:
+    metadata = {"name": name, "namespace": namespace}
+    return {"apiVersion": "bluegreen.dev/v1alpha1", "kind": "RolloutPolicy", "metadata": metadata, "spec": spec}
+
+
+def read(*objects: dict[str, Any]) -> tuple[Rollout, ...]:
+    return manifests.read_text(yaml.safe_dump_all(objects)).rollouts
+
+
+def error_in(*objects: dict[str, Any]) -> str:
+    with pytest.raises(ManifestError) as caught:
+        read(*objects)
+    return "\n".join(f"{'.'.join(map(str, one.path))}: {one.message} | {one.remedy}" for one in caught.value.problems)
+
+
+def test_the_rollouts_own_value_goes_before_the_namespaces_and_that_before_the_clusters() -> None:
+    own = policy("own", rolloutRef={"name": "shop"}, onFailure="rollback", drain={"maxSeconds": 60})
+    near = policy("near", defaultFor="namespace", onFailure="freeze", settleSeconds=9, drain={"maxSeconds": 70})
+    far = policy("far", "bluegreen", defaultFor="cluster", settleSeconds=8, drain={"minSeconds": 40, "maxSeconds": 80})
+    mine, others = read(far, own, near, shop(), shop("other", "elsewhere"))
+    assert policy_values(mine) == {
+        "settleSeconds": PolicyValue(9, NAMESPACE),
+        "drain.minSeconds": PolicyValue(40, CLUSTER),
+        "drain.maxSeconds": PolicyValue(60, OWN),
+        "layerDeadlineSeconds": PolicyValue(120, BUILT_IN),
+        "onFailure": PolicyValue("rollback", OWN),
+    }
+    assert policy_values(others)["settleSeconds"] == PolicyValue(8, CLUSTER)
+    assert policy_values(others)["onFailure"] == PolicyValue("rollback", BUILT_IN)
+
+
+def test_rules_for_missing_data_may_be_a_default_for_every_metric() -> None:
+    measured = shop(metrics=[metric("errors", count=5, interval="1s"), metric("smoke"), metric("traffic")])
+    own = policy("own", rolloutRef={"name": "shop"}, metrics={"traffic": {"onNoData": "pass"}})
+    near = policy("near", defaultFor="namespace", metrics={"errors": {"onNoData": "skip"}, "absent": {"minSamples": 1}})
+    far = policy("far", defaultFor="cluster", metrics={"*": {"onNoData": "fail", "minSamples": 3}})
+    (found,) = read(measured, own, near, far)
+    errors, smoke, traffic = found.strategy.metrics
+    assert (errors.on_no_data, errors.min_samples) == (OnNoData.SKIP, 3)
+    assert (smoke.on_no_data, smoke.min_samples) == (OnNoData.FAIL, 1)  # it is measured once
+    assert (traffic.on_no_data, traffic.samples_wanted) == (OnNoData.PASS, 0)  # its own policy wants no data
+    values = policy_values(found)
+    assert values["prePromotionAnalysis/errors.onNoData"] == PolicyValue("skip", NAMESPACE)
+    assert values["prePromotionAnalysis/errors.minSamples"] == PolicyValue(3, CLUSTER)
+    assert values["prePromotionAnalysis/traffic.onNoData"] == PolicyValue("pass", OWN)
+    assert "prePromotionAnalysis/traffic.minSamples" not in values
+
+
+def test_a_default_changes_no_revisions_name_and_is_stored_with_its_source() -> None:
+    default = policy("near", defaultFor="namespace", settleSeconds=9)
+    (plain,), (found,) = read(shop()), read(shop(), default)
+    assert revision_name(found.template) == revision_name(plain.template)
+    stored = load_rollout(dump_rollout(found))
+    assert stored == found != plain
+    assert policy_values(stored)["settleSeconds"] == PolicyValue(9, NAMESPACE)
+    (same,) = read(shop(), policy("own", rolloutRef={"name": "shop"}, settleSeconds=9))
+    assert same != found  # the value is the same, and not where it comes from
+
+
+def test_a_rollout_that_a_program_makes_has_its_own_values_and_the_built_in_ones() -> None:
+    made = Rollout("shop", BlueGreen("shop"), policy=RolloutPolicy(settle_seconds=9))
+    assert policy_values(made)["settleSeconds"] == PolicyValue(9, OWN)
+    assert policy_values(made)["onFailure"] == PolicyValue("rollback", BUILT_IN)
+    own = policy("own", rolloutRef={"name": "shop"}, settleSeconds=9)
+    assert read(shop(), own)[0].policy == made.policy
+
+
+@pytest.mark.parametrize(
+    ("policies", "said"),
+    [
+        ([policy("a")], "spec.rolloutRef: missing: which rollout is this policy for?"),
+        ([policy("a", rolloutRef={})], "spec.rolloutRef.name: missing"),
+        ([policy("a", rolloutRef={"name": "shop"}, defaultFor="cluster")], "spec.rolloutRef: a policy is for one"),
+        ([policy("a", defaultFor="all")], "spec.defaultFor: expected namespace or cluster"),
+        ([policy("a", defaultFor="cluster", hooks={})], "spec.hooks: unknown field | it belongs in the policy of one"),
+        ([policy("a", defaultFor="cluster", setleSeconds=3)], "did you mean settleSeconds?"),
+        ([policy("a", defaultFor="cluster", settleSeconds=-3)], "spec.settleSeconds: -3 is too small"),
+        ([policy("a", defaultFor="cluster", metrics={"*": {"minSamples": -3}})], "minSamples: -3 is too small"),
+        ([policy("a", defaultFor="cluster", metrics={"*": {"comparison": {}}})], "comparison: unknown field"),
+        ([policy("a", defaultFor="cluster", metrics={"a" * 5000: {"onNoData": "fail"}})], "bytes | the most is 4096"),
+        (
+            [policy("a", defaultFor="namespace"), policy("b", defaultFor="namespace")],
+            "spec.defaultFor: two defaults for namespace shops: RolloutPolicies shops/a and shops/b | keep one",
+        ),
+        (
+            [policy("a", defaultFor="cluster"), policy("b", "other", defaultFor="cluster")],
+            "spec.defaultFor: two defaults for the cluster: RolloutPolicies shops/a and other/b | keep the one in",
+        ),
+    ],
+)
+def test_a_default_that_cannot_be_meant_is_an_error(policies: list[dict[str, Any]], said: str) -> None:
+    assert said in error_in(*policies, shop())
+
+
+def test_one_default_for_each_namespace_and_one_for_the_cluster_get_along() -> None:
+    here, there = policy("a", defaultFor="namespace"), policy("a", "elsewhere", defaultFor="namespace")
+    loaded = manifests.read_text(yaml.safe_dump_all([here, there, policy("b", defaultFor="cluster"), shop()]))
+    assert [one.message for one in loaded.notes] == [
+        "RolloutPolicy a is the default for a namespace without a rollout here"
+    ]

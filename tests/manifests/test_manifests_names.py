@@ -1,0 +1,102 @@
+"""Which names are taken, and what is said of one that is too long; and letters that JSON writes as two escapes."""
+
+import json
+
+import pytest
+from attrs import evolve
+
+from bluegreen.backends import kubernetes, local
+from bluegreen.core.spec import Rollout
+from bluegreen.manifests import ManifestError, load, read_text
+from tests.manifests.test_manifests_analysis import ROLLOUT
+
+LONG = "a" * 64
+LONGEST = "a" * 253
+
+
+def named(name: str, template: str = "up") -> str:
+    """A rollout of this name, with an analysis by a template of that one."""
+    analysis = f"        templates: [{{templateName: {template}}}]\n"
+    kind = "---\napiVersion: argoproj.io/v1alpha1\nkind: AnalysisTemplate\n"
+    metrics = "{metrics: [{name: up, successCondition: result == 1, provider: {web: {url: 'http://shop/'}}}]}"
+    text = ROLLOUT.replace("{name: shop,", f"{{name: {name},", 1) + analysis
+    return f"{text}{kind}metadata: {{name: {template}}}\nspec: {metrics}\n"
+
+
+@pytest.mark.parametrize("name", [LONG, LONGEST, f"{LONG}.{LONG}"])
+def test_a_name_as_long_as_a_cluster_takes_is_taken(name: str) -> None:
+    rollout = load(named(name, name))
+    assert rollout.name == name
+    assert rollout.strategy.pre_promotion_analysis is not None
+
+
+def test_a_longer_one_is_refused_with_its_length_and_the_most() -> None:
+    with pytest.raises(ManifestError) as caught:
+        load(named(f"{LONGEST}a"))
+    (problem,) = caught.value.problems
+    assert problem.path == ("metadata", "name")
+    assert problem.message == "a name of 254 letters, and 253 are the most here"
+
+
+def test_services_and_namespaces_have_shorter_names() -> None:
+    with pytest.raises(ManifestError) as caught:
+        load(named("shop").replace("activeService: shop", f"activeService: {LONG}"))
+    assert [one.message for one in caught.value.problems] == ["a name of 64 letters, and 63 are the most here"]
+    with pytest.raises(ManifestError, match=r"metadata.namespace: a name of 64 letters, and 63 are the most here"):
+        load(named("shop").replace("{name: shop,", f"{{name: shop, namespace: {LONG},", 1))
+
+
+def renamed(name: str) -> Rollout:
+    return evolve(load(named("shop")), name=name)
+
+
+def test_a_rollout_in_a_cluster_has_a_name_that_a_label_can_have() -> None:
+    (problem,) = (one for one in kubernetes.check(renamed(LONG))[0] if one.path == ("metadata", "name"))
+    assert problem.message == "a name of 64 letters: 63 are the most for a rollout in a cluster"
+    assert not [one for one in kubernetes.check(renamed(LONG[1:]))[0] if one.path == ("metadata", "name")]
+
+
+def test_a_rollout_on_one_machine_has_a_name_that_a_folder_can_have() -> None:
+    """The folder is called `default.NAME`, and a file's name has 255 bytes at most."""
+    (problem,) = (one for one in local.check(renamed("a" * 248))[0] if one.path == ("metadata", "name"))
+    assert problem.message == "a name of 248 letters: 247 are the most on one machine in this namespace"
+    assert not [one for one in local.check(renamed("a" * 247))[0] if one.path == ("metadata", "name")]
+
+
+ROCKET = "\N{ROCKET}"
+
+
+def test_a_letter_that_json_writes_as_two_escapes_is_one_letter() -> None:
+    """Python's `json.dumps` writes whatever is no ASCII so."""
+    written = json.dumps({"name": "says", "value": f"{ROCKET}{ROCKET} \\ud83d"})
+    assert r"\ud83d\ude80" in written
+    text = ROLLOUT.replace('image: "shop:v1"', f'image: "shop:v1", env: [{written}]')
+    assert written in text
+    (container,) = load(text).template["spec"]["containers"]
+    assert container["env"] == [{"name": "says", "value": f"{ROCKET}{ROCKET} \\ud83d"}]
+
+
+@pytest.mark.parametrize(
+    ("written", "meant"),
+    [
+        (r"'\ud83d\ude80'", r"\ud83d\ude80"),
+        (r"\ud83d\ude80", r"\ud83d\ude80"),
+        (r'"\\ud83d\\ude80"', r"\ud83d\ude80"),
+        (r'"\\\ud83d\ude80"', f"\\{ROCKET}"),
+        (r'"\uD83D\uDE80\u0041"', f"{ROCKET}A"),
+        ('"\N{ROCKET}\U0010fffd\\ud83d\\ude80"', f"{ROCKET}\U0010fffd{ROCKET}"),
+    ],
+)
+def test_only_double_quotes_have_escapes(written: str, meant: str) -> None:
+    text = ROLLOUT.replace('image: "shop:v1"', f'image: "shop:v1", env: [{{name: says, value: {written}}}]')
+    assert load(text).template["spec"]["containers"][0]["env"][0]["value"] == meant
+
+
+@pytest.mark.parametrize("half", [r"\ud83d", r"\ude80\ud83d", r"\ud83d \ude80", r"\ud83d\u0041"])
+def test_half_a_letter_is_an_error_at_its_place(half: str) -> None:
+    with pytest.raises(ManifestError) as caught:
+        read_text(f'{{"kind": "Rollout",\n "rocket": "{ROCKET} \\ud83d\\ude80", "half": "ab{half}"}}')
+    (problem,) = caught.value.problems
+    assert "half a character" in problem.message
+    assert problem.line == 2
+    assert problem.text[problem.column - 1 :].lstrip("\\u").startswith(("d83d", "de80")), problem
