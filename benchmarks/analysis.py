@@ -6,14 +6,14 @@ import time
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 
-from bluegreen.core.analysis import About, advance, compare, definition_of
+from bluegreen.core.analysis import RunContext, advance, compare, definition_of
 from bluegreen.core.conditions import compiled
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import Analysis, Comparison, Metric, RevisionId
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
-ABOUT = About(RevisionId("new"), RevisionId("old"))
+ABOUT = RunContext(RevisionId("new"), RevisionId("old"))
 SECONDS = 2.0
 
 

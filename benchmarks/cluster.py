@@ -58,7 +58,7 @@ async def _writes(cluster: Cluster, opened: Connection) -> None:
     """By verb and resource, from the API server's own log."""
     first = _rollout("writes", "default", "v1", preview_service="writes-preview")
     await _expose(opened, first)
-    async with kubernetes.over(first, opened) as backend, Engine(first, backend) as engine:
+    async with kubernetes.backend_for(first, opened) as backend, Engine(first, backend) as engine:
         await _settled(engine)
         await asyncio.sleep(3)
         before = cluster.writes(US, "default")
@@ -82,7 +82,7 @@ async def _promotions(opened: Connection) -> None:
     await _expose(opened, versions[0])
     ours, bare = list[float](), list[float]()
     async with (
-        kubernetes.over(versions[0], opened) as backend,
+        kubernetes.backend_for(versions[0], opened) as backend,
         Engine(versions[0], backend, observers=[told]) as engine,
     ):
         await _settled(engine)
@@ -117,7 +117,7 @@ async def _many(opened: Connection) -> None:
         for name in names:
             rollout = _rollout(name, "many", "v1")
             await _expose(opened, rollout)
-            backend = await stack.enter_async_context(kubernetes.over(rollout, opened))
+            backend = await stack.enter_async_context(kubernetes.backend_for(rollout, opened))
             engines.append(await stack.enter_async_context(Engine(rollout, backend)))
         await asyncio.gather(*(_settled(engine) for engine in engines))
         grown_kb = (resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before_kb) / MANY

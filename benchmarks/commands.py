@@ -20,7 +20,7 @@ from typing import Any, Final
 
 from bluegreen.backends.kubernetes.client.api import Api, connect
 from bluegreen.backends.kubernetes.client.kinds import DEPLOYMENT, INSTANCE, ROLLOUT, SERVICE
-from bluegreen.controller.install import ours
+from bluegreen.controller.install import bluegreen_crds
 from tests.cluster.cluster import Cluster
 from tests.cluster.control_plane import control_plane
 from tests.cluster.network import Network, new_network
@@ -60,7 +60,7 @@ def main() -> None:
 
 
 def _measure(cluster: Cluster) -> None:
-    cluster.define(ours())
+    cluster.define(bluegreen_crds())
     name = f"commands-{token_hex(3)}"
     with (
         TemporaryDirectory() as folder,

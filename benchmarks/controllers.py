@@ -16,7 +16,7 @@ from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes import Connection
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import ENDPOINT_SLICE, REPLICA_SET, ROLLOUT, SERVICE, Object
-from bluegreen.controller.install import ours
+from bluegreen.controller.install import bluegreen_crds
 from tests.cluster.control_plane import ControlPlane, control_plane
 from tests.cluster.network import new_network
 
@@ -134,5 +134,5 @@ async def _measured(cluster: ControlPlane) -> None:
 def main() -> None:
     """Starts a control plane of its own, as root, and prints the figures."""
     with new_network() as network, control_plane(network, argo=True) as cluster, network.entered():
-        cluster.define(ours())
+        cluster.define(bluegreen_crds())
         asyncio.run(_measured(cluster))

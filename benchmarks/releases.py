@@ -27,7 +27,7 @@ from benchmarks.crowds import by_turns
 from benchmarks.programs import WHO, Program, argo, bluegreen
 from benchmarks.rollout_objects import PROMOTIONS, all_reach, deploy, promotions, release
 from bluegreen.backends import kubernetes
-from bluegreen.controller.install import ours
+from bluegreen.controller.install import bluegreen_crds
 from tests.cluster.cluster import READS
 from tests.cluster.control_plane import ControlPlane, control_plane
 from tests.cluster.network import Network, new_network
@@ -146,7 +146,7 @@ def _cluster() -> Iterator[ControlPlane]:
             network = stack.enter_context(new_network())
             cluster = stack.enter_context(control_plane(network, argo=True))
         stack.enter_context(network.entered())
-        cluster.define(ours())
+        cluster.define(bluegreen_crds())
         yield cluster
 
 

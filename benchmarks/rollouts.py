@@ -14,7 +14,7 @@ COUNT, AT_ONCE, WEIGHED = 10_000, 100, 1_000
 
 
 async def _release(rollout: Rollout) -> tuple[Engine, Backend]:
-    backend = memory.over(memory.World(rollout))
+    backend = memory.backend_for(memory.World(rollout))
     engine = Engine(rollout, backend)
     while not (await engine.step()).settled:
         pass

@@ -11,7 +11,7 @@ from benchmarks.programs import bluegreen
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, ROLLOUT, SERVICE, Object
-from bluegreen.controller.install import ours
+from bluegreen.controller.install import bluegreen_crds
 from tests.cluster.control_plane import control_plane
 from tests.cluster.network import new_network
 
@@ -72,5 +72,5 @@ def main() -> None:
             await _run(str(cluster.kubeconfig))
 
     with new_network() as network, control_plane(network, argo=True) as cluster, network.entered():
-        cluster.define(ours())
+        cluster.define(bluegreen_crds())
         asyncio.run(run())

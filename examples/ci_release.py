@@ -23,8 +23,8 @@ async def main(manifest: str, image: str) -> int:
     rollout = evolve(rollout, strategy=evolve(rollout.strategy, auto_promotion_enabled=True))  # nobody is there to ask
     async with (
         kubernetes.connection() as cluster,
-        kubernetes.over(rollout, cluster) as backend,
-        kubernetes.over(rollout, cluster, drive=False) as looking,
+        kubernetes.backend_for(rollout, cluster) as backend,
+        kubernetes.backend_for(rollout, cluster, drive=False) as looking,
         metrics.connect(rollout, looking.workloads, services=await kubernetes.addresses(cluster, rollout)) as providers,
         Engine(rollout, evolve(backend, metrics=providers)) as engine,
     ):

@@ -50,7 +50,7 @@ async def control(namespace: str) -> None:
             for shop in shops:
                 name = shop["metadata"]["name"]
                 if name not in engines:
-                    backend = await closing.enter_async_context(kubernetes.over(rollout_of(shop), cluster))
+                    backend = await closing.enter_async_context(kubernetes.backend_for(rollout_of(shop), cluster))
                     engines[name] = Engine(rollout_of(shop), backend)
                     await closing.enter_async_context(engines[name].tasks)  # where gates measure and run hooks
                 try:

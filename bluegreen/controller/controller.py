@@ -8,6 +8,7 @@ from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Mappin
 from contextlib import asynccontextmanager
 from typing import Final, TypeAlias
 
+from bluegreen import deprecated_names
 from bluegreen.backends.kubernetes import Connection
 from bluegreen.backends.kubernetes.cache.entry import CachedObject
 from bluegreen.backends.kubernetes.cache.informer import CacheLags, Informer, Informers, Mark
@@ -39,17 +40,17 @@ from bluegreen.controller.reconcilers.dependents import Dependents
 from bluegreen.controller.reconcilers.rollout.dry_run import DryRun
 from bluegreen.controller.reconcilers.rollout.expectations import NONE, PUT_OFF_S, Expectations
 from bluegreen.controller.reconcilers.rollout.reconciler import STALE_CACHE_S, Reconciler
-from bluegreen.controller.reconcilers.route_cleanup import ReleasedRoutes
-from bluegreen.controller.reconcilers.service_cleanup import ReleasedService, owner_in
+from bluegreen.controller.reconcilers.route_cleanup import RouteCleanup
+from bluegreen.controller.reconcilers.service_cleanup import ServiceCleanup, owner_in
 from bluegreen.controller.runtime.workqueue import WorkQueue, WorkTiming
 from bluegreen.controller.status.record_condition import has_record
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import Failed
 from bluegreen.errors import BackendError
 
-RELEASED: Final[Mapping[Kind, type[ReleasedService | ReleasedRoutes]]] = {
-    SERVICE: ReleasedService,
-    VIRTUAL_SERVICE: ReleasedRoutes,
+RELEASED: Final[Mapping[Kind, type[ServiceCleanup | RouteCleanup]]] = {
+    SERVICE: ServiceCleanup,
+    VIRTUAL_SERVICE: RouteCleanup,
 }
 """What is released when no Rollout names it any more."""
 RECONCILED: Final = (*ROLLOUTS, ANALYSIS_RUN, *RELEASED)
@@ -73,7 +74,7 @@ STAGGER_S: Final = 0.003
 changes meanwhile does not wait for them."""
 log = logging.getLogger("bluegreen")
 
-AnyReconciler: TypeAlias = Reconciler | DryRun | StandaloneRun | ReleasedService | ReleasedRoutes
+AnyReconciler: TypeAlias = Reconciler | DryRun | StandaloneRun | ServiceCleanup | RouteCleanup
 OnReconciled: TypeAlias = Callable[[ObjectKey, WorkTiming, Exception | None], None]
 
 
@@ -81,14 +82,17 @@ def _ignore(*_: object) -> None:
     """A callback for those who have none."""
 
 
+@deprecated_names.members(minded="managed_objects", following="watching")
 class Controller:
-    """Reconciles the Rollout objects that belong to it. `following` keeps the cache up to date, and `lead` acts.
+    """Reconciles the Rollout objects that belong to it. `watching` keeps the cache up to date, and `lead` acts.
 
     `namespace` "" means all. `workers` is the maximum of concurrent reconciles. With `dry_run` it only logs what it
-    would do. `heard` is called with each event of a rollout's engine, and `turned` after each reconcile, with the error
+    would do. `on_event` is called with each event of a rollout's engine, and `on_reconciled` after each reconcile,
+    with the error
     that ended it.
     """
 
+    @deprecated_names.parameters(heard="on_event", turned="on_reconciled")
     def __init__(
         self,
         opened: Connection,
@@ -97,12 +101,12 @@ class Controller:
         instance: str = "",
         workers: int = WORKERS,
         dry_run: bool = False,
-        heard: OnEvent = _ignore,
-        turned: OnReconciled = _ignore,
+        on_event: OnEvent = _ignore,
+        on_reconciled: OnReconciled = _ignore,
         clock: Clock | None = None,
     ) -> None:
         self._connection, self._instance = opened, instance
-        self._workers, self._on_event, self._on_reconciled = workers, heard, turned
+        self._workers, self._on_event, self._on_reconciled = workers, on_event, on_reconciled
         self._dry_run = dry_run
         self.queue = WorkQueue[ObjectKey]()
         self.leads = False
@@ -119,7 +123,7 @@ class Controller:
         self.argo = ArgoPresence(opened.api, self._rollouts_of_argos_kind, self._clock)
 
     @asynccontextmanager
-    async def following(self) -> AsyncGenerator[None]:
+    async def watching(self) -> AsyncGenerator[None]:
         """Watches the cluster, and keeps what it has in the cache, while the block lasts."""
         async with self._informers:
             for kind in WATCHED:
@@ -134,7 +138,7 @@ class Controller:
         """Whether it still watches the cluster. It does while the API server is away."""
         return self._informers.alive()
 
-    def minded(self, *kinds: Kind) -> Iterator[CachedObject]:
+    def managed_objects(self, *kinds: Kind) -> Iterator[CachedObject]:
         """All objects of these kinds, without Rollouts of other controllers; none while this one does not lead."""
         for informer in [self._informers.of(kind) for kind in kinds] if self.leads else []:
             for one in informer.everywhere():

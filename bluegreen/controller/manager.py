@@ -113,12 +113,12 @@ async def run_manager(options: ManagerOptions) -> None:
     metrics = ControllerMetrics()
     writes = LeaderOnlyWrites(metrics.on_request)
     connection = kubernetes.connection(
-        context=options.context, kubeconfig=options.kubeconfig, qps=options.qps, burst=options.burst, minded=writes
+        context=options.context, kubeconfig=options.kubeconfig, qps=options.qps, burst=options.burst, interceptor=writes
     )
     for_events = connect(
         context=options.context,
         kubeconfig=options.kubeconfig,
-        minded=RequestCounter(metrics.on_request),
+        interceptor=RequestCounter(metrics.on_request),
     )
     async with connection as opened, for_events as api, EventRecorder(api) as recorder:
         observer = ControllerObserver(metrics, recorder)
@@ -128,8 +128,8 @@ async def run_manager(options: ManagerOptions) -> None:
             instance=options.instance,
             workers=options.workers,
             dry_run=options.dry_run,
-            heard=observer.on_event,
-            turned=observer.on_reconciled,
+            on_event=observer.on_event,
+            on_reconciled=observer.on_reconciled,
         )
         server = serve(
             options.metrics_port,
@@ -137,7 +137,7 @@ async def run_manager(options: ManagerOptions) -> None:
             alive=controller.alive,
             metrics=lambda: metrics.page(controller),
         )
-        async with controller.following(), server as port:
+        async with controller.watching(), server as port:
             log.info("metrics and health are served on port %d", port)
             # The first condition takes half a second, while the evaluator makes its tables: no release waits for it.
             asyncio.get_running_loop().run_in_executor(None, compiled("result == 0").evaluate, {"result": 0})

@@ -99,7 +99,7 @@ def terminate(record: Record, revision: RevisionId, by: str, now: datetime, *, g
     memory = next((one for one in record.gates if one.gate == gate), None)
     if memory is None or memory.run is None:
         raise IllegalCommand(f"{gate} has measured nothing of revision {revision}: there is no analysis run to end")
-    if memory.run.phase.over:
+    if memory.run.phase.is_terminal:
         return record
     ended = evolve(memory, run=memory.run.ended(now, f"terminated by {by}"))
     record = evolve(record, gates=tuple(ended if one is memory else one for one in record.gates))

@@ -274,7 +274,7 @@ class Record:
 
     def ended_runs(self, now: datetime, why: str) -> Record:
         """The record with no analysis run in it that still waits for a verdict."""
-        if not any(memory.run and not memory.run.phase.over for memory in self.gates):
+        if not any(memory.run and not memory.run.phase.is_terminal for memory in self.gates):
             return self
         gates = (evolve(one, run=one.run.ended(now, why)) if one.run else one for one in self.gates)
         return evolve(self, gates=tuple(gates))

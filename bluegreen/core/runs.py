@@ -14,6 +14,7 @@ from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import JSON, RevisionId
 
 
+@deprecated_names.members(over="is_terminal")
 class AnalysisPhase(StrEnum):
     """How a measurement, a metric or a run stands, in Argo's words."""
 
@@ -25,12 +26,12 @@ class AnalysisPhase(StrEnum):
     INCONCLUSIVE = "Inconclusive"
 
     @property
-    def over(self) -> bool:
+    def is_terminal(self) -> bool:
         """It will not change any more."""
         return self not in (AnalysisPhase.PENDING, AnalysisPhase.RUNNING)
 
 
-class Came(StrEnum):
+class ResultKind(StrEnum):
     """What a measurement came back with: five things that must never be taken for one another."""
 
     VALUE = "Value"
@@ -50,7 +51,7 @@ class Measurement:
 
     number: int
     phase: AnalysisPhase
-    came: Came
+    came: ResultKind
     why: str
     started_at: datetime
     finished_at: datetime
@@ -95,7 +96,7 @@ class MetricResult:
 
     def stopped(self, phase: AnalysisPhase) -> MetricResult:
         """What became of it once its run is over, as `phase`: what is unfinished then never counts as a success."""
-        if self.phase.over:
+        if self.phase.is_terminal:
             return self
         message = f"{self.name}: stopped, since the run is {phase}"
         return evolve(self, phase=AnalysisPhase.INCONCLUSIVE, half=(), message=message)
@@ -128,7 +129,7 @@ class AnalysisRun:
 
     def ended(self, now: datetime, why: str) -> AnalysisRun:
         """The run, over: one that had no verdict yet never becomes a success by being ended."""
-        if self.phase.over:
+        if self.phase.is_terminal:
             return self
         phase, message = AnalysisPhase.INCONCLUSIVE, f"ended without a verdict: {why}"
         metrics = tuple(one.stopped(phase) for one in self.metrics)

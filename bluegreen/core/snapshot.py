@@ -196,7 +196,7 @@ class Outcome:
 
 
 @frozen
-class Trouble:
+class ActionFailure:
     """An action that the world refused. `permanent`: it will be refused until a person acts, as `error` says.
     `unexpected` is as in `Unobserved`."""
 
@@ -221,7 +221,7 @@ class Snapshot:
     running_since: datetime
     outcomes: tuple[Outcome, ...] = ()
     running: frozenset[Key] = field(default=frozenset())
-    troubles: tuple[Trouble, ...] = ()
+    troubles: tuple[ActionFailure, ...] = ()
 
 
 _TYPES: Final[Mapping[type, Mapping[str, tuple[type, ...]]]] = {

@@ -9,7 +9,7 @@ from typing import assert_never
 from attrs import frozen
 
 from bluegreen.core.actions import Action, Cancel, Ensure, Forget, Measure, Point, Prepare, Retire, RunHook
-from bluegreen.core.snapshot import NOTHING, Trouble
+from bluegreen.core.snapshot import NOTHING, ActionFailure
 from bluegreen.core.spec import Rollout
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import Acted, Acting, Dropped, Failed, Observer
@@ -28,8 +28,8 @@ FIRST_RETRY_S, LAST_RETRY_S = 0.5, 15.0
 
 
 @frozen
-class _Setback:
-    trouble: Trouble
+class _Backoff:
+    trouble: ActionFailure
     times: int
     again_at_s: float
 
@@ -42,17 +42,17 @@ class Actor:
         self._clock = clock
         self._tasks = tasks
         self._emit = emit
-        self._setbacks: dict[str, _Setback] = {}
+        self._setbacks: dict[str, _Backoff] = {}
         self._unexpected = UnexpectedErrors()
 
-    def troubles(self) -> tuple[Trouble, ...]:
+    def troubles(self) -> tuple[ActionFailure, ...]:
         """The actions that failed when they were last tried."""
         return tuple(one.trouble for one in self._setbacks.values())
 
     def again_in_s(self) -> float | None:
         """Seconds until the first of what failed may be tried again; None when nothing failed."""
         times = [one.again_at_s for one in self._setbacks.values()]
-        left_s = min(times) - self._clock.lived_s() if times else 0.0
+        left_s = min(times) - self._clock.uptime_s() if times else 0.0
         if left_s > 0:  # not yet: timers are coarser than clocks, and one that rings too early is set again and again
             left_s = max(left_s, TIMER_S)
         return max(left_s, 0.0) if times else None
@@ -80,11 +80,11 @@ class Actor:
     async def _one(self, rollout: Rollout, action: Action, saved_at_s: float) -> bool:
         what = action_text(action)
         setback = self._setbacks.get(what)
-        age_s = self._clock.lived_s() - saved_at_s
+        age_s = self._clock.uptime_s() - saved_at_s
         if age_s > FRESH_S:
             self._emit(Dropped(action, age_s, "its decision is too old"))
             return True
-        if setback and self._clock.lived_s() < setback.again_at_s:
+        if setback and self._clock.uptime_s() < setback.again_at_s:
             self._emit(Dropped(action, age_s, f"it failed: {setback.trouble.error}"))
             return False
         self._emit(Acting(action))
@@ -101,15 +101,15 @@ class Actor:
         self._emit(Acted(action))
         return False
 
-    def _set_back(self, what: str, action: Action, error: Exception, before: _Setback | None) -> None:
+    def _set_back(self, what: str, action: Action, error: Exception, before: _Backoff | None) -> None:
         self._unexpected.log(what, error)
         times = before.times + 1 if before else 1
         asked = error.retry_after_s if isinstance(error, BackendError) else None
         wait_s = asked if asked is not None else min(FIRST_RETRY_S * 2 ** min(times - 1, 10), LAST_RETRY_S)
         since: datetime = before.trouble.since if before else self._clock.now()
         words, unexpected = error_text(error, _timeout_s(action)), is_unexpected(error)
-        trouble = Trouble(what, words, since, permanent=is_permanent(error), unexpected=unexpected)
-        self._setbacks[what] = _Setback(trouble, times, self._clock.lived_s() + wait_s)
+        trouble = ActionFailure(what, words, since, permanent=is_permanent(error), unexpected=unexpected)
+        self._setbacks[what] = _Backoff(trouble, times, self._clock.uptime_s() + wait_s)
         self._emit(Failed(what, error, wait_s, action))
 
     async def _perform(self, rollout: Rollout, action: Action) -> None:

@@ -6,7 +6,10 @@ import asyncio
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 
+from bluegreen import deprecated_names
 
+
+@deprecated_names.members(lived_s="uptime_s")
 class Clock:
     """Time that neither jumps nor goes back while the process lives.
 
@@ -24,7 +27,7 @@ class Clock:
         """The present moment, in UTC."""
         return self.started_at + timedelta(seconds=self._monotonic() - self._born)
 
-    def lived_s(self) -> float:
+    def uptime_s(self) -> float:
         """Seconds since this clock began."""
         return self._monotonic() - self._born
 

@@ -8,7 +8,7 @@ from attrs import frozen
 
 from bluegreen.core.actions import Ensure
 from bluegreen.core.decide import Decision, decide
-from bluegreen.engine.observation import Look
+from bluegreen.engine.observation import Observation
 
 
 @frozen
@@ -20,7 +20,7 @@ class Draft:
     live look gives the very same decision.
     """
 
-    look: Look
+    look: Observation
     decision: Decision
     now: datetime
 
@@ -29,6 +29,6 @@ class Draft:
         """Whether it does more than add replicas."""
         return not all(isinstance(one, Ensure) for one in self.decision.actions)
 
-    def is_confirmed_by(self, live: Look) -> bool:
+    def is_confirmed_by(self, live: Observation) -> bool:
         """Whether this look, of the same record, gives the same decision."""
         return decide(live.rollout, live.stored.record, live.snapshot, self.now) == self.decision

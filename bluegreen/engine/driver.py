@@ -22,17 +22,17 @@ from bluegreen.engine.events import (
     Event,
     Failed,
     Finished,
-    Looked,
     Observer,
     Resting,
     Saved,
     SaveLost,
+    SnapshotTaken,
     Transition,
 )
-from bluegreen.engine.observation import LOOK_TIMEOUT_S, Look, Looker
-from bluegreen.engine.rest import rest, watched
+from bluegreen.engine.observation import LOOK_TIMEOUT_S, Observation, WorldReader
 from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
+from bluegreen.engine.waiting import wait_for_change, watched
 from bluegreen.errors import RecordConflict, RecordError, error_text
 from bluegreen.ports import Backend
 
@@ -53,7 +53,7 @@ class Step:
     `contended`: it was saved over what somebody else had saved since the last save of this engine.
     """
 
-    look: Look
+    look: Observation
     decision: Decision
     again_s: float | None = None
     contended: bool = False
@@ -104,9 +104,9 @@ class Driver:
         self.clock = clock
         self.last: Step | None = None
         self.failure: Exception | None = None
-        self.trouble = ""
+        self.last_error = ""
         self.tasks = Tasks(backend, clock, self._task_finished)
-        self.looker = Looker(rollout, backend, clock, self.tasks)
+        self.looker = WorldReader(rollout, backend, clock, self.tasks)
         self._actor = Actor(backend, clock, self.tasks, self.emit)
         self._observers = tuple(observers)
         self._unexpected = UnexpectedErrors()
@@ -135,14 +135,14 @@ class Driver:
         number = self.begun
         look = draft.look if draft else await self.looker.look(self._actor.troubles())
         now, before = self.clock.now(), look.stored.record
-        self.emit(Looked(before, look.snapshot, now, look.rollout))
+        self.emit(SnapshotTaken(before, look.snapshot, now, look.rollout))
         decision = draft.decision if draft else decide(look.rollout, before, look.snapshot, now)
         if any(isinstance(one, Measure | RunHook) for one in decision.actions):
             self.tasks.require_home()
         for what, error in decision.errors:
             self._unexpected.log(what, error)
         self.emit(Decided(decision, now))
-        saved_at_s = self.clock.lived_s()
+        saved_at_s = self.clock.uptime_s()
         saves = decision.record is not before or look.stored.rollout is None or look.stored.unsaved
         contended = saves and self._version not in (None, look.stored.version)
         checking = asyncio.create_task(self._confirm(draft)) if draft and draft.needs_live_look else None
@@ -164,7 +164,7 @@ class Driver:
     async def _confirm(self, draft: Draft) -> bool:
         return draft.is_confirmed_by(await self.looker.look_with(draft.look.stored, self._actor.troubles()))
 
-    async def _save(self, look: Look, decision: Decision) -> None:
+    async def _save(self, look: Observation, decision: Decision) -> None:
         try:
             version = await self.backend.records.save(decision.record, look.rollout, if_version=look.stored.version)
         except RecordConflict as lost:
@@ -188,16 +188,16 @@ class Driver:
             watching = False
             try:
                 step = await self.step()
-                self.trouble = ""
+                self.last_error = ""
                 setbacks = setbacks + 1 if step.again_s == 0.0 or step.contended else 0
                 watching = step.saw_all and setbacks < 2  # two that undo each other's saves would never rest
                 wait_s = self._wait_s(step)
             except RecordConflict:
                 setbacks, wait_s = setbacks + 1, 0.0
-                if self._quarrels():
+                if self._is_contended():
                     wait_s = POLL_BUSY_S
             except Exception as error:
-                self.trouble = error_text(error, LOOK_TIMEOUT_S)
+                self.last_error = error_text(error, LOOK_TIMEOUT_S)
                 self._unexpected.log("a look, or the decision on it,", error)
                 setbacks += 1
                 wait_s = min(0.25 * 2 ** min(setbacks, 10), POLL_SETTLED_S)
@@ -207,11 +207,11 @@ class Driver:
                 wait_s = max(wait_s, min(0.01 * 2 ** min(setbacks, 10), 1.0))
             self.emit(Resting(self.clock.now() + timedelta(seconds=wait_s)))
             if not self._stopping:
-                await rest(self.backend if watching else None, self.wake, wait_s)
+                await wait_for_change(self.backend if watching else None, self.wake, wait_s)
 
-    def _quarrels(self) -> bool:
+    def _is_contended(self) -> bool:
         """Too many saves were lost within the last second for anything but two engines that undo each other's work."""
-        now_s = self.clock.lived_s()
+        now_s = self.clock.uptime_s()
         self._lost_at_s = [*(at_s for at_s in self._lost_at_s if now_s - at_s < 1.0), now_s]
         return len(self._lost_at_s) > LOST_MAX
 

@@ -9,6 +9,7 @@ from difflib import get_close_matches
 from types import TracebackType
 from typing import Any, Self, TypeVar, overload
 
+from bluegreen import deprecated_names
 from bluegreen.core import commands
 from bluegreen.core.decide.gates import gates_of
 from bluegreen.core.gates import PROMOTION, Stage
@@ -33,6 +34,7 @@ PEEK_S = 0.2
 """How often a rollout that somebody else drives is looked up."""
 
 
+@deprecated_names.members(trouble="last_error")
 class Engine:
     """Drives one rollout through a backend.
 
@@ -278,13 +280,13 @@ class Engine:
         if phase is None and not self._driven:
             return "it is not recorded yet, and nobody seems to drive it: this engine does inside `async with engine:`"
         name, message = type(phase).__name__ if phase else "not recorded yet", phase.message if phase else ""
-        trouble = f"; the last look failed: {self.trouble}" if self.trouble else ""
+        trouble = f"; the last look failed: {self.last_error}" if self.last_error else ""
         return f"it is {name}" + (f": {message}" if message else "") + trouble
 
     @property
-    def trouble(self) -> str:
+    def last_error(self) -> str:
         """Why the last look or decision of this engine failed; empty when it went well."""
-        return self._driver.trouble
+        return self._driver.last_error
 
     async def _peek(self) -> tuple[Record | None, RevisionId | None]:
         """The record, and the declared revision: from the last step, or looked up when somebody else drives."""

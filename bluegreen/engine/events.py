@@ -17,7 +17,7 @@ from bluegreen.core.spec import Rollout
 
 
 @frozen
-class Looked:
+class SnapshotTaken:
     """The record was loaded, and then the world was looked at. `rollout` is the one that counts in this look."""
 
     record: Record | None
@@ -106,7 +106,7 @@ class Resting:
 
 
 Event: TypeAlias = (
-    Looked | Decided | Saved | SaveLost | Acting | Acted | Dropped | Failed | Finished | Transition | Resting
+    SnapshotTaken | Decided | Saved | SaveLost | Acting | Acted | Dropped | Failed | Finished | Transition | Resting
 )
 
 Observer: TypeAlias = Callable[[Event], None]

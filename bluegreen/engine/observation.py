@@ -10,11 +10,11 @@ from typing import TypeVar
 from attrs import frozen
 
 from bluegreen.core.snapshot import (
+    ActionFailure,
     LayerSeen,
     Observed,
     RouterState,
     Snapshot,
-    Trouble,
     Unobserved,
     WorkloadsState,
     check_types,
@@ -33,7 +33,7 @@ LOOK_TIMEOUT_S = 5.0
 
 
 @frozen
-class Look:
+class Observation:
     """What one look found: the record as stored, the rollout that counts, and the world."""
 
     stored: Stored
@@ -41,7 +41,7 @@ class Look:
     snapshot: Snapshot
 
 
-class Looker:
+class WorldReader:
     """Looks at one rollout's world, and remembers since when a part of it could not be seen."""
 
     def __init__(self, rollout: Rollout, backend: Backend, clock: Clock, tasks: Tasks) -> None:
@@ -52,14 +52,14 @@ class Looker:
         self._blind: dict[str, Unobserved] = {}
         self._unexpected = UnexpectedErrors()
 
-    async def look(self, troubles: tuple[Trouble, ...] = ()) -> Look:
+    async def look(self, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
         """Loads the record, and only then reads the world: a write saved later than the record is never mistaken.
 
         Raises what loading the record raises; a part of the world that cannot be read is `Unobserved` instead.
         """
         return await self.look_with(await self._backend.records.load(), troubles)
 
-    async def look_with(self, stored: Stored, troubles: tuple[Trouble, ...] = ()) -> Look:
+    async def look_with(self, stored: Stored, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
         """Reads the world, for a record that was loaded before."""
         rollout = stored.rollout or self.rollout
         outcomes, running = self._tasks.outcomes(), self._tasks.running()
@@ -72,7 +72,7 @@ class Looker:
         snapshot = Snapshot(
             workloads, layers, self._clock.started_at, outcomes=outcomes, running=running, troubles=troubles
         )
-        return Look(stored, rollout, snapshot)
+        return Observation(stored, rollout, snapshot)
 
     async def _see(self, what: str, reading: Callable[[], Awaitable[T]], due: type[T]) -> Observed[T] | Unobserved:
         started_at: datetime = self._clock.now()

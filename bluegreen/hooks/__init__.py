@@ -35,7 +35,7 @@ from bluegreen.hooks.command import CommandHooks
 from bluegreen.hooks.webhook import WebhookHooks
 from bluegreen.ports import Hooks
 
-__all__ = ["HooksByKind", "LocalHooks", "beside", "connect"]
+__all__ = ["HooksByKind", "LocalHooks", "connect", "with_webhooks"]
 
 
 class HooksByKind:
@@ -84,7 +84,7 @@ class LocalHooks(HooksByKind):
 
 
 @asynccontextmanager
-async def beside(kind: str, others: Hooks) -> AsyncGenerator[HooksByKind]:
+async def with_webhooks(kind: str, others: Hooks) -> AsyncGenerator[HooksByKind]:
     """Webhooks beside hooks of another kind (the Jobs of a cluster, for instance), closed at the end of the block."""
     steps = HooksByKind({kind: others, "webhook": WebhookHooks()})
     try:

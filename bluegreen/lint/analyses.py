@@ -8,7 +8,7 @@ from typing import Final
 
 from bluegreen.core.spec import Analysis, Metric
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
-from bluegreen.lint.ingress_paths import ways_to
+from bluegreen.lint.ingress_paths import paths_to
 from bluegreen.lint.part import Part
 from bluegreen.lint.rule import Hit
 from bluegreen.lint.surroundings import Surroundings
@@ -52,7 +52,7 @@ def nobody_asks(around: Surroundings) -> Iterator[Hit]:
     known = around.complete and preview in [one.name for one in rollout.services]
     mirrored = any(router.options.get("mirror") for router in rollout.policy.routers)
     counted = metrics and all(one.provider in _STORES and _REQUESTS.search(str(one.query)) for one in metrics)
-    if counted and known and not mirrored and not ways_to(around, preview):
+    if counted and known and not mirrored and not paths_to(around, preview):
         yield Hit(Part(None, ("spec", "strategy", "blueGreen", PRE_ANALYSIS)), {"metric": metrics[0].name})
 
 

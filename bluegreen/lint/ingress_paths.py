@@ -31,7 +31,7 @@ _WEIGHTLESS: Final = 0
 
 
 @frozen(eq=False)
-class Way:
+class IngressPath:
     """A place where an object leads requests to a Service of the rollout's namespace.
 
     `outside`: requests from outside the cluster take it. `guarded`: the object asks who somebody is, or lets few in.
@@ -48,7 +48,7 @@ class Way:
     reads: bool = False
 
 
-def ways_to(around: Surroundings, *services: str) -> list[Way]:
+def paths_to(around: Surroundings, *services: str) -> list[IngressPath]:
     """All ways to these Services among the objects."""
     wanted = set(filter(None, services))
     found = (way for kind, read in _READERS.items() for one in around.of_kind(kind) for way in read(one, around))
@@ -70,14 +70,16 @@ def _is_of_aws(one: Part, annotations: Mapping[str, str], classes: Iterable[str]
     return "alb" in classes or kind in _OF_AWS or one.at("spec", "loadBalancerClass").text == "service.k8s.aws/nlb"
 
 
-def _service(one: Part, around: Surroundings) -> Iterator[Way]:
+def _service(one: Part, around: Surroundings) -> Iterator[IngressPath]:
     spec, name = one.at("spec"), name_of(one)
     opened = spec.at("type").text in ("LoadBalancer", "NodePort") or bool(spec.at("externalIPs").value)
     if opened and around.namespace_of(one) == around.rollout.namespace:
-        yield Way(spec.at("type"), name, guarded=is_guarded(one) or bool(spec.at("loadBalancerSourceRanges").value))
+        yield IngressPath(
+            spec.at("type"), name, guarded=is_guarded(one) or bool(spec.at("loadBalancerSourceRanges").value)
+        )
 
 
-def _ingress(one: Part, around: Surroundings) -> Iterator[Way]:
+def _ingress(one: Part, around: Surroundings) -> Iterator[IngressPath]:
     if around.namespace_of(one) != around.rollout.namespace:
         return
     spec, annotations = one.at("spec"), dict(one.at("metadata", "annotations").fields())
@@ -88,14 +90,14 @@ def _ingress(one: Part, around: Surroundings) -> Iterator[Way]:
     for backend in backends:
         for at in (backend.at("service", "name"), backend.at("serviceName")):
             if at.text:
-                yield Way(at, at.text, guarded=is_guarded(one), header=header)
+                yield IngressPath(at, at.text, guarded=is_guarded(one), header=header)
     for key, value in annotations.items():
         if key.endswith("/mirror-target"):
             host = value.text.partition("://")[2].partition("/")[0].partition(":")[0]
-            yield Way(value, around.service(host), copies=True)
+            yield IngressPath(value, around.service(host), copies=True)
 
 
-def _gateway_route(one: Part, around: Surroundings) -> Iterator[Way]:
+def _gateway_route(one: Part, around: Surroundings) -> Iterator[IngressPath]:
     """A route of the Gateway API. One whose parents are Services is for the requests within a mesh."""
     spec, namespace = one.at("spec"), around.namespace_of(one)
     parents = [each.at("name").text for each in spec.at("parentRefs").items() if each.at("kind").text != "Service"]
@@ -106,7 +108,7 @@ def _gateway_route(one: Part, around: Surroundings) -> Iterator[Way]:
         header = bool(matches) and all(match.at("headers").value for match in matches)
         reads = bool(matches) and all(match.at("method").text in _READS for match in matches)
         guarded = kept or any(each.at("type").text == "ExternalAuth" for each in filters)
-        way = Way(rule, "", outside, guarded, header)
+        way = IngressPath(rule, "", outside, guarded, header)
         for backend in rule.at("backendRefs").items():
             if backend.at("weight").number != _WEIGHTLESS:
                 service = _referred(backend, around, namespace)
@@ -115,7 +117,7 @@ def _gateway_route(one: Part, around: Surroundings) -> Iterator[Way]:
             filters += backend.at("filters").items()
         for each in filters:
             if target := _referred(each.at("requestMirror", "backendRef"), around, namespace):
-                yield Way(each, target, outside, copies=True, reads=reads)
+                yield IngressPath(each, target, outside, copies=True, reads=reads)
 
 
 def _referred(reference: Part, around: Surroundings, namespace: str) -> str:
@@ -125,7 +127,7 @@ def _referred(reference: Part, around: Surroundings, namespace: str) -> str:
     return reference.at("name").text if plain else ""
 
 
-def _virtual_service(one: Part, around: Surroundings) -> Iterator[Way]:
+def _virtual_service(one: Part, around: Surroundings) -> Iterator[IngressPath]:
     """Istio's. Without gateways, or with `mesh` alone, it is for the requests within the mesh. A route that the policy
     names as a preview's leads to the preview, whatever its host is."""
     spec, namespace = one.at("spec"), around.namespace_of(one)
@@ -141,10 +143,12 @@ def _virtual_service(one: Part, around: Surroundings) -> Iterator[Way]:
                 if to.at("weight").number != _WEIGHTLESS:
                     service = around.service(to.at("destination", "host").text, namespace)
                     service = around.rollout.strategy.preview_service if route.at("name").text in previews else service
-                    yield Way(to, service, bool(gateways), guarded, header)
+                    yield IngressPath(to, service, bool(gateways), guarded, header)
             mirrors = (route.at("mirror"), *(each.at("destination") for each in route.at("mirrors").items()))
             for at in mirrors:
-                yield Way(at, around.service(at.at("host").text, namespace), bool(gateways), copies=True, reads=reads)
+                yield IngressPath(
+                    at, around.service(at.at("host").text, namespace), bool(gateways), copies=True, reads=reads
+                )
 
 
 def _preview_routes(one: Part, around: Surroundings) -> set[str]:
@@ -158,15 +162,15 @@ def _preview_routes(one: Part, around: Surroundings) -> set[str]:
     return found - {""}
 
 
-def _traefik(one: Part, around: Surroundings) -> Iterator[Way]:
+def _traefik(one: Part, around: Surroundings) -> Iterator[IngressPath]:
     namespace = around.namespace_of(one)
     for route in one.at("spec", "routes").items():
         guarded, header = bool(route.at("middlewares").value), bool(_HEADER.search(route.at("match").text))
         for at in route.at("services").items():
-            yield Way(at, _referred(at, around, namespace), guarded=guarded, header=header)
+            yield IngressPath(at, _referred(at, around, namespace), guarded=guarded, header=header)
 
 
-def _contour(one: Part, around: Surroundings) -> Iterator[Way]:
+def _contour(one: Part, around: Surroundings) -> Iterator[IngressPath]:
     spec, namespace = one.at("spec"), around.namespace_of(one)
     host = spec.at("virtualhost")
     guarded = any(host.at(*key).value for key in (("authorization",), ("jwtProviders",), ("tls", "clientValidation")))
@@ -175,18 +179,18 @@ def _contour(one: Part, around: Surroundings) -> Iterator[Way]:
         for at in route.at("services").items():
             if at.at("weight").number != _WEIGHTLESS or at.at("mirror").value is True:
                 copies = at.at("mirror").value is True
-                yield Way(at, _referred(at, around, namespace), guarded=guarded, header=header, copies=copies)
+                yield IngressPath(at, _referred(at, around, namespace), guarded=guarded, header=header, copies=copies)
 
 
-def _openshift(one: Part, around: Surroundings) -> Iterator[Way]:
+def _openshift(one: Part, around: Surroundings) -> Iterator[IngressPath]:
     spec, namespace = one.at("spec"), around.namespace_of(one)
     backends: Iterable[Part] = (spec.at("to"), *spec.at("alternateBackends").items())
     for at in backends:
         if at.at("weight").number != _WEIGHTLESS:
-            yield Way(at, _referred(at, around, namespace), guarded=is_guarded(one))
+            yield IngressPath(at, _referred(at, around, namespace), guarded=is_guarded(one))
 
 
-_READERS: Final[Mapping[str, Callable[[Part, Surroundings], Iterator[Way]]]] = {
+_READERS: Final[Mapping[str, Callable[[Part, Surroundings], Iterator[IngressPath]]]] = {
     "Service": _service,
     "Ingress": _ingress,
     **dict.fromkeys(("HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute"), _gateway_route),

@@ -6,7 +6,7 @@ import json
 from collections.abc import Iterator
 from typing import Final
 
-from bluegreen.lint.ingress_paths import ways_to
+from bluegreen.lint.ingress_paths import paths_to
 from bluegreen.lint.part import Part
 from bluegreen.lint.rule import Hit
 from bluegreen.lint.surroundings import Surroundings, name_of
@@ -41,7 +41,7 @@ def ip_targets(around: Surroundings) -> Iterator[Hit]:
 
 def _of_ingresses(around: Surroundings, active: str, by_service: bool) -> Iterator[Part]:
     """Ingresses of the AWS Load Balancer Controller; whether the pods are its targets may be said by the Service."""
-    leading = {id(way.at.owner): Part(way.at.owner, (), way.at.owner) for way in ways_to(around, active)}
+    leading = {id(way.at.owner): Part(way.at.owner, (), way.at.owner) for way in paths_to(around, active)}
     for one in leading.values():
         annotations, kind = one.at("metadata", "annotations"), one.at("kind").text
         said = annotations.at(_ALB_TYPE)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from bluegreen.lint.ingress_paths import Way, ways_to
+from bluegreen.lint.ingress_paths import IngressPath, paths_to
 from bluegreen.lint.part import Part
 from bluegreen.lint.rule import Hit
 from bluegreen.lint.surroundings import Surroundings, name_of
@@ -80,7 +80,7 @@ def sticky(around: Surroundings) -> Iterator[Hit]:
             if one.at("spec", "sessionAffinity").text == "ClientIP":
                 yield _hit(one.at("spec", "sessionAffinity"))
             yield from map(_hit, _sticky_annotations(one))
-    leading = {id(way.at.owner): way for way in ways_to(around, active) if not way.copies}
+    leading = {id(way.at.owner): way for way in paths_to(around, active) if not way.copies}
     for way in leading.values():
         one = Part(way.at.owner, (), way.at.owner)
         if _kind(one) != "Service":
@@ -114,10 +114,10 @@ def _slots(around: Surroundings) -> Iterator[Part]:
     return (one for one in around.beside("Service") if name_of(one) in names)
 
 
-def _ways_to_preview(around: Surroundings) -> list[Way]:
+def _ways_to_preview(around: Surroundings) -> list[IngressPath]:
     """One for each object and kind of way: a person changes the object, and not each of its paths."""
-    found = dict[object, Way]()
-    for way in ways_to(around, around.rollout.strategy.preview_service):
+    found = dict[object, IngressPath]()
+    for way in paths_to(around, around.rollout.strategy.preview_service):
         found.setdefault((id(way.at.owner), way.header, way.copies, way.guarded), way)
     return list(found.values())
 

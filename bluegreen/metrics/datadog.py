@@ -85,7 +85,7 @@ class Datadog(HttpProvider):
 
     async def answer(self, request: HttpRequest, access: Access) -> Reply:
         """As every provider's; Datadog says in a header of its own in how many seconds a limit is reset."""
-        reply = await self._http.ask(request, access)
+        reply = await self._http.request(request, access)
         if reply.ok:
             return reply
         if reply.status == 429 and (reset := reply.headers.get("X-RateLimit-Reset")):
@@ -242,7 +242,7 @@ def _parse_v2(reply: Reply) -> float | NoData | Reading:
 
 def _failure(reply: Reply, error: object) -> BackendError:
     """What an answer of 200 says went wrong."""
-    return BackendError(f"{reply.place} could not answer: {reply.words(str(error))}")
+    return BackendError(f"{reply.place} could not answer: {reply.excerpt(str(error))}")
 
 
 def _tags(values: Iterable[Any]) -> str:

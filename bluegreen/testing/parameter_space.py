@@ -104,7 +104,7 @@ WRITES: Final = (
 READS: Final = ("records load", "workloads observe", "observe")
 CALLS: Final = (*WRITES, *WRITES, *READS, "measure", "hooks start", "hooks poll")
 """The calls of the ports, by words in their names; those that change something come more often."""
-EVENTS: Final = ("Saved", "Saved", "Decided", "Looked", "Acting", "Acted", "Resting", "Transition")
+EVENTS: Final = ("Saved", "Saved", "Decided", "SnapshotTaken", "Acting", "Acted", "Resting", "Transition")
 """What an engine reports of itself, and may die after."""
 
 Fault: TypeAlias = tuple[type[Any], Choices]

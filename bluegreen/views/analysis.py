@@ -63,9 +63,9 @@ def runs_in(record: Record) -> tuple[AnalysisRun, ...]:
 
 def as_it_ended(run: AnalysisRun) -> AnalysisRun:
     """The run, with no metric that is still running once the run is over: it ended with it."""
-    if not run.phase.over:
+    if not run.phase.is_terminal:
         return run
-    metrics = (one if one.phase.over else attrs.evolve(one, phase=run.phase) for one in run.metrics)
+    metrics = (one if one.phase.is_terminal else attrs.evolve(one, phase=run.phase) for one in run.metrics)
     return attrs.evolve(run, metrics=tuple(metrics))
 
 

@@ -73,7 +73,7 @@ class MemoryRollout(RolloutHandle):
     async def connect(self, rollout: Rollout) -> AsyncGenerator[Backend]:
         """To look, and to save commands."""
         self._machine.worlds.setdefault(self.plain, memory.World(rollout, ready_after_s=3))
-        yield memory.over(self.world)
+        yield memory.backend_for(self.world)
 
     @asynccontextmanager
     async def connect_as_driver(self, rollout: Rollout) -> AsyncGenerator[Backend]:

@@ -44,7 +44,7 @@ async def driven(
 ) -> tuple[Exit | None, float]:
     """Drives until the watch ends it: with what code, and how many seconds it took."""
     watch = ProgressObserver(Screen(), Goal(until), wanted)
-    engine = Engine(wanted, memory.over(world, hooks=hooks), observers=[watch])
+    engine = Engine(wanted, memory.backend_for(world, hooks=hooks), observers=[watch])
     await engine.apply(wanted)
     began = world.time()
     async with engine:
@@ -119,7 +119,7 @@ def test_no_release_is_said_to_wait_for_a_person_while_its_traffic_cannot_be_see
         await driven(world, rollout(MANUAL, "shop:v2"), Until.HEALTHY)
         world.blind("layer service", "the proxy is down")
         watch = ProgressObserver(Screen(), Goal(Until.HEALTHY), rollout(MANUAL, "shop:v2"))
-        async with Engine(rollout(MANUAL, "shop:v2"), memory.over(world), observers=[watch]):
+        async with Engine(rollout(MANUAL, "shop:v2"), memory.backend_for(world), observers=[watch]):
             await asyncio.sleep(100)
             assert not watch.ended.done()
             assert "cannot look at layer service: " in watch.ending.why
@@ -182,7 +182,7 @@ def test_after_an_abort_it_goes_on_until_traffic_is_back_and_the_bad_revision_go
         await driven(world, rollout(AUTOMATIC), Until.RETIRED)
         bad = rollout(AUTOMATIC, "shop:v2")
         await driven(world, bad, Until.PROMOTED)
-        await Engine(bad, memory.over(world)).abort(memory.revision_of(bad.template), by="ann")
+        await Engine(bad, memory.backend_for(world)).abort(memory.revision_of(bad.template), by="ann")
         return (*await driven(world, bad, Until.RETIRED), world)
 
     code, took_s, world = run(main())
@@ -219,7 +219,7 @@ class Handle:
     @asynccontextmanager
     async def connect_as_driver(self, wanted: Rollout) -> AsyncGenerator[Backend]:
         """The backend; the lock is held for as long as the block lasts."""
-        yield memory.over(self.world)
+        yield memory.backend_for(self.world)
         parting, self.parting = self.parting, None
         if parting is not None:
             await parting()
@@ -243,7 +243,7 @@ def test_what_is_asked_while_a_driver_leaves_is_not_lost() -> None:
     async def main() -> tuple[memory.World, Ending]:
         first, second = rollout(AUTOMATIC), rollout(AUTOMATIC, "shop:v2")
         world = memory.World(first)
-        handle = Handle(world, lambda: Engine(first, memory.over(world)).apply(second))
+        handle = Handle(world, lambda: Engine(first, memory.backend_for(world)).apply(second))
 
         async def declare(engine: Engine) -> Goal:
             return Goal(Until.RETIRED, await engine.apply(first))
@@ -261,11 +261,11 @@ async def asked_before_it_begins(held_by: int | None) -> bool:
     first, second = rollout(AUTOMATIC), rollout(AUTOMATIC, "shop:v2")
     world = memory.World(first)
     await driven(world, first, Until.RETIRED)
-    engine = Engine(second, memory.over(world))
+    engine = Engine(second, memory.backend_for(world))
     declared = await engine.apply(second)
     asking = asyncio.create_task(current_revision(cast(RolloutHandle, Handle(world, held_by=held_by)), engine))
     await asyncio.sleep(1)
-    async with Engine(second, memory.over(world)):
+    async with Engine(second, memory.backend_for(world)):
         return await asking == declared
 
 
@@ -283,7 +283,7 @@ def test_a_moved_service_asks_for_another_connection() -> None:
         first = rollout(AUTOMATIC)
         world = memory.World(first)
         watch = ProgressObserver(Screen(), None, evolve(first, strategy=evolve(AUTOMATIC, preview_service="elsewhere")))
-        async with Engine(first, memory.over(world), observers=[watch]):
+        async with Engine(first, memory.backend_for(world), observers=[watch]):
             return await watch.ended
 
     assert run(main()) is None

@@ -26,7 +26,7 @@ from typing import Final
 import yaml
 from attrs import evolve, frozen
 
-from bluegreen.controller.install import ours
+from bluegreen.controller.install import bluegreen_crds
 from tests.cluster.cluster import Cluster
 from tests.cluster.network import Network
 from tests.cluster.node.pod import PREFIX
@@ -97,7 +97,7 @@ def main() -> int:
     program, folder = build(), Path(mkdtemp(prefix="argo-tests-"))
     place = Path(os.environ["BLUEGREEN_CLUSTER"])
     cluster = Cluster(place, Network(place / "network"))
-    cluster.define(ours())
+    cluster.define(bluegreen_crds())
     shape_pods(cluster)
     (access := folder / "controller.kubeconfig").write_text(account(cluster, f"argo-tests-{token_hex(3)}"))
     with Processes(cluster.network, folder) as processes, ThreadPoolExecutor(AT_ONCE) as threads:

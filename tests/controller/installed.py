@@ -18,7 +18,7 @@ from attrs import frozen
 from click.testing import CliRunner
 
 from bluegreen.cli.program import program
-from bluegreen.controller.install import argos, ours
+from bluegreen.controller.install import argo_crds, bluegreen_crds
 from tests.cluster.control_plane import ControlPlane, control_plane
 from tests.cluster.network import new_network
 from tests.cluster.programs import find
@@ -147,6 +147,6 @@ def installed() -> Generator[Kubectl]:
         kubectl("label", "namespace", "bluegreen", "pod-security.kubernetes.io/enforce=restricted")
         for command in typed("Install")[:3]:
             kubectl.shell(command)
-        kinds = [one["metadata"]["name"] for one in (*argos(), *ours())]
+        kinds = [one["metadata"]["name"] for one in (*argo_crds(), *bluegreen_crds())]
         kubectl("wait", "crd", *kinds, "--for=condition=Established", "--timeout=100s")
         yield kubectl

@@ -36,8 +36,8 @@ async def allow(world: World, *, runs: bool = True) -> None:
 async def minded(cluster: Cluster, world: World) -> AsyncGenerator[None]:
     """The user's controller for this namespace, while the block lasts. It ends as one that loses the lead."""
     async with kubernetes.connection(kubeconfig=str(cluster.kubeconfig_of(USER)), qps=500) as opened:
-        controller = Controller(opened, namespace=world.namespace, heard=lambda *_: None)
-        async with controller.following():
+        controller = Controller(opened, namespace=world.namespace, on_event=lambda *_: None)
+        async with controller.watching():
             leading = asyncio.create_task(controller.lead())
             try:
                 yield

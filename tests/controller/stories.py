@@ -23,7 +23,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     Kind,
     Object,
 )
-from bluegreen.backends.memory import World, over
+from bluegreen.backends.memory import World, backend_for
 from bluegreen.controller.manager import ControllerObserver
 from bluegreen.controller.observability.metrics import ControllerMetrics
 from bluegreen.controller.observability.rollout_events import RolloutEvent, RolloutTracker
@@ -134,7 +134,7 @@ def played(start: Rollout, play: Play, rate: Any = 0.01) -> Heard:
     heard, world = Heard(), World(start, ready_after_s=2)
 
     async def run() -> None:
-        backend = over(world, metrics={"numbers": Errors(rate)})
+        backend = backend_for(world, metrics={"numbers": Errors(rate)})
         async with Engine(start, backend, observers=[heard]) as engine:
             await engine.wait_for(Healthy)
             heard.said.clear()

@@ -16,7 +16,7 @@ import pytest
 
 from bluegreen.backends.kubernetes.client.api import Api, connect
 from bluegreen.backends.kubernetes.client.kinds import SERVICE
-from bluegreen.controller.install import ours
+from bluegreen.controller.install import bluegreen_crds
 from bluegreen.errors import BackendError
 from tests.backends.kubernetes.witness import Witness, witness
 from tests.cluster.control_plane import ControlPlane
@@ -86,7 +86,7 @@ async def drill(cluster: ControlPlane) -> AsyncGenerator[tuple[Shop, Controllers
         on_path("faketime", "faketime")
     controllers = Controllers(cluster)
     cluster.ask("POST", "/api/v1/namespaces", f"{{metadata: {{name: {NAMESPACE}}}}}")
-    cluster.define(ours())
+    cluster.define(bluegreen_crds())
     async with (
         connect(kubeconfig=str(cluster.kubeconfig), qps=2000, burst=2000) as api,
         witness(cluster.kubeconfig, NAMESPACE) as seen,

@@ -67,8 +67,8 @@ class DeafApi(SimulatedApi):
 async def leading(api: SimulatedApi) -> AsyncGenerator[None]:
     """A controller that leads, while the block lasts."""
     async with Informers(api) as caches:
-        controller = Controller(Connection(api, caches), heard=lambda *_: None)
-        async with controller.following():
+        controller = Controller(Connection(api, caches), on_event=lambda *_: None)
+        async with controller.watching():
             working = asyncio.create_task(controller.lead())
             yield
             working.cancel()

@@ -31,7 +31,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     Kind,
     Object,
 )
-from bluegreen.controller.install import ours
+from bluegreen.controller.install import bluegreen_crds
 from bluegreen.controller.install.rbac import controller_rules
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from tests.cluster.cluster import Cluster
@@ -68,7 +68,7 @@ class Minding:
 @pytest.fixture(scope="session")
 def access(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The kubeconfig of an account with the rights that the controller says it needs; our kinds are there, too."""
-    cluster.define(ours())
+    cluster.define(bluegreen_crds())
     path = tmp_path_factory.mktemp("access") / "kubeconfig"
     path.write_text(account(cluster, f"test-{uuid4().hex[:8]}"))
     return path

@@ -20,6 +20,7 @@ from bluegreen.core.record import Record
 from bluegreen.core.snapshot import (
     EVERYTHING,
     NOTHING,
+    ActionFailure,
     Foreign,
     LayerSeen,
     Observed,
@@ -30,12 +31,11 @@ from bluegreen.core.snapshot import (
     Slot,
     Snapshot,
     Target,
-    Trouble,
     Unobserved,
     WorkloadsState,
 )
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.engine.events import Looked
+from bluegreen.engine.events import SnapshotTaken
 from bluegreen.errors import CommandError
 from bluegreen.testing import invariants
 from bluegreen.testing.invariants.determinism import same_record
@@ -162,10 +162,10 @@ def lived(declared: Rollout, life: Sequence[Look]) -> list[Turn]:
             tuple(LayerSeen(one.name, part) for one, part in zip(declared.policy.routers, look.layers, strict=True)),
             born,
             outcomes=tuple(outcome(key, look.outcome) for key in record.asked[:1]) if record else (),
-            troubles=(Trouble("ensure", "refused", now, permanent=True),) if look.trouble else (),
+            troubles=(ActionFailure("ensure", "refused", now, permanent=True),) if look.trouble else (),
         )
         decision = decide(declared, record, snapshot, now)
-        turns.append(Turn(number, float(number), "A", Looked(record, snapshot, now, declared), decision))
+        turns.append(Turn(number, float(number), "A", SnapshotTaken(record, snapshot, now, declared), decision))
         record = decision.record
     return turns
 

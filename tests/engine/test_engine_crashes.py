@@ -8,7 +8,7 @@ import pytest
 from bluegreen import Healthy
 from bluegreen.backends.memory import World
 from bluegreen.core.snapshot import NOTHING
-from bluegreen.engine.events import Acted, Acting, Decided, Event, Looked, Saved, SaveLost
+from bluegreen.engine.events import Acted, Acting, Decided, Event, Saved, SaveLost, SnapshotTaken
 from bluegreen.errors import RecordConflict
 from tests.support.engines import Told, driving, engine_on, virtual
 from tests.support.worlds import V1, V2, rollout
@@ -137,7 +137,7 @@ def test_ended_at_any_await_it_leaves_a_world_that_another_engine_finishes_from(
         main()
 
 
-@pytest.mark.parametrize("moment", [Looked, Decided, Saved, Acting, Acted])
+@pytest.mark.parametrize("moment", [SnapshotTaken, Decided, Saved, Acting, Acted])
 def test_killed_between_look_decide_save_and_act_it_ends_as_if_nothing_had_happened(moment: type[Event]) -> None:
     for number in range(12):
 

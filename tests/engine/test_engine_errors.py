@@ -10,7 +10,7 @@ from bluegreen.backends.memory import World
 from bluegreen.core.actions import Ensure
 from bluegreen.core.record import Reason
 from bluegreen.core.snapshot import NOTHING, Unobserved
-from bluegreen.engine.events import Acted, Dropped, Failed, Looked, Saved
+from bluegreen.engine.events import Acted, Dropped, Failed, Saved, SnapshotTaken
 from bluegreen.errors import BackendError, PermanentBackendError, RecordDamaged, RecordFromTheFuture, RolloutDegraded
 from tests.support.engines import Told, driving, engine_on, virtual
 from tests.support.worlds import V1, V2, rollout
@@ -63,7 +63,7 @@ def test_what_may_pass_is_tried_again_ever_more_slowly_and_shown(error: Exceptio
 
     main()
     assert waits(told) == [0.5, 1, 2, 4, 8, 15, 15]
-    troubles = [trouble for look in told.of(Looked) for trouble in look.snapshot.troubles]
+    troubles = [trouble for look in told.of(SnapshotTaken) for trouble in look.snapshot.troubles]
     assert {(one.what, one.error, one.permanent) for one in troubles} == {
         (f"point active of layer edge at revision {V2}", words, False)
     }
@@ -156,7 +156,7 @@ def test_what_cannot_be_looked_at_is_unobserved_since_it_first_failed(error: Exc
         assert world.live() == {"edge": NOTHING}
 
     main()
-    seen = [look.snapshot.layers[0].seen for look in told.of(Looked)]
+    seen = [look.snapshot.layers[0].seen for look in told.of(SnapshotTaken)]
     assert all(isinstance(one, Unobserved) and one.error == words for one in seen)
     assert len({one.since for one in seen if isinstance(one, Unobserved)}) == 1
 
@@ -175,7 +175,7 @@ async def test_one_layer_that_hangs_delays_the_others_by_the_looks_time_out_at_m
             await asyncio.sleep(0.1)
         assert asyncio.get_running_loop().time() - began <= 12
         assert world.live() == {"outer": V1, "inner": V2}
-        seen = told.of(Looked)[-1].snapshot.layers[1].seen
+        seen = told.of(SnapshotTaken)[-1].snapshot.layers[1].seen
         assert isinstance(seen, Unobserved)
         assert seen.error == "no answer within 5 s"
         world.before = None
@@ -204,7 +204,7 @@ async def test_a_write_that_hangs_is_given_up_after_its_time() -> None:
         await engine.apply(rollout("v2"))
         await asyncio.sleep(15)
         assert [str(one.what) for one in told.of(Failed)] == [f"point active of layer edge at revision {V2}"]
-        assert told.of(Looked)[-1].snapshot.troubles[0].error == "no answer within 10 s"
+        assert told.of(SnapshotTaken)[-1].snapshot.troubles[0].error == "no answer within 10 s"
         world.before = None
         await engine.wait_for(Healthy, timeout_s=60)
 

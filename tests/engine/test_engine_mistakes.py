@@ -7,7 +7,7 @@ import pytest
 from attrs import evolve
 
 from bluegreen import Backend, Engine, Healthy
-from bluegreen.backends.memory import World, over
+from bluegreen.backends.memory import World, backend_for
 from bluegreen.core.gates import CannotSay
 from bluegreen.core.spec import Hook, HookPoint
 from bluegreen.engine import ReleaseResult, release
@@ -39,7 +39,7 @@ SLIPS = {
 def test_an_answer_of_a_wrong_type_is_refused_before_anything_is_saved_of_it(words):
     @virtual
     async def main():
-        backend = over(World(rollout()))
+        backend = backend_for(World(rollout()))
         slip = Slip(backend.routers[0], SLIPS[words])
         async with Engine(rollout(), evolve(backend, routers=(slip,))) as engine:
             report = await release(engine, rollout(), timeout_s=30)
@@ -84,7 +84,7 @@ async def test_two_adapters_of_one_class_may_differ_in_whether_they_watch():
             self.load, self.save = records.load, records.save
 
     world = World(rollout())
-    whole = over(world)
+    whole = backend_for(world)
     backend = Backend(Wrapper(whole.workloads), tuple(map(Wrapper, whole.routers)), Wrapper(Plain(whole.records)))
     assert not isinstance(backend.records, Watched)
     async with Engine(rollout(), backend) as engine:
@@ -117,7 +117,7 @@ def test_an_exception_is_logged_once_with_its_traceback(caplog):
 async def test_a_step_by_hand_says_that_measurements_need_a_home():
     migrate = Hook("migrate", HookPoint.BEFORE_PREVIEW, "command", {"argv": ["migrate"]})
     declared = rollout(hooks=(migrate,))
-    engine = Engine(declared, over(World(declared)))
+    engine = Engine(declared, backend_for(World(declared)))
     with pytest.raises(RuntimeError, match=r"async with engine\.tasks:"):
         await engine.step()
 
@@ -125,7 +125,7 @@ async def test_a_step_by_hand_says_that_measurements_need_a_home():
 @virtual
 async def test_a_look_of_somebody_else_hides_no_change_from_who_waits():
     world = World(rollout())
-    backend = over(world)
+    backend = backend_for(world)
     for port, look, change in (
         (backend.routers[0], backend.routers[0].observe, lambda: world.point_elsewhere("edge", V1)),
         (backend.workloads, lambda: backend.workloads.observe(rollout()), lambda: world.touch("workloads")),
@@ -156,4 +156,4 @@ def test_what_is_no_backend_or_no_loop_is_said_so():
     with pytest.raises(TypeError, match=r"write \(router,\)"):
         Backend(None, [], None)
     with pytest.raises(RuntimeError, match="make engines inside of a coroutine"):
-        Engine(rollout(), over(World(rollout(), clock=lambda: 0.0)))
+        Engine(rollout(), backend_for(World(rollout(), clock=lambda: 0.0)))

@@ -7,10 +7,10 @@ from datetime import timedelta
 import pytest
 
 from bluegreen import Engine, Healthy, Paused, Progressing
-from bluegreen.backends.memory import World, over
+from bluegreen.backends.memory import World, backend_for
 from bluegreen.core.actions import Ensure, Point
 from bluegreen.engine.clock import Clock
-from bluegreen.engine.events import Acted, Acting, Decided, Event, Looked, Resting, Saved, Transition
+from bluegreen.engine.events import Acted, Acting, Decided, Event, Resting, Saved, SnapshotTaken, Transition
 from tests.support.engines import Told, driving, engine_on, virtual
 from tests.support.worlds import START, V1, V2, rollout
 
@@ -32,12 +32,12 @@ async def test_an_observer_is_told_of_every_look_decision_save_action_rest_and_t
         told.events.clear()
         await engine.apply(rollout("v2"))
         await engine.wait_for(Healthy)
-        assert told.of(Looked)[-1].rollout == rollout("v2")
+        assert told.of(SnapshotTaken)[-1].rollout == rollout("v2")
         assert isinstance(told.of(Transition)[0].after, Progressing)
         assert {type(one.action) for one in told.of(Acted)} >= {Ensure, Point}
         assert [one.action for one in told.of(Acting)] == [one.action for one in told.of(Acted)]
         assert told.of(Saved)[-1].record == world.record
-        assert len(told.of(Looked)) == len(told.of(Decided)) >= len(told.of(Resting)) - 1
+        assert len(told.of(SnapshotTaken)) == len(told.of(Decided)) >= len(told.of(Resting)) - 1
 
 
 @virtual
@@ -46,7 +46,7 @@ async def test_a_look_comes_before_its_decision_its_save_and_its_actions() -> No
     engine = engine_on(World(rollout()), rollout(), told)
     await engine.step()
     kinds = [type(event) for event in told.events if not isinstance(event, Transition)]
-    assert kinds == [Looked, Decided, Saved, Acting, Acted]
+    assert kinds == [SnapshotTaken, Decided, Saved, Acting, Acted]
 
 
 @virtual
@@ -146,7 +146,7 @@ async def test_a_settled_engine_looks_now_and_then_and_saves_nothing() -> None:
         told.events.clear()
         await asyncio.sleep(3600)
         assert told.of(Saved) == []
-        assert 100 <= len(told.of(Looked)) <= 3600 / 15 + 1
+        assert 100 <= len(told.of(SnapshotTaken)) <= 3600 / 15 + 1
 
 
 def test_a_clock_neither_jumps_nor_goes_back() -> None:
@@ -154,13 +154,13 @@ def test_a_clock_neither_jumps_nor_goes_back() -> None:
     clock = Clock(monotonic=lambda: next(lived), wall=lambda: START)
     assert clock.now() == START
     assert clock.now() == START + timedelta(seconds=7.5)
-    assert clock.lived_s() == 7.5
+    assert clock.uptime_s() == 7.5
 
 
 @virtual
 async def test_an_engine_may_be_given_a_clock_of_its_own() -> None:
     world = World(rollout())
-    async with Engine(rollout(), over(world), clock=Clock(wall=lambda: START)) as engine:
+    async with Engine(rollout(), backend_for(world), clock=Clock(wall=lambda: START)) as engine:
         await engine.wait_for(Healthy)
     assert world.record is not None
     assert world.record.saved_at is not None

@@ -81,7 +81,7 @@ class Echo:
 
 def backend(echo: Echo, *, safe: Safe | None = None) -> Backend:
     """A backend with that provider and those hooks."""
-    return evolve(memory.over(memory.World(rollout())), metrics={"echo": echo}, hooks=echo, secrets=safe)
+    return evolve(memory.backend_for(memory.World(rollout())), metrics={"echo": echo}, hooks=echo, secrets=safe)
 
 
 def outcome_of(task: Measure | RunHook, echo: Echo, *, safe: Safe | None = None) -> Outcome:
@@ -189,7 +189,7 @@ def test_the_record_of_a_release_holds_no_secret(how: str) -> None:
     async def run() -> str:
         world = memory.World(declared)
         echo = Echo(how)
-        full = evolve(memory.over(world), metrics={"echo": echo}, hooks=echo, secrets=Safe())
+        full = evolve(memory.backend_for(world), metrics={"echo": echo}, hooks=echo, secrets=Safe())
         async with Engine(declared, full) as engine:
             await engine.wait_for(Healthy)
             await engine.apply(declared.with_image("v2"))

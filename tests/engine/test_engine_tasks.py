@@ -7,11 +7,11 @@ from typing import Any
 import pytest
 
 from bluegreen import Engine, Healthy, Paused, Rollout
-from bluegreen.backends.memory import World, over
+from bluegreen.backends.memory import World, backend_for
 from bluegreen.core.actions import Cancel, Measure, RunHook
 from bluegreen.core.gates import Answer, CannotSay, Release, Stage
 from bluegreen.core.snapshot import Key, Outcome
-from bluegreen.engine.events import Event, Finished, Looked
+from bluegreen.engine.events import Event, Finished, SnapshotTaken
 from bluegreen.engine.tasks import answer_of
 from bluegreen.errors import BackendError, PermanentBackendError, RolloutDegraded
 from bluegreen.ports import NoData
@@ -80,7 +80,7 @@ def engine_with(
     told: Told | None = None,
 ) -> Engine:
     """An engine whose backend measures and runs hooks."""
-    backend = over(world, metrics={"numbers": numbers} if numbers else None, hooks=steps)
+    backend = backend_for(world, metrics={"numbers": numbers} if numbers else None, hooks=steps)
     return Engine(declared, backend, observers=[told] if told else [])
 
 
@@ -226,7 +226,7 @@ async def test_an_outcome_waits_until_a_saved_record_has_acknowledged_it() -> No
         await engine.wait_for(Paused)
         world.refuse("records save", 5)
         await asyncio.sleep(60)
-        waiting = [look for look in told.of(Looked) if look.snapshot.outcomes]
+        waiting = [look for look in told.of(SnapshotTaken) if look.snapshot.outcomes]
         assert len(waiting) == 6, "five times it could not be saved"
         assert len(told.of(Finished)) == 1
         assert world.live() == {"edge": V2}
@@ -339,7 +339,7 @@ async def test_steps_by_hand_need_a_home_for_the_work() -> None:
 async def test_cancelling_what_has_ended_keeps_its_outcome() -> None:
     steps = Steps(takes_s=1)
     events: list[Event] = []
-    engine = Engine(MIGRATED, over(World(MIGRATED), hooks=steps), observers=[events.append])
+    engine = Engine(MIGRATED, backend_for(World(MIGRATED), hooks=steps), observers=[events.append])
     async with engine.tasks:
         engine.tasks.start(RunHook(MIGRATE))
         await asyncio.sleep(5)

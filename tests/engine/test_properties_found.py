@@ -29,7 +29,7 @@ def test_what_cannot_be_looked_at_for_long_is_asked_for_patiently_and_then_used(
         assert len(drill.trace.moments) - looked < hours * 3600 * 4
         drill.world.see(hidden)
         await drill.apply("v2")
-        return await drill.calm(120)
+        return await drill.run_without_faults(120)
 
     trace = virtual_time.run(scenario())
     invariants.check(trace)
@@ -51,7 +51,7 @@ def test_two_engines_whose_clocks_differ_do_not_undo_each_others_saves_without_e
         await drill.apply("v2")
         await asyncio.sleep(60)
         assert len(drill.trace.moments) < 2000
-        return await drill.calm(60)
+        return await drill.run_without_faults(60)
 
     invariants.check(virtual_time.run(scenario()))
 
@@ -69,7 +69,7 @@ def test_promote_full_of_what_never_comes_leaves_no_layer_empty_meanwhile(shown:
         drill.outsider("edits edge", lambda: drill.world.point_elsewhere("edge", shown))
         await asyncio.sleep(2)
         assert drill.world.live() == {"edge": V1}
-        return await drill.calm(60)
+        return await drill.run_without_faults(60)
 
     invariants.check(virtual_time.run(scenario()))
 
@@ -86,7 +86,7 @@ def test_a_stable_revision_that_is_gone_for_good_is_not_waited_for_in_silence(pa
         await drill.apply("v2", paused=paused)
         drill.outsider("unpins mesh", lambda: drill.world.point_elsewhere("mesh", EVERYTHING))
         drill.outsider("deletes v1", lambda: drill.world.delete_elsewhere(V1))
-        return await drill.calm(200)
+        return await drill.run_without_faults(200)
 
     trace = virtual_time.run(scenario())
     invariants.check(trace)
@@ -108,7 +108,7 @@ def test_promote_full_on_the_way_back_to_the_stable_template_stops_nothing() -> 
         await asyncio.sleep(5)
         await drill.command("promote_full")
         drill.outsider("empties edge", lambda: drill.world.point_elsewhere("edge", NOTHING))
-        return await drill.calm(60)
+        return await drill.run_without_faults(60)
 
     trace = virtual_time.run(scenario())
     invariants.check(trace)
@@ -125,7 +125,7 @@ def test_a_pause_does_not_hide_that_traffic_cannot_go_back() -> None:
         await drill.apply("v2")
         drill.outsider("empties mesh", lambda: drill.world.point_elsewhere("mesh", NOTHING))
         drill.outsider("deletes v1", lambda: drill.world.delete_elsewhere(V1))
-        return await drill.calm(200)
+        return await drill.run_without_faults(200)
 
     trace = virtual_time.run(scenario())
     invariants.check(trace)
@@ -148,7 +148,7 @@ def test_promote_full_does_not_hold_a_split_that_spec_paused_keeps_from_ending()
         await drill.command("abort")
         await drill.command("promote_full")
         assert drill.world.live() == {"edge": V2, "mesh": V1}
-        return await drill.calm(100)
+        return await drill.run_without_faults(100)
 
     trace = virtual_time.run(scenario())
     invariants.check(trace)

@@ -17,10 +17,10 @@ from attrs import evolve
 from bluegreen import Engine, Rollout, hooks
 from bluegreen.backends import local
 from bluegreen.codec import load_rollout
-from bluegreen.engine.events import Acted, Acting, Decided, Event, Looked, Observer, Saved
+from bluegreen.engine.events import Acted, Acting, Decided, Event, Observer, Saved, SnapshotTaken
 from tests.backends.local.driver import Killer, until_rest
 
-EVENTS = {"look": Looked, "decide": Decided, "save": Saved, "act": Acting, "acted": Acted}
+EVENTS = {"look": SnapshotTaken, "decide": Decided, "save": Saved, "act": Acting, "acted": Acted}
 
 
 class InFlight:

@@ -64,7 +64,7 @@ async def test_a_step_that_takes_longer_than_a_request_succeeds(steps: LocalHook
             settle_seconds=0,
             drain_min_seconds=0,
         )
-        async with Engine(declared, memory.over(memory.World(declared), hooks=steps)) as engine:
+        async with Engine(declared, memory.backend_for(memory.World(declared), hooks=steps)) as engine:
             await engine.wait_for(Healthy, timeout_s=60)
     assert len(draft.ends) == 1
 
@@ -79,10 +79,13 @@ async def test_another_engine_waits_for_the_step_of_one_that_is_gone() -> None:
             drain_min_seconds=0,
         )
         world = memory.World(declared)
-        async with hooks.connect("/nowhere") as steps, Engine(declared, memory.over(world, hooks=steps)):
+        async with hooks.connect("/nowhere") as steps, Engine(declared, memory.backend_for(world, hooks=steps)):
             while not draft.ends:
                 await asyncio.sleep(0.01)
-        async with hooks.connect("/nowhere") as steps, Engine(declared, memory.over(world, hooks=steps)) as engine:
+        async with (
+            hooks.connect("/nowhere") as steps,
+            Engine(declared, memory.backend_for(world, hooks=steps)) as engine,
+        ):
             await engine.wait_for(Healthy, timeout_s=60)
     assert len(draft.ends) == 1
 

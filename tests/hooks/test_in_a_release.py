@@ -48,7 +48,7 @@ async def test_an_abort_stops_the_program_and_what_follows_it_runs(
         command(f"echo ran >> {began}; sleep 600"), command(f"echo ran >> {told}", HookPoint.ON_ABORT)
     )
     world = memory.World(declared)
-    async with Engine(declared, memory.over(world, hooks=steps)) as engine:
+    async with Engine(declared, memory.backend_for(world, hooks=steps)) as engine:
         await engine.wait_for(Healthy, timeout_s=100)
         revision = await engine.apply(declared.with_image("v2"))
         async with asyncio.timeout(60):
@@ -68,7 +68,7 @@ async def test_a_program_that_is_late_is_stopped_and_the_release_aborted(
     steps: LocalHooks, folder: Path, tmp_path: Path
 ) -> None:
     declared = with_hooks(command(f"echo ran >> {tmp_path / 'began'}; sleep 600", deadline_seconds=3))
-    async with Engine(declared, memory.over(memory.World(declared), hooks=steps)) as engine:
+    async with Engine(declared, memory.backend_for(memory.World(declared), hooks=steps)) as engine:
         await engine.wait_for(Healthy, timeout_s=100)
         await engine.apply(declared.with_image("v2"))
         with pytest.raises(RolloutDegraded, match="no answer within 3 s"):
@@ -93,7 +93,7 @@ async def test_a_program_runs_in_the_manifest_s_folder_wherever_the_driver_is(
     )
     policy = evolve(declared.policy, local=LocalSpec(folder=str(manifest)))
     declared = evolve(declared, policy=policy)
-    async with Engine(declared, memory.over(memory.World(declared), hooks=steps)) as engine:
+    async with Engine(declared, memory.backend_for(memory.World(declared), hooks=steps)) as engine:
         await engine.wait_for(Healthy, timeout_s=100)
         await engine.apply(declared.with_image("v2"))
         await engine.wait_for(Healthy, timeout_s=100)
@@ -103,7 +103,7 @@ async def test_a_program_runs_in_the_manifest_s_folder_wherever_the_driver_is(
 async def test_a_server_that_is_busy_is_told_again_under_the_same_key(steps: LocalHooks) -> None:
     async with serving(in_turn(web.Response(status=503), web.Response(status=200))) as server:
         declared = with_hooks(Hook("tell", HookPoint.BEFORE_PROMOTION, "webhook", {"url": server.url}))
-        async with Engine(declared, memory.over(memory.World(declared), hooks=steps)) as engine:
+        async with Engine(declared, memory.backend_for(memory.World(declared), hooks=steps)) as engine:
             await engine.wait_for(Healthy, timeout_s=100)
             await engine.apply(declared.with_image("v2"))
             await engine.wait_for(Healthy, timeout_s=100)
@@ -114,8 +114,8 @@ async def test_two_drivers_at_once_run_a_hook_once(folder: Path, tmp_path: Path)
     file = tmp_path / "ran"
     declared = with_hooks(command(f"echo ran >> {file}; sleep 0.5"))
     world = memory.World(declared)
-    await first(world, declared, memory.over(world, hooks=LocalHooks(folder)))
-    twins = [Engine(declared, memory.over(world, hooks=LocalHooks(folder))) for _ in range(3)]
+    await first(world, declared, memory.backend_for(world, hooks=LocalHooks(folder)))
+    twins = [Engine(declared, memory.backend_for(world, hooks=LocalHooks(folder))) for _ in range(3)]
     async with twins[0], twins[1], twins[2]:
         await twins[0].apply(declared.with_image("v2"))
         await asyncio.gather(*(one.wait_for(Healthy, timeout_s=100) for one in twins))
@@ -133,7 +133,7 @@ async def test_a_secret_of_a_hook_is_in_no_record_and_no_file(steps: LocalHooks,
     )
     declared = with_hooks(hook)
     world = memory.World(declared)
-    backend = evolve(memory.over(world, hooks=steps), secrets=local.DirectorySecrets(tmp_path / "secrets"))
+    backend = evolve(memory.backend_for(world, hooks=steps), secrets=local.DirectorySecrets(tmp_path / "secrets"))
     async with Engine(declared, backend) as engine:
         await engine.wait_for(Healthy, timeout_s=100)
         await engine.apply(declared.with_image("v2"))

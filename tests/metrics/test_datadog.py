@@ -135,7 +135,7 @@ async def test_an_engine_lets_it_read_its_secret_and_masks_it(server: tuple[str,
     outcomes = asyncio.Queue[Outcome]()
     secrets = Secrets(secret("datadog", server[0]))
     made = Datadog(Context("shop"))
-    backend = memory.over(memory.World(rollout()), metrics={"datadog": made}, secrets=secrets)
+    backend = memory.backend_for(memory.World(rollout()), metrics={"datadog": made}, secrets=secrets)
     async with Tasks(backend, Clock(), outcomes.put_nowait) as tasks:
         tasks.start(Measure(Key(RevisionId("r"), 1, "check", "errors", 0), "datadog", {"query": ERRORS}, 20))
         assert (await outcomes.get()).value == 6

@@ -12,7 +12,7 @@ import pytest_asyncio
 
 from bluegreen.core.analysis import judge
 from bluegreen.core.json_values import decoded
-from bluegreen.core.runs import AnalysisPhase, Came
+from bluegreen.core.runs import AnalysisPhase, ResultKind
 from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import Metric
 from tests.metrics.servers.measuring import Measuring
@@ -119,8 +119,8 @@ async def test_a_passing_measurement_passes_and_the_article_s_guard_is_no_sample
     metric = Metric("success-rate", "prometheus", success_condition="len(result) == 0 || result[0] >= 0.95")
     good = judge(metric, await asked(measuring, server, 'shop_success{path="/buy"}'))
     none = judge(metric, await asked(measuring, server, 'shop_success{path="/nowhere"}'))
-    assert (good.phase, good.sample, good.came) == (AnalysisPhase.SUCCESSFUL, True, Came.VALUE)
-    assert (none.phase, none.sample, none.came) == (AnalysisPhase.SUCCESSFUL, False, Came.NO_DATA)
+    assert (good.phase, good.sample, good.came) == (AnalysisPhase.SUCCESSFUL, True, ResultKind.VALUE)
+    assert (none.phase, none.sample, none.came) == (AnalysisPhase.SUCCESSFUL, False, ResultKind.NO_DATA)
 
 
 async def test_nan_never_passes_by_accident(server: str, measuring: Measuring) -> None:

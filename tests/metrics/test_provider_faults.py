@@ -15,7 +15,7 @@ import pytest_asyncio
 from attrs import evolve, frozen
 
 from bluegreen.codec import dump_record
-from bluegreen.core.analysis import About, advance
+from bluegreen.core.analysis import RunContext, advance
 from bluegreen.core.record import Healthy, Record
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.snapshot import Outcome
@@ -147,7 +147,7 @@ def stored(kind: Kind, outcome: Outcome) -> tuple[AnalysisRun, str]:
     metric = Metric("metric", kind.provider, kind.ask("server"))
     run = AnalysisRun("run", V1, 1, started_at=START)
     mine = evolve(outcome, key=evolve(outcome.key, run=run.id, number=0))
-    run = advance(Analysis((metric,)), run, [mine], About(V1), START).run
+    run = advance(Analysis((metric,)), run, [mine], RunContext(V1), START).run
     return run, dump_record(Record(Healthy(V1, START), runs=(run,)))
 
 

@@ -72,7 +72,7 @@ def outcomes(context: Context, safe: Secrets | None, *queries: Mapping[str, Any]
             found.append(outcome)
             done.set()
 
-        backend = memory.over(memory.World(rollout()), metrics={"orders": Orders(context)}, secrets=safe)
+        backend = memory.backend_for(memory.World(rollout()), metrics={"orders": Orders(context)}, secrets=safe)
         async with Tasks(backend, Clock(), finished) as tasks:
             for number, query in enumerate(queries):
                 key = Key(RevisionId("r"), 1, "check", "orders", number)

@@ -14,7 +14,7 @@ from bluegreen.backends.memory import MemoryRecords, MemoryRouter, MemoryWorkloa
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.snapshot import Shown, Slot
 from bluegreen.core.spec import RevisionId
-from bluegreen.engine.observation import Look
+from bluegreen.engine.observation import Observation
 from bluegreen.ports import Stored
 from bluegreen.testing.simulator.engine_process import SimulatedLooker
 from bluegreen.testing.simulator.fault_proxy import PortProxy
@@ -127,7 +127,7 @@ def the_record_is_read_last() -> Generator[None]:
     """A look loads the record only after it has read the world."""
     looking = SimulatedLooker.look
 
-    async def look(looker: SimulatedLooker, troubles: Any = ()) -> Look:
+    async def look(looker: SimulatedLooker, troubles: Any = ()) -> Observation:
         real = looker._backend
         assert isinstance(real.records, PortProxy)
         assert isinstance(real.records.port, MemoryRecords)

@@ -9,7 +9,7 @@ from datetime import timedelta
 from typing import Any, TypeVar
 
 from bluegreen import Engine, Healthy, Rollout
-from bluegreen.backends.memory import World, over
+from bluegreen.backends.memory import World, backend_for
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import Event
 from bluegreen.ports import Backend
@@ -35,7 +35,7 @@ def on_two_layers(test: Callable[[World, Backend], Coroutine[Any, Any, None]]) -
 
     async def alone() -> None:
         world = World(rollout(layers=("outer", "inner")))
-        await test(world, over(world))
+        await test(world, backend_for(world))
 
     alone.__name__, alone.__doc__ = test.__name__, test.__doc__
     return virtual(alone)
@@ -59,7 +59,7 @@ def engine_on(world: World, declared: Rollout, *observers: Callable[[Event], Non
     """An engine on this world, whose wall clock shows START plus the loop's time: it ages as the world does."""
     return Engine(
         declared,
-        over(world),
+        backend_for(world),
         observers=observers,
         clock=Clock(wall=lambda: START + timedelta(seconds=world.time())),
     )

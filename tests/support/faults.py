@@ -18,7 +18,7 @@ from tests.support.gates import AskingGate, Verdicts
 from tests.support.worlds import rollout
 
 CALLS = ("point", "retire", "ensure", "prepare", "save", "load", "observe", "layer edge observe", "forget")
-EVENTS = ("Looked", "Decided", "Saved", "Acting", "Acted", "Resting", "Transition")
+EVENTS = ("SnapshotTaken", "Decided", "Saved", "Acting", "Acted", "Resting", "Transition")
 LAYERS = ("edge", "mesh", "service")
 
 
@@ -59,7 +59,7 @@ async def play(plan: Plan, calm_s: float = 300.0) -> Trace:
     for fault in plan.faults:
         await happen(drill, fault)
         await asyncio.sleep(fault.then_s)
-    return await drill.calm(calm_s)
+    return await drill.run_without_faults(calm_s)
 
 
 async def happen(drill: Drill, fault: Fault) -> None:

@@ -9,7 +9,7 @@ from typing import Any
 from attrs import frozen
 
 from bluegreen.core.actions import Measure
-from bluegreen.core.analysis import About, Progress, advance, definition_of
+from bluegreen.core.analysis import Progress, RunContext, advance, definition_of
 from bluegreen.core.json_values import encoded
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun, MetricResult
 from bluegreen.core.snapshot import Key, Outcome
@@ -17,7 +17,7 @@ from bluegreen.core.spec import JSON, Analysis, Metric
 from tests.support.slow_verdicts import Seen
 from tests.support.worlds import START, V1, V2
 
-ABOUT = About(V2, V1)
+ABOUT = RunContext(V2, V1)
 S, F, I, E = Seen([1.0]), Seen([0.0]), Seen([0.5]), Seen(error=True)  # noqa: E741 (they are read in rows)
 """A success, a failure, neither, and an error, under the conditions of `metric`. `N`: no data."""
 N = Seen([], no_data=True)
@@ -60,7 +60,7 @@ class Step:
 
 
 def measured(
-    wanted: Analysis, came: Mapping[str, Sequence[Seen]], about: About = ABOUT, begin: AnalysisRun | None = None
+    wanted: Analysis, came: Mapping[str, Sequence[Seen]], about: RunContext = ABOUT, begin: AnalysisRun | None = None
 ) -> Iterable[Step]:
     """The run after each of its measurements; `came` says what each metric comes to, in turn.
 
@@ -75,7 +75,7 @@ def measured(
         if told:
             yield Step((now - START).total_seconds(), run)
         due = advance(wanted, run, (), about, now).when
-        if run.phase.over or due is None:
+        if run.phase.is_terminal or due is None:
             return
         now = max([due, *(one.finished_at for one in told)])
     raise AssertionError("it measures for ever")

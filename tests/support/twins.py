@@ -65,7 +65,7 @@ async def a_late_promotion_after_the_retirement() -> Trace:
     await asyncio.sleep(60)
     await wake(drill, "A")
     await asyncio.sleep(1)
-    return await drill.calm(120)
+    return await drill.run_without_faults(120)
 
 
 async def the_one_who_fences_dies() -> Trace:
@@ -80,7 +80,7 @@ async def the_one_who_fences_dies() -> Trace:
     await asyncio.sleep(60)
     await wake(drill, "A")
     await asyncio.sleep(1)
-    return await drill.calm(120)
+    return await drill.run_without_faults(120)
 
 
 async def a_late_promotion_in_the_next_attempt() -> Trace:
@@ -97,7 +97,7 @@ async def a_late_promotion_in_the_next_attempt() -> Trace:
     await until(drill, Paused, 3)
     await wake(drill, "A")
     await asyncio.sleep(1)
-    return await drill.calm(120)
+    return await drill.run_without_faults(120)
 
 
 async def a_late_scale_down_of_what_is_live_again() -> Trace:
@@ -108,7 +108,7 @@ async def a_late_scale_down_of_what_is_live_again() -> Trace:
     await until(drill, Healthy, 3)
     await wake(drill, "A")
     await asyncio.sleep(1)
-    return await drill.calm(120)
+    return await drill.run_without_faults(120)
 
 
 async def a_scale_down_is_stuck() -> Drill:
@@ -138,7 +138,7 @@ async def an_old_decision_is_saved_late() -> Trace:
     await until(drill, Healthy, 3)
     await wake(drill, "A")
     await asyncio.sleep(1)
-    return await drill.calm(120)
+    return await drill.run_without_faults(120)
 
 
 async def back_to_what_is_being_scaled_down(glimpse: Callable[[Drill], Awaitable[None]]) -> Trace:
@@ -166,7 +166,7 @@ async def back_to_what_is_being_scaled_down(glimpse: Callable[[Drill], Awaitable
     await asyncio.sleep(1)
     await wake(drill, "C")
     await asyncio.sleep(1)
-    return await drill.calm(120)
+    return await drill.run_without_faults(120)
 
 
 async def _a_cache(drill: Drill) -> None:
@@ -217,7 +217,7 @@ async def a_retirement_on_a_stale_look() -> Trace:
     await wake(drill, "C")
     await asyncio.sleep(5)
     c.looker.stale_looks = 0
-    return await drill.calm(120)
+    return await drill.run_without_faults(120)
 
 
 async def a_late_promotion_after_there_and_back() -> Trace:
@@ -232,4 +232,4 @@ async def a_late_promotion_after_there_and_back() -> Trace:
     await asyncio.sleep(60)
     await wake(drill, "A")
     await asyncio.sleep(1)
-    return await drill.calm(120)
+    return await drill.run_without_faults(120)

@@ -34,7 +34,7 @@ def the_twin_agrees(metric: Metric, came: Sequence[Seen]) -> None:
         assert finished is not None
         found.append((counted_as(metric, one), (finished - START).total_seconds()))
     many, phase = verdict_of(metric, found)
-    assert len(steps) == (many if phase.over else len(came)), "it stops with its verdict and not before"
+    assert len(steps) == (many if phase.is_terminal else len(came)), "it stops with its verdict and not before"
     for index, step in enumerate(steps, start=1):
         expected = phase if index == many else RUNNING
         assert step.run.metric(metric.name).phase is expected

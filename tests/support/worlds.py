@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 import attrs
 from attrs import evolve, field, frozen
 
-from bluegreen.backends.memory import World, over, revision_of
+from bluegreen.backends.memory import World, backend_for, revision_of
 from bluegreen.core.actions import Action, Cancel, Ensure, Forget, Measure, Point, Prepare, Retire, RunHook, Task
 from bluegreen.core.decide import Decision, decide
 from bluegreen.core.gates import Answer, CannotSay, No, OnDeadline, Release, Stage, Yes
@@ -130,7 +130,7 @@ class Play:
         self.rollout = declared or rollout(**fields)
         self.seconds = 0.0
         self.world = world or World(self.rollout, clock=lambda: self.seconds)
-        self.backend: Backend = over(self.world)
+        self.backend: Backend = backend_for(self.world)
         self.record: Record | None = None
         self.born = self.now
         self.outcomes: list[Outcome] = []

@@ -44,7 +44,7 @@ async def released(**fields: Any) -> Drill:
 
 async def a_good_release() -> Trace:
     drill = await released()
-    return await drill.calm(300)
+    return await drill.run_without_faults(300)
 
 
 async def an_abort_while_the_stable_one_is_weak() -> Trace:
@@ -53,7 +53,7 @@ async def an_abort_while_the_stable_one_is_weak() -> Trace:
     await asyncio.sleep(5)
     drill.outsider("fails two of v1", lambda: drill.world.fail(V1, 2, for_s=20))
     await drill.command("abort")
-    return await drill.calm(120)
+    return await drill.run_without_faults(120)
 
 
 async def an_abort_while_the_stable_one_is_dead() -> Trace:
@@ -63,28 +63,28 @@ async def an_abort_while_the_stable_one_is_dead() -> Trace:
     drill.outsider("fails all of v1", lambda: drill.world.fail(V1, for_s=40))
     await drill.command("abort")
     await asyncio.sleep(10)
-    return await drill.calm(120)
+    return await drill.run_without_faults(120)
 
 
 async def an_outsider_empties_a_layer() -> Trace:
     drill = await released()
     await asyncio.sleep(20)
     drill.outsider("empties mesh", lambda: drill.world.point_elsewhere("mesh", NOTHING))
-    return await drill.calm(100)
+    return await drill.run_without_faults(100)
 
 
 async def an_outsider_points_back() -> Trace:
     drill = await released(scale_down_delay_seconds=3600)
     await asyncio.sleep(20)
     drill.outsider("points mesh back", lambda: drill.world.point_elsewhere("mesh", V1))
-    return await drill.calm(100)
+    return await drill.run_without_faults(100)
 
 
 async def an_outsider_scales_down() -> Trace:
     drill = await released()
     await asyncio.sleep(5)
     drill.outsider("scales v2 down", lambda: drill.world.scale_elsewhere(V2, 1))
-    return await drill.calm(100)
+    return await drill.run_without_faults(100)
 
 
 async def a_layer_is_hidden() -> Trace:
@@ -92,14 +92,14 @@ async def a_layer_is_hidden() -> Trace:
     await asyncio.sleep(10)
     drill.world.blind("layer mesh")
     await asyncio.sleep(60)
-    return await drill.calm(100)
+    return await drill.run_without_faults(100)
 
 
 async def a_restart_an_hour_later_by_its_clock() -> Trace:
     drill = await released()
     await asyncio.sleep(10)
     await drill.start(clock_s=3600)
-    return await drill.calm(100)
+    return await drill.run_without_faults(100)
 
 
 async def a_second_attempt() -> Trace:
@@ -111,7 +111,7 @@ async def a_second_attempt() -> Trace:
     await drill.command("abort")
     await asyncio.sleep(20)
     await drill.command("retry")
-    return await drill.calm(100)
+    return await drill.run_without_faults(100)
 
 
 async def a_second_attempt_after_a_promotion() -> Trace:
@@ -123,14 +123,14 @@ async def a_second_attempt_after_a_promotion() -> Trace:
     await drill.command("abort")
     await asyncio.sleep(20)
     await drill.command("retry")
-    return await drill.calm(100)
+    return await drill.run_without_faults(100)
 
 
 async def a_restart_before_anybody_said_yes() -> Trace:
     drill = await released(auto_promotion_enabled=False)
     await asyncio.sleep(5)
     await drill.start()
-    return await drill.calm(100)
+    return await drill.run_without_faults(100)
 
 
 async def an_abort_in_mid_promotion() -> Trace:
@@ -140,21 +140,21 @@ async def an_abort_in_mid_promotion() -> Trace:
     await asyncio.sleep(3)
     await drill.command("abort")
     drill.world.layers["mesh"].converge_after_s = 0
-    return await drill.calm(150)
+    return await drill.run_without_faults(150)
 
 
 async def an_abort_after_all() -> Trace:
     drill = await released(scale_down_delay_seconds=3600)
     await asyncio.sleep(20)
     await drill.command("abort")
-    return await drill.calm(100)
+    return await drill.run_without_faults(100)
 
 
 async def a_layer_that_does_not_follow() -> Trace:
     drill = await released()
     drill.world.layers["mesh"].converge_after_s = NEVER
     await asyncio.sleep(10)
-    return await drill.calm(100)
+    return await drill.run_without_faults(100)
 
 
 async def a_crash_between_save_and_act() -> Trace:
@@ -166,7 +166,7 @@ async def a_crash_between_save_and_act() -> Trace:
     assert not process.alive
     await drill.command("abort")
     await drill.start("B")
-    return await drill.calm(150)
+    return await drill.run_without_faults(150)
 
 
 # The bugs.

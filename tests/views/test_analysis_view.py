@@ -21,7 +21,7 @@ from bluegreen.cli.release.next_steps import say_how_to_continue
 from bluegreen.codec import dump_record, load_record
 from bluegreen.core.json_values import encoded
 from bluegreen.core.record import Entry, GateMemory, PauseReason, Reason
-from bluegreen.core.runs import AnalysisPhase, AnalysisRun, Came, Measurement, MetricResult
+from bluegreen.core.runs import AnalysisPhase, AnalysisRun, Measurement, MetricResult, ResultKind
 from bluegreen.core.spec import RevisionId
 from bluegreen.views.analysis import run_data
 from bluegreen.views.rollout import RolloutView, summary
@@ -34,7 +34,7 @@ def measurement(number: int, phase: AnalysisPhase = AnalysisPhase.SUCCESSFUL, va
     """One measurement; `value` as a provider gave it."""
     at = NOW + timedelta(seconds=10 * number)
     why = f"{value} (result >= 0.99)"
-    return Measurement(number, phase, Came.VALUE, why, at, at, value=encoded(value))
+    return Measurement(number, phase, ResultKind.VALUE, why, at, at, value=encoded(value))
 
 
 def metric(*measurements: Measurement, **more: Any) -> MetricResult:

@@ -13,12 +13,12 @@ from bluegreen.cli.output.render import countdown, tree
 from bluegreen.core.record import PauseReason, Reason, Retained
 from bluegreen.core.snapshot import (
     EVERYTHING,
+    ActionFailure,
     Foreign,
     LayerSeen,
     Observed,
     RevisionState,
     Shown,
-    Trouble,
     Unobserved,
     WorkloadsState,
 )
@@ -128,7 +128,7 @@ def test_a_line_for_each_change_and_none_for_what_stays() -> None:
 
 
 def test_what_the_world_refuses_is_told_once() -> None:
-    refused = evolve(BOTH, troubles=(Trouble("point active of layer edge", "423 locked", NOW),))
+    refused = evolve(BOTH, troubles=(ActionFailure("point active of layer edge", "423 locked", NOW),))
     assert changes(view(), view(snapshot=refused)) == ["refused: point active of layer edge: 423 locked"]
     assert changes(view(snapshot=refused), view(snapshot=refused)) == []
     assert "refused: point active of layer edge: 423 locked" in drawn(view(snapshot=refused))

@@ -3,7 +3,7 @@
     async with kubernetes.connect(rollout) as backend, Engine(rollout, backend) as engine:
 
 It needs no CRD and no controller: the record is a ConfigMap beside the pods. To drive many rollouts, open one
-`connection`, and make a backend for each with `over`.
+`connection`, and make a backend for each with `backend_for`.
 
 What always holds
     - A revision is the ReplicaSet `ROLLOUT-REVISION`. Its pods have the label `rollouts-pod-template-hash: REVISION`.
@@ -64,13 +64,13 @@ __all__ = [
     "Jobs",
     "addresses",
     "all_records",
+    "backend_for",
     "check",
     "check_around",
     "connect",
     "connection",
     "delete",
     "in_series",
-    "over",
 ]
 
 
@@ -82,6 +82,7 @@ class Connection:
     caches: Informers
 
 
+@deprecated_names.parameters(minded="interceptor")
 @asynccontextmanager
 async def connection(
     *,
@@ -89,14 +90,14 @@ async def connection(
     kubeconfig: str | None = None,
     qps: float = QPS,
     burst: int | None = None,
-    minded: RequestInterceptor | None = None,
+    interceptor: RequestInterceptor | None = None,
 ) -> AsyncGenerator[Connection]:
     """A connection to the cluster of a kubeconfig's context, or to the one that this runs in.
 
     With `qps` it asks the API server so many times a second at most, and `burst` times at once (None: twice as often);
-    `minded` hears of each request, and may refuse it.
+    `interceptor` hears of each request, and may refuse it.
     """
-    opening = connect_api(context=context, kubeconfig=kubeconfig, qps=qps, burst=burst or 0, minded=minded)
+    opening = connect_api(context=context, kubeconfig=kubeconfig, qps=qps, burst=burst or 0, interceptor=interceptor)
     async with opening as api, Informers(api) as caches:
         yield Connection(api, caches)
 
@@ -112,16 +113,16 @@ async def connect(
     secrets: Secrets | None = None,
     gates: Sequence[Gate] = (),
 ) -> AsyncGenerator[Backend]:
-    """A backend over a cluster, with a connection of its own; the rest is as in `over`."""
+    """A backend over a cluster, with a connection of its own; the rest is as in `backend_for`."""
     async with (
         connection(context=context, kubeconfig=kubeconfig) as opened,
-        over(rollout, opened, metrics=metrics, hooks=hooks, secrets=secrets, gates=gates) as backend,
+        backend_for(rollout, opened, metrics=metrics, hooks=hooks, secrets=secrets, gates=gates) as backend,
     ):
         yield backend
 
 
 @asynccontextmanager
-async def over(
+async def backend_for(
     rollout: Rollout,
     opened: Connection,
     *,

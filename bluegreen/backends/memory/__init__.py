@@ -26,10 +26,10 @@ async def connect(
     secrets: Secrets | None = None,
 ) -> AsyncGenerator[Backend]:
     """A backend over a world in memory: a new one, or one that a script holds and other engines share."""
-    yield over(world or World(rollout), metrics=metrics, hooks=hooks, secrets=secrets)
+    yield backend_for(world or World(rollout), metrics=metrics, hooks=hooks, secrets=secrets)
 
 
-def over(
+def backend_for(
     world: World,
     *,
     metrics: Mapping[str, MetricProvider] | None = None,

@@ -87,7 +87,7 @@ def install(
     Example: bluegreen install --argo-kinds | kubectl create -f -
     """
     from bluegreen.backends.kubernetes.rbac_manifest import to_yaml
-    from bluegreen.controller.install import argos, installation
+    from bluegreen.controller.install import argo_crds, installation
     from bluegreen.controller.install.rbac import FEATURES, USUAL
 
     if unknown := sorted({*more, *less} - FEATURES.keys()):
@@ -96,7 +96,7 @@ def install(
     objects = installation(
         image, namespace, instance=instance, namespaced=namespaced, features=features, flow_schema=not no_flow_schema
     )
-    click.echo(to_yaml(argos() if argo_kinds else objects), nl=False)
+    click.echo(to_yaml(argo_crds() if argo_kinds else objects), nl=False)
 
 
 @click.command("rbac")

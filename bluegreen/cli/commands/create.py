@@ -88,12 +88,12 @@ async def run_analysis(
             while True:
                 came.clear()
                 outcomes, before = tasks.outcomes(), run
-                progress = analysis.advance(declared, run, outcomes, analysis.About(NONE), clock.now())
+                progress = analysis.advance(declared, run, outcomes, analysis.RunContext(NONE), clock.now())
                 tasks.acknowledge(outcomes)
                 run = progress.run
                 for line in new_measurements(before, run):
                     screen.say(f"{datetime.now().astimezone():%H:%M:%S} {line}")
-                if run.phase.over:
+                if run.phase.is_terminal:
                     return run
                 if stop.received is not None:
                     return run.ended(clock.now(), "it was stopped")
@@ -112,7 +112,7 @@ async def run_analysis(
 def _backend(name: str, providers: Providers, common: CommonOptions) -> Backend:
     """Providers and secrets for measuring. The rest is in memory, since nothing is released."""
     world = memory.World(Rollout(name, BlueGreen(name)))
-    return memory.over(world, metrics=providers, secrets=secrets_in(common.secrets))
+    return memory.backend_for(world, metrics=providers, secrets=secrets_in(common.secrets))
 
 
 def _check_needs_no_release(declared: Analysis) -> None:

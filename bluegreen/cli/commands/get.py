@@ -18,7 +18,7 @@ from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import say_how_to_continue
-from bluegreen.cli.release.observe import Onlooker, look_at
+from bluegreen.cli.release.observe import RolloutReader, look_at
 from bluegreen.cli.signals import StopSignal
 from bluegreen.cli.stores.base import RolloutHandle
 from bluegreen.cli.stores.lookup import find, store_of
@@ -64,7 +64,7 @@ async def _watch(handle: RolloutHandle, screen: Screen) -> Exit:
     shown: RolloutView | None = None
     with StopSignal() as stop, screen:
         async with handle.connect(rollout) as backend:
-            onlooker = Onlooker(handle, rollout, backend)
+            onlooker = RolloutReader(handle, rollout, backend)
             while stop.received is None:
                 view = (await onlooker.look()).view()
                 if screen.output is OutputFormat.TEXT:
@@ -137,7 +137,7 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
     quiet = Screen(common.output)
     with StopSignal(timeout_s) as stop:
         async with handle.connect(rollout) as backend:
-            onlooker, clock = Onlooker(handle, rollout, backend), asyncio.get_running_loop().time
+            onlooker, clock = RolloutReader(handle, rollout, backend), asyncio.get_running_loop().time
             alone_s: float | None = None
             while True:
                 began_s = clock()

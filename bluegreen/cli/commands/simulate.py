@@ -106,7 +106,7 @@ def _result(trace: Trace, world: SimulatedWorld) -> dict[str, JSON]:
         "promoted": [trace.names.get(one.revision, one.revision) for one in trace.promotions],
         "live_s": trace.live(released).total_seconds(),
         "bad_live_s": trace.bad_live.total_seconds(),
-        "dark_s": trace.dark.total_seconds(),
+        "dark_s": trace.downtime.total_seconds(),
         "rollback_s": back.total_seconds() if back is not None else None,
     }
 

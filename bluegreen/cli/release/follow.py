@@ -13,14 +13,14 @@ from attrs import define
 from bluegreen.cli.end_condition import GOES_ON, Ending, Goal, ending_of, refused
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.observe import Onlooker, Sight
+from bluegreen.cli.release.observe import RolloutReader, RolloutState
 from bluegreen.cli.signals import StopSignal
 from bluegreen.cli.stores.base import RolloutHandle
 from bluegreen.core.decide import Decision
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
 from bluegreen.engine import Engine
-from bluegreen.engine.events import Decided, Event, Failed, Looked, Resting, Saved, SaveLost
+from bluegreen.engine.events import Decided, Event, Failed, Resting, Saved, SaveLost, SnapshotTaken
 from bluegreen.errors import DriverBusy, RecordDamaged, RecordFromTheFuture, driver_words
 from bluegreen.ports import Backend
 from bluegreen.views.rollout import view_of
@@ -48,7 +48,7 @@ class ProgressObserver:
         self._goal = goal
         self._screen = screen
         self._connected = connected
-        self._look: Looked | None = None
+        self._look: SnapshotTaken | None = None
         self._decision: Decision | None = None
         self._resting = False
         self._waits_for = ""
@@ -57,7 +57,7 @@ class ProgressObserver:
         """Takes one event of the engine."""
         self._resting = isinstance(event, Resting)
         match event:
-            case Looked():
+            case SnapshotTaken():
                 self._look, self._decision = event, None
             case Decided(decision):
                 self._decision = decision
@@ -98,7 +98,7 @@ class ProgressObserver:
                 self._show(now)
             self._conclude(ending, refused(decision.record, look.snapshot))
 
-    def saw(self, sight: Sight) -> None:
+    def saw(self, sight: RolloutState) -> None:
         """Takes a look at a rollout that another process drives."""
         ending = sight.ending(self._goal) if self._goal is not None else GOES_ON
         self._screen.show(sight.view(ending))
@@ -194,7 +194,7 @@ class Pursuit:
             self.followed = driver
         async with self.handle.connect(rollout) as backend:
             watch = await self._begin(rollout, backend)
-            onlooker = Onlooker(self.handle, rollout, backend)
+            onlooker = RolloutReader(self.handle, rollout, backend)
             while not (self.stop.received or await self.handle.is_doomed()):
                 sight = await onlooker.look()
                 watch.saw(sight)

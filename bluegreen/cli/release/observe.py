@@ -12,17 +12,17 @@ from bluegreen.core.decide import Decision, decide
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
 from bluegreen.engine.clock import Clock
-from bluegreen.engine.observation import Look, Looker
+from bluegreen.engine.observation import Observation, WorldReader
 from bluegreen.engine.tasks import Tasks
 from bluegreen.ports import Backend
 from bluegreen.views.rollout import RolloutView, view_of
 
 
 @frozen
-class Sight:
+class RolloutState:
     """One look at a rollout. `decision` is what a driver would make of it; None: nothing is recorded."""
 
-    look: Look
+    look: Observation
     at: datetime
     driver: int | str | None
     decision: Decision | None = field(init=False)
@@ -54,22 +54,22 @@ class Sight:
         return stored is not None and state(stored) == state(decided)
 
 
-class Onlooker:
+class RolloutReader:
     """Looks at one rollout as often as it is asked."""
 
     def __init__(self, handle: RolloutHandle, rollout: Rollout, backend: Backend) -> None:
         self._handle = handle
         self._clock = Clock()
-        self._looker = Looker(rollout, backend, self._clock, Tasks(backend, self._clock, lambda _outcome: None))
+        self._looker = WorldReader(rollout, backend, self._clock, Tasks(backend, self._clock, lambda _outcome: None))
 
-    async def look(self) -> Sight:
+    async def look(self) -> RolloutState:
         """One look. Raises what loading the record raises."""
         look, driver = await self._looker.look(), await self._handle.driver()
-        return Sight(look, self._clock.now(), driver)
+        return RolloutState(look, self._clock.now(), driver)
 
 
-async def look_at(handle: RolloutHandle) -> Sight:
+async def look_at(handle: RolloutHandle) -> RolloutState:
     """One look at a rollout."""
     rollout = await handle.declared()
     async with handle.connect(rollout) as backend:
-        return await Onlooker(handle, rollout, backend).look()
+        return await RolloutReader(handle, rollout, backend).look()

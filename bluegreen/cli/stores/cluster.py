@@ -153,7 +153,7 @@ class ClusterRollout(RolloutHandle):
 
     @asynccontextmanager
     async def connect(self, rollout: Rollout) -> AsyncGenerator[Backend]:
-        async with kubernetes.over(rollout, await self._cluster.connection(), drive=False) as backend:
+        async with kubernetes.backend_for(rollout, await self._cluster.connection(), drive=False) as backend:
             yield backend
 
     @asynccontextmanager
@@ -165,9 +165,9 @@ class ClusterRollout(RolloutHandle):
         services = await kubernetes.addresses(opened, rollout)
         async with (
             kubernetes.DriverLease(opened.api, self.plain, self.namespace).held(),
-            hooks.beside("job", jobs) as steps,
-            kubernetes.over(rollout, opened, hooks=steps, secrets=secrets_in(self._secrets)) as backend,
-            kubernetes.over(rollout, opened, drive=False) as looking,
+            hooks.with_webhooks("job", jobs) as steps,
+            kubernetes.backend_for(rollout, opened, hooks=steps, secrets=secrets_in(self._secrets)) as backend,
+            kubernetes.backend_for(rollout, opened, drive=False) as looking,
             metrics.connect(rollout, looking.workloads, services=services, own={"job": job_metric}) as providers,
         ):
             yield evolve(backend, metrics=providers)
@@ -261,7 +261,7 @@ class ControlledRollout(ClusterRollout):
     @asynccontextmanager
     async def connect(self, rollout: Rollout) -> AsyncGenerator[Backend]:
         opened = await self._cluster.connection()
-        async with kubernetes.over(rollout, opened, records=await self._records(), drive=False) as backend:
+        async with kubernetes.backend_for(rollout, opened, records=await self._records(), drive=False) as backend:
             yield backend
 
     async def _records(self) -> Records:

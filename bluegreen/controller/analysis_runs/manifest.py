@@ -10,7 +10,7 @@ from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, INSTANCE, Kin
 from bluegreen.backends.kubernetes.workloads.replicaset_template import owner_reference
 from bluegreen.backends.kubernetes.workloads.revisions import ARGO_REVISION
 from bluegreen.controller.analysis_runs.status import RETENTION
-from bluegreen.core.analysis import About, known_of
+from bluegreen.core.analysis import RunContext, resolve_args
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.spec import Analysis, Metric
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
@@ -38,9 +38,9 @@ def run_metadata(kind: Kind, declared: Object, run: AnalysisRun, number: int) ->
     }
 
 
-def run_spec(analysis: Analysis, about: About) -> dict[str, Any]:
+def run_spec(analysis: Analysis, about: RunContext) -> dict[str, Any]:
     """The metrics of the templates with their arguments filled in. Of secrets it has only the names."""
-    known = known_of(analysis.args, about)
+    known = resolve_args(analysis.args, about)
     values = [{"name": name, "value": value} for name, value in analysis.values.items()]
     values += [{"name": name.removeprefix("args."), "value": value} for name, value in known.items()]
     secrets = [

@@ -59,7 +59,7 @@ def phase_in(status: Mapping[str, Any]) -> AnalysisPhase:
 
 def _phase(run: AnalysisRun, one: MetricResult) -> AnalysisPhase:
     """The phase of a metric: Inconclusive if the run was ended before the metric was."""
-    return AnalysisPhase.INCONCLUSIVE if run.phase.over and not one.phase.over else one.phase
+    return AnalysisPhase.INCONCLUSIVE if run.phase.is_terminal and not one.phase.is_terminal else one.phase
 
 
 def _result(one: MetricResult, phase: AnalysisPhase, measurements: Sequence[Any]) -> dict[str, Any]:
@@ -116,7 +116,7 @@ def _text(value: JSON) -> str:
 
 def _summary(run: AnalysisRun, *, dry_run: bool) -> dict[str, int]:
     phases = [_phase(run, one) for one in run.metrics if one.dry_run is dry_run]
-    counts = {str(phase).lower(): phases.count(phase) for phase in AnalysisPhase if phase.over}
+    counts = {str(phase).lower(): phases.count(phase) for phase in AnalysisPhase if phase.is_terminal}
     return _filled({"count": len(phases), **counts})
 
 

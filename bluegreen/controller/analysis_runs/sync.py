@@ -29,7 +29,7 @@ from bluegreen.controller.status import run_name
 from bluegreen.controller.status.parser import format_time
 from bluegreen.controller.status.writer import merge_patch
 from bluegreen.core import commands
-from bluegreen.core.analysis import About, definition_of
+from bluegreen.core.analysis import RunContext, definition_of
 from bluegreen.core.record import Record
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.snapshot import Observed, Snapshot
@@ -92,7 +92,7 @@ class AnalysisRunSync:
         """The record with those runs ended whose objects request it (`spec.terminate`)."""
         owner = declared["metadata"]
         for memory in record.gates:
-            if memory.run is None or memory.run.phase.over:
+            if memory.run is None or memory.run.phase.is_terminal:
                 continue
             with suppress(BackendError, CommandError):
                 name = run_name(owner["name"], memory.run)
@@ -108,14 +108,14 @@ class AnalysisRunSync:
             return None  # another controller creates its runs now
         seen = snapshot.workloads.value.revisions if isinstance(snapshot.workloads, Observed) else ()
         desired = DesiredRuns(declared, rollout, record, {str(one.id): one.ordinal for one in seen})
-        lived_s = self._clock.lived_s()
+        uptime_s = self._clock.uptime_s()
         try:
             found = await self._objects.owned_by(declared)
             self._statuses = {
                 name: self._status(desired, name, run, found.get(name)) for name, run in desired.all.items()
             }
-            if lived_s < self._retry_at_s:
-                return self._retry_at_s - lived_s
+            if uptime_s < self._retry_at_s:
+                return self._retry_at_s - uptime_s
             await self._write(desired, found)
             self._measuring = await self._measuring_object(desired)
             await self._clean_up(desired, [one for name, one in found.items() if name not in desired.current])
@@ -125,12 +125,12 @@ class AnalysisRunSync:
             where = f"{rollout.namespace}/{rollout.name}"
             text = "%s: its AnalysisRuns cannot be written, which holds no release up: %s"
             log.warning(text, where, error, exc_info=not isinstance(error, BackendError))
-            self._retry_at_s = lived_s + RETRY_S
+            self._retry_at_s = uptime_s + RETRY_S
             return RETRY_S
         return None
 
     async def _measuring_object(self, desired: DesiredRuns) -> Object | None:
-        names = [name for name, run in desired.current.items() if not run.phase.over]
+        names = [name for name, run in desired.current.items() if not run.phase.is_terminal]
         found = await self._objects.owned_by(desired.declared) if names else {}
         return next((found[name] for name in names if name in found), None if names else self._measuring)
 
@@ -153,7 +153,7 @@ class AnalysisRunSync:
         analysis, number = desired.analysis(run), await self._revision_number(desired, run.revision)
         if analysis is None or number is None or definition_of(analysis) != run.definition:
             return
-        about = About(run.revision, desired.record.stable, desired.rollout.template)
+        about = RunContext(run.revision, desired.record.stable, desired.rollout.template)
         metadata = {"name": name, **run_metadata(self._kind, desired.declared, run, number)}
         body = {"metadata": metadata, "spec": run_spec(analysis, about), "status": self._statuses[name]}
         await self._objects.create(desired.rollout.namespace, body)
@@ -168,7 +168,7 @@ class AnalysisRunSync:
 
     async def _clean_up(self, desired: DesiredRuns, others: list[Object]) -> None:
         """Ends runs that the record does not know, since nobody measures them any more, and deletes old ones."""
-        over = [one for one in others if phase_in(one.get("status") or {}).over]
+        over = [one for one in others if phase_in(one.get("status") or {}).is_terminal]
         for one in others:
             if one["metadata"]["name"] not in desired.all and one not in over:
                 moment, status = format_time(self._clock.now()), one.get("status") or {}

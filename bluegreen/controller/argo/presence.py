@@ -73,7 +73,7 @@ class ArgoPresence:
         if here.gone:
             return None
         due_s = here.ask_at_s if here.asked_at_s is None else here.asked_at_s + ANSWER_S
-        wait_s = due_s - self._clock.lived_s()
+        wait_s = due_s - self._clock.uptime_s()
         if wait_s <= 0 and not any(True for _ in self._rollouts(namespace)):  # nobody is left to be asked about
             del self._namespaces[namespace]
             return None
@@ -81,7 +81,7 @@ class ArgoPresence:
 
     async def stand_by(self, declared: Object) -> float | None:
         """For how long this Rollout is to be left alone; None: it is this controller's turn. Raises `BackendError`."""
-        namespace, now_s = declared["metadata"]["namespace"], self._clock.lived_s()
+        namespace, now_s = declared["metadata"]["namespace"], self._clock.uptime_s()
         here = self._namespaces.get(namespace) or self._look(namespace)
         if (written_at := written_by_argo(declared)) > here.written_at:
             here.written_at, here.asked_at_s, here.gone = written_at, None, False
@@ -92,7 +92,7 @@ class ArgoPresence:
         if here.asked_at_s is None and now_s >= here.ask_at_s:
             if not await self._ask(declared):
                 return AGAIN_S
-            here.asked_at_s = self._clock.lived_s()
+            here.asked_at_s = self._clock.uptime_s()
         elif here.asked_at_s is not None and now_s >= here.asked_at_s + ANSWER_S:
             here.gone, here.at_work = True, False
             log.info("namespace %s: Argo Rollouts' controller is silent, and its rollouts are taken over", namespace)
@@ -105,7 +105,7 @@ class ArgoPresence:
         """The first look at a namespace. Where this controller has written last, it was in charge, and still is."""
         written_at = max(map(written_by_argo, self._rollouts(namespace)), default="")
         gone = not written_at or self.renews_lease() is False
-        here = _Namespace(written_at, self._clock.lived_s() + FIRST_S, gone=gone)
+        here = _Namespace(written_at, self._clock.uptime_s() + FIRST_S, gone=gone)
         self._namespaces[namespace] = here
         return here
 

@@ -2,7 +2,7 @@
 
 installation(image, namespace)                    all of them, without Argo's kinds
 installation(image, namespace, namespaced=True)   for one namespace, by somebody who may write to no other
-argos()                                           Argo's kinds, for clusters where Argo Rollouts never was
+argo_crds()                                           Argo's kinds, for clusters where Argo Rollouts never was
 
 `crds` has the kinds, `rbac` the roles, `helm_chart` the same as a chart.
 """
@@ -14,11 +14,11 @@ from typing import TYPE_CHECKING, Any, Final
 
 from bluegreen import deprecated_names
 from bluegreen.backends.kubernetes.client.kinds import LEASE, Object
-from bluegreen.controller.install.crds import argos, ours
-from bluegreen.controller.install.rbac import NAME, OWN_NAMESPACE, USUAL, controller_rules, people
+from bluegreen.controller.install.crds import argo_crds, bluegreen_crds
+from bluegreen.controller.install.rbac import NAME, OWN_NAMESPACE, USUAL, controller_rules, user_roles
 from bluegreen.controller.observability.http_server import PORT
 
-__all__ = ["LABELS", "argos", "controller", "installation", "ours", "people"]
+__all__ = ["LABELS", "argo_crds", "bluegreen_crds", "controller", "installation", "user_roles"]
 
 LABELS: Final = {"app.kubernetes.io/part-of": "bluegreen"}
 """On everything that is deleted with the controller. The kinds stay, since rollouts would be deleted with them, and so
@@ -44,8 +44,12 @@ def installation(
     `namespaced`: for a controller of its own namespace only, by somebody who may write to no other; the namespace and
     our kinds have to exist already. Without `flow_schema` a Kubernetes before 1.29 takes them, too.
     """
-    around = [] if namespaced else [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}}, *ours()]
-    roles = people(namespace if namespaced else "")
+    around = (
+        []
+        if namespaced
+        else [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}}, *bluegreen_crds()]
+    )
+    roles = user_roles(namespace if namespaced else "")
     program = controller(image, namespace, instance=instance, namespaced=namespaced, features=features)
     return [*around, *roles, *(one for one in program if flow_schema or one["kind"] != "FlowSchema")]
 

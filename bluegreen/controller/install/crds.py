@@ -115,7 +115,7 @@ _SCALED: Final[Object] = {
 }
 
 
-def argos() -> list[Object]:
+def argo_crds() -> list[Object]:
     """The kinds of Argo Rollouts.
 
     Experiment is among them although none is ever run: Argo's kubectl plugin lists them before it shows a rollout.
@@ -129,7 +129,7 @@ def argos() -> list[Object]:
     ]
 
 
-def ours() -> list[Object]:
+def bluegreen_crds() -> list[Object]:
     """The kinds that Argo does not have."""
     return [
         _definition(OWN_ROLLOUT, "", _OWN_ROLLOUT, _COUNTS, _SCALED, _UNSEEN),

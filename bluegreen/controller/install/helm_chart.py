@@ -14,7 +14,7 @@ from typing import Final
 
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.rbac_manifest import to_yaml
-from bluegreen.controller.install import ARGO_SERVICE, controller, ours, people, service_monitor
+from bluegreen.controller.install import ARGO_SERVICE, bluegreen_crds, controller, service_monitor, user_roles
 from bluegreen.controller.install.rbac import FEATURES, USUAL, feature_rules
 
 _VALUES: Final = """\
@@ -61,11 +61,11 @@ def chart() -> Mapping[str, str]:
     }
     namespace = "{{ .Release.Namespace }}"
     program = controller("{{ .Values.image }}", namespace, instance="{{ .Values.instanceId }}", features=())
-    roles = [{**one, "metadata": {**one["metadata"], "annotations": _KEPT}} for one in people()]
+    roles = [{**one, "metadata": {**one["metadata"], "annotations": _KEPT}} for one in user_roles()]
     return {
         "Chart.yaml": to_yaml([about]),
         "values.yaml": _VALUES.format(release=release, features="\n".join(_features())),
-        **{f"crds/{one['metadata']['name']}.yaml": to_yaml([one]) for one in ours()},
+        **{f"crds/{one['metadata']['name']}.yaml": to_yaml([one]) for one in bluegreen_crds()},
         "templates/controller.yaml": "---\n".join(map(_template, [*program, service_monitor(namespace)])),
         "templates/roles.yaml": _if(".Values.roles", to_yaml(roles)),
     }

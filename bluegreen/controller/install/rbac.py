@@ -119,7 +119,7 @@ def rights_table() -> str:
     return "\n".join(rows)
 
 
-def people(namespace: str = "") -> list[Object]:
+def user_roles(namespace: str = "") -> list[Object]:
     """The roles for people: a Role each in this namespace, or ClusterRoles without one."""
     return [
         {

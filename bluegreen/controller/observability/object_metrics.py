@@ -215,7 +215,9 @@ def _run_phase(status: Mapping[str, Any]) -> str:
 def _phase_samples(head: str, status: Mapping[str, Any]) -> Iterator[str]:
     """A sample for each phase; for a run that is over only that of its own phase, which saves most of them."""
     phase = AnalysisPhase(_run_phase(status) or "Pending")
-    return (f'{{{head},phase="{each}"}} {int(each is phase)}' for each in ((phase,) if phase.over else AnalysisPhase))
+    return (
+        f'{{{head},phase="{each}"}} {int(each is phase)}' for each in ((phase,) if phase.is_terminal else AnalysisPhase)
+    )
 
 
 def _metrics(one: Object) -> Iterator[tuple[str, str]]:

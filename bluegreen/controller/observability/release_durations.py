@@ -12,7 +12,7 @@ from bluegreen.core.actions import Point
 from bluegreen.core.record import PauseReason, Phase, Promoting, Record
 from bluegreen.core.snapshot import Observed, RouterState, Slot
 from bluegreen.core.spec import RevisionId
-from bluegreen.engine.events import Acting, Decided, Event, Looked, Saved
+from bluegreen.engine.events import Acting, Decided, Event, Saved, SnapshotTaken
 from bluegreen.views.attempts import attempts, pause_of
 
 
@@ -41,7 +41,7 @@ class DurationTracker:
     def on_event(self, event: Event, tracker: RolloutTracker) -> Iterator[Duration]:
         """What has ended with this event. `tracker` has had it before."""
         match event:
-            case Looked():
+            case SnapshotTaken():
                 yield from self._looked(event)
             case Decided(_, at):
                 self._decided_at = at
@@ -56,7 +56,7 @@ class DurationTracker:
             case _:
                 pass
 
-    def _looked(self, event: Looked) -> Iterator[Duration]:
+    def _looked(self, event: SnapshotTaken) -> Iterator[Duration]:
         layers = event.snapshot.layers
         self._layers = {one.name: one.seen.value if isinstance(one.seen, Observed) else None for one in layers}
         record = event.record

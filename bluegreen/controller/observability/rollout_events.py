@@ -16,7 +16,7 @@ from bluegreen.core.record import Degraded, Entry, Paused, PauseReason, Phase, P
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.snapshot import Observed, RevisionState, Shown, Slot
 from bluegreen.core.spec import RevisionId
-from bluegreen.engine.events import Acted, Event, Failed, Looked, Saved
+from bluegreen.engine.events import Acted, Event, Failed, Saved, SnapshotTaken
 from bluegreen.errors import BackendError, error_text, is_permanent
 from bluegreen.views.attempts import adopts, pause_of
 
@@ -69,14 +69,14 @@ class RolloutTracker:
         self.previous_phase: Phase | None = None
         """The phase before the last save."""
         self._reported: _Reported | None = None
-        self._look: Looked | None = None
+        self._look: SnapshotTaken | None = None
         self._first_switches: list[RolloutEvent] = []
         """Those of a first deployment: Argo tells of them once that is completed."""
 
     def on_event(self, event: Event) -> tuple[RolloutEvent, ...]:
         """The Kubernetes Events that follow from an event of the engine: mostly none."""
         match event:
-            case Looked(record):
+            case SnapshotTaken(record):
                 self._look = event
                 if record is None:  # the name belonged to another rollout before
                     self._reported = None
@@ -134,7 +134,7 @@ def format_failure(event: Failed) -> str:
     return printable(f"{event.what}: {error_text(event.error, LIMIT_S)}")
 
 
-def _noted(entry: Entry, record: Record, look: Looked | None) -> RolloutEvent | None:
+def _noted(entry: Entry, record: Record, look: SnapshotTaken | None) -> RolloutEvent | None:
     """The Event for a line of the history; None where another Event says it, or nobody needs to know."""
     revision = _format_revision(entry.revision, look)
     because = f": {entry.why}" if entry.why else ""
@@ -185,7 +185,7 @@ def _resumed_by(record: Record) -> str:
     return f": {verbs.get(asked[-1].what, asked[-1].what.lower())} by {asked[-1].by}" if asked else ""
 
 
-def _analysed(run: AnalysisRun, record: Record, look: Looked | None) -> tuple[RolloutEvent, ...]:
+def _analysed(run: AnalysisRun, record: Record, look: SnapshotTaken | None) -> tuple[RolloutEvent, ...]:
     """The Event for the new phase of an analysis run. A run that was ended with its attempt is not worth one."""
     phase = record.phase
     waits = isinstance(phase, Paused | Promoting) and phase.reason is PauseReason.INCONCLUSIVE
@@ -197,7 +197,7 @@ def _analysed(run: AnalysisRun, record: Record, look: Looked | None) -> tuple[Ro
     return (RolloutEvent(f"AnalysisRun{run.phase}", message, bad, f"{run.attempt}/{run.id}"),)
 
 
-def _scaled(action: Action, look: Looked, attempt: int) -> Iterator[RolloutEvent]:
+def _scaled(action: Action, look: SnapshotTaken, attempt: int) -> Iterator[RolloutEvent]:
     """The Events for a revision with new replicas, one for each attempt. An old one that ends is not worth one."""
     if not isinstance(action, Ensure | Retire):
         return
@@ -217,12 +217,12 @@ def _scaled(action: Action, look: Looked, attempt: int) -> Iterator[RolloutEvent
     )
 
 
-def _is_first(look: Looked) -> bool:
+def _is_first(look: SnapshotTaken) -> bool:
     """Nothing was ever live yet."""
     return look.record is None or look.record.stable is None
 
 
-def _switched(action: Action, look: Looked) -> tuple[RolloutEvent, ...]:
+def _switched(action: Action, look: SnapshotTaken) -> tuple[RolloutEvent, ...]:
     """The Event for live traffic that moves."""
     if not isinstance(action, Point) or action.slot is not Slot.ACTIVE:
         return ()
@@ -234,7 +234,7 @@ def _switched(action: Action, look: Looked) -> tuple[RolloutEvent, ...]:
     return (RolloutEvent("SwitchService", message, about=f"{action.layer} {action.revision}"),)
 
 
-def _failed(event: Failed, look: Looked | None) -> RolloutEvent | None:
+def _failed(event: Failed, look: SnapshotTaken | None) -> RolloutEvent | None:
     """The Event for what does not work. While the API server is away, none could reach it."""
     away = event.action is None and isinstance(event.error, BackendError) and not event.error.permanent
     if away or not is_persistent(event):
@@ -251,7 +251,7 @@ def _format_shown(shown: Shown | None) -> str:
     return shown if isinstance(shown, str) else "elsewhere" if shown is None else type(shown).__name__.lower()
 
 
-def _format_revision(revision: RevisionId | None, look: Looked | None) -> str:
+def _format_revision(revision: RevisionId | None, look: SnapshotTaken | None) -> str:
     """The revision with its number: `revision 2 (abc)`."""
     known = _revisions(look) if look else {}
     if revision is None or not look or not isinstance(look.snapshot.workloads, Observed):
@@ -261,6 +261,6 @@ def _format_revision(revision: RevisionId | None, look: Looked | None) -> str:
     return f"revision {number} ({revision})"
 
 
-def _revisions(look: Looked) -> dict[RevisionId, RevisionState]:
+def _revisions(look: SnapshotTaken) -> dict[RevisionId, RevisionState]:
     seen = look.snapshot.workloads
     return {one.id: one for one in seen.value.revisions} if isinstance(seen, Observed) else {}

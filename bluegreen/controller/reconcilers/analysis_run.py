@@ -22,7 +22,7 @@ from bluegreen.controller.reconcilers.rollout.engine_lifecycle import Background
 from bluegreen.controller.reconcilers.rollout.reconciler import STALE_CACHE_S
 from bluegreen.controller.status.parser import parse_time
 from bluegreen.controller.status.writer import merge_patch
-from bluegreen.core.analysis import About, advance
+from bluegreen.core.analysis import RunContext, advance
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import Analysis, BlueGreen, Rollout
@@ -67,7 +67,7 @@ class StandaloneRun:
             return None
         if self._version and is_newer(self._version, one["metadata"]["resourceVersion"]):
             return STALE_CACHE_S
-        if phase_in(one.get("status") or {}).over:
+        if phase_in(one.get("status") or {}).is_terminal:
             await self.close()
             return await self._expire(one)
         if ROLLOUT_LABEL in (one["metadata"].get("labels") or {}):
@@ -102,7 +102,7 @@ class StandaloneRun:
             return None
         tasks = self._tasks.value or await self._open_tasks()
         outcomes = tasks.outcomes()
-        progress = advance(analysis, run, outcomes, About(NO_REVISION), now)
+        progress = advance(analysis, run, outcomes, RunContext(NO_REVISION), now)
         await self._write(one, progress.run, analysis)
         self._run = progress.run
         tasks.acknowledge(outcomes)
@@ -139,7 +139,7 @@ async def _measuring_tasks(
     providers = Providers(Context(rollout=key.name, namespace=key.namespace), own)
     try:
         async with (
-            kubernetes.over(place, shared.connection, metrics=providers, drive=False) as backend,
+            kubernetes.backend_for(place, shared.connection, metrics=providers, drive=False) as backend,
             Tasks(backend, shared.clock, on_finished) as tasks,
         ):
             yield tasks

@@ -32,7 +32,7 @@ from bluegreen.errors import Conflict
 log = logging.getLogger("bluegreen")
 
 
-class ReleasedRoutes(ReleasedObject):
+class RouteCleanup(ReleasedObject):
     """Reconciles one VirtualService with our annotation, with the methods of a `Reconciler`."""
 
     __slots__ = ()

@@ -50,7 +50,7 @@ def owner_in(one: CachedObject) -> str:
     return one.text.partition(f'"{MANAGED_BY}":"')[2].partition('"')[0]
 
 
-class ReleasedService(ReleasedObject):
+class ServiceCleanup(ReleasedObject):
     """Reconciles one Service with our annotation, with the methods of a `Reconciler`. There are thousands at rest."""
 
     __slots__ = ("_live",)

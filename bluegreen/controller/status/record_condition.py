@@ -50,7 +50,9 @@ def as_stored(record: Record) -> tuple[str, Record]:
     object each; if the text is still too long, the measurements of the current run go too, since each was judged when
     it came."""
     runs = tuple(_trim(one, 0) for one in record.runs)
-    gates = tuple(evolve(one, run=_trim(one.run, 0)) if one.run and one.run.phase.over else one for one in record.gates)
+    gates = tuple(
+        evolve(one, run=_trim(one.run, 0)) if one.run and one.run.phase.is_terminal else one for one in record.gates
+    )
     text = dump_record(small := evolve(record, runs=runs, gates=gates))
     for left in (3, 0):
         if len(text.encode()) <= BYTES_MAX:

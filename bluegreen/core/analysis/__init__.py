@@ -17,19 +17,19 @@ from bluegreen import deprecated_names
 from bluegreen.core.analysis.comparison import Compared, compare
 from bluegreen.core.analysis.gate import AnalysisGate
 from bluegreen.core.analysis.measurement import judge
-from bluegreen.core.analysis.run import About, Progress, advance, definition_of, known_of
+from bluegreen.core.analysis.run import Progress, RunContext, advance, definition_of, resolve_args
 from bluegreen.core.analysis.verdict import settled, verdict
 
 __all__ = [
-    "About",
     "AnalysisGate",
     "Compared",
     "Progress",
+    "RunContext",
     "advance",
     "compare",
     "definition_of",
     "judge",
-    "known_of",
+    "resolve_args",
     "settled",
     "verdict",
 ]

@@ -7,7 +7,7 @@ from typing import assert_never
 
 from attrs import field, frozen
 
-from bluegreen.core.analysis.run import About, Progress, advance, definition_of
+from bluegreen.core.analysis.run import Progress, RunContext, advance, definition_of
 from bluegreen.core.gates import Answer, CannotSay, No, OnDeadline, Release, Stage, WaitUntil, Yes
 from bluegreen.core.record import PauseReason
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
@@ -33,9 +33,9 @@ class AnalysisGate:
         run = self._run(release, now)
         if release.approval:
             why = f"approved by {release.approval.by}"
-            said = f" (the analysis said {run.phase})" if run.phase.over else ""
+            said = f" (the analysis said {run.phase})" if run.phase.is_terminal else ""
             return Yes(why + said, run.ended(now, why))
-        about = About(release.revision, release.stable, release.rollout.template)
+        about = RunContext(release.revision, release.stable, release.rollout.template)
         progress = advance(self.analysis, run, release.outcomes, about, now)
         run = progress.run
         match run.phase:

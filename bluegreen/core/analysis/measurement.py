@@ -9,7 +9,7 @@ from attrs import frozen
 
 from bluegreen.core.conditions import ConditionError, Fault, Program, compiled
 from bluegreen.core.json_values import brief, decoded, not_finite
-from bluegreen.core.runs import AnalysisPhase, Came
+from bluegreen.core.runs import AnalysisPhase, ResultKind
 from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import JSON, Metric, OnNoData
 
@@ -24,7 +24,7 @@ class Judged:
     was nothing to see yet, so it does not count, and is taken again, as an error is."""
 
     phase: AnalysisPhase
-    came: Came
+    came: ResultKind
     why: str
     skipped: bool = False
     sample: bool = False
@@ -40,12 +40,12 @@ def judge(metric: Metric, outcome: Outcome) -> Judged:
     that look at the first alone, all have to agree.
     """
     if outcome.error:
-        return Judged(AnalysisPhase.ERROR, Came.ERROR, outcome.error)
+        return Judged(AnalysisPhase.ERROR, ResultKind.ERROR, outcome.error)
     try:
         success = compiled(metric.success_condition) if metric.success_condition else None
         failure = compiled(metric.failure_condition) if metric.failure_condition else None
     except ConditionError as error:
-        return Judged(AnalysisPhase.ERROR, Came.ERROR, f"a condition cannot be used: {error.message}")
+        return Judged(AnalysisPhase.ERROR, ResultKind.ERROR, f"a condition cannot be used: {error.message}")
     if outcome.no_data or _empty(outcome.value):
         return _nothing(metric, outcome, success, failure)
     programs = [program for program in (success, failure) if program]
@@ -55,13 +55,13 @@ def judge(metric: Metric, outcome: Outcome) -> Judged:
     if _several(outcome.value, programs):
         return _each(outcome, success, failure)
     phase, why = _by_conditions(success, failure, outcome.value, outcome.labels)
-    return _of_value(phase, Came.VALUE, why)
+    return _of_value(phase, ResultKind.VALUE, why)
 
 
-def _of_value(phase: AnalysisPhase, came: Came, why: str) -> Judged:
+def _of_value(phase: AnalysisPhase, came: ResultKind, why: str) -> Judged:
     """Of a value that the conditions could be asked about; one that they cannot makes an error, and is no sample."""
     if phase is AnalysisPhase.ERROR:
-        return Judged(phase, Came.ERROR, why)
+        return Judged(phase, ResultKind.ERROR, why)
     return Judged(phase, came, why, sample=True)
 
 
@@ -132,14 +132,14 @@ def _nothing(metric: Metric, outcome: Outcome, success: Program | None, failure:
     """
     match metric.on_no_data:
         case OnNoData.PASS:
-            return Judged(AnalysisPhase.SUCCESSFUL, Came.NO_DATA, "no data, which is declared to pass")
+            return Judged(AnalysisPhase.SUCCESSFUL, ResultKind.NO_DATA, "no data, which is declared to pass")
         case OnNoData.FAIL:
-            return Judged(AnalysisPhase.FAILED, Came.NO_DATA, "no data, which is declared to fail")
+            return Judged(AnalysisPhase.FAILED, ResultKind.NO_DATA, "no data, which is declared to fail")
         case OnNoData.SKIP:
             why = "no data, which is declared to be skipped"
-            return Judged(AnalysisPhase.INCONCLUSIVE, Came.NO_DATA, why, skipped=True)
+            return Judged(AnalysisPhase.INCONCLUSIVE, ResultKind.NO_DATA, why, skipped=True)
         case OnNoData.INCONCLUSIVE:
-            return Judged(AnalysisPhase.INCONCLUSIVE, Came.NO_DATA, "no data")
+            return Judged(AnalysisPhase.INCONCLUSIVE, ResultKind.NO_DATA, "no data")
         case None:
             return _made_of_nothing(outcome, success, failure)
         case _:
@@ -147,13 +147,13 @@ def _nothing(metric: Metric, outcome: Outcome, success: Program | None, failure:
 
 
 def _made_of_nothing(outcome: Outcome, success: Program | None, failure: Program | None) -> Judged:
-    waiting = Judged(AnalysisPhase.INCONCLUSIVE, Came.NO_DATA, "no data", awaited=True)
+    waiting = Judged(AnalysisPhase.INCONCLUSIVE, ResultKind.NO_DATA, "no data", awaited=True)
     if not (success or failure):
         return waiting
     phase, why = _by_conditions(success, failure, outcome.value, outcome.labels)
     if phase is AnalysisPhase.ERROR:
         return waiting
-    return Judged(phase, Came.NO_DATA, f"no data, and {why}")
+    return Judged(phase, ResultKind.NO_DATA, f"no data, and {why}")
 
 
 def _not_finite(outcome: Outcome, words: tuple[str, ...], success: Program | None, failure: Program | None) -> Judged:
@@ -162,8 +162,8 @@ def _not_finite(outcome: Outcome, words: tuple[str, ...], success: Program | Non
     asked_for = {word for program in (success, failure) if program for word in program.minds}
     word = " and ".join(words)
     if phase is AnalysisPhase.SUCCESSFUL and not {one.lstrip("+-") for one in words} <= asked_for:
-        return Judged(AnalysisPhase.INCONCLUSIVE, Came.NOT_FINITE, f"{word} came, and that is no value: {why}")
-    return Judged(phase, Came.NOT_FINITE, f"{word}: {why}")
+        return Judged(AnalysisPhase.INCONCLUSIVE, ResultKind.NOT_FINITE, f"{word} came, and that is no value: {why}")
+    return Judged(phase, ResultKind.NOT_FINITE, f"{word}: {why}")
 
 
 def _each(outcome: Outcome, success: Program | None, failure: Program | None) -> Judged:
@@ -174,16 +174,16 @@ def _each(outcome: Outcome, success: Program | None, failure: Program | None) ->
     values, many = outcome.value, f"{len(outcome.value)} series came"
     if len(values) > SERIES_MAX:
         why = f"{many}, and the condition looks at the first one only. Aggregate them: the most is {SERIES_MAX}"
-        return Judged(AnalysisPhase.INCONCLUSIVE, Came.SEVERAL, why, sample=True)
+        return Judged(AnalysisPhase.INCONCLUSIVE, ResultKind.SEVERAL, why, sample=True)
     turns = ([one, *values[:index], *values[index + 1 :]] for index, one in enumerate(values))
     verdicts = [_by_conditions(success, failure, turn, outcome.labels) for turn in turns]
     phases = {phase for phase, _ in verdicts}
     if len(phases) == 1:
         worst = _extreme(outcome.value, verdicts)
-        return _of_value(phases.pop(), Came.SEVERAL, f"{many}, and for each of them {worst}")
+        return _of_value(phases.pop(), ResultKind.SEVERAL, f"{many}, and for each of them {worst}")
     tally = ", ".join(f"{sum(one is phase for one, _ in verdicts)} {phase}" for phase in sorted(phases))
     why = f"{many}, and the condition looks at the first one only: {tally}. Aggregate them, or ask about all of them"
-    return Judged(AnalysisPhase.INCONCLUSIVE, Came.SEVERAL, why, sample=True)
+    return Judged(AnalysisPhase.INCONCLUSIVE, ResultKind.SEVERAL, why, sample=True)
 
 
 def _extreme(values: JSON, verdicts: list[tuple[AnalysisPhase, str]]) -> str:

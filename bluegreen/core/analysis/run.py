@@ -23,7 +23,7 @@ PREVIEW, ACTIVE = "preview", "active"
 
 
 @frozen
-class About:
+class RunContext:
     """What a run is about: the new revision and the active one, and the pod template that arguments may look into."""
 
     revision: RevisionId
@@ -46,18 +46,20 @@ def definition_of(analysis: Analysis) -> str:
     return hashlib.sha256(text.encode()).hexdigest()[:16]
 
 
-def advance(analysis: Analysis, run: AnalysisRun, outcomes: Iterable[Outcome], about: About, now: datetime) -> Progress:
+def advance(
+    analysis: Analysis, run: AnalysisRun, outcomes: Iterable[Outcome], about: RunContext, now: datetime
+) -> Progress:
     """One step of a run. Outcomes of other runs are not looked at; a run that is over stays as it is.
 
     Pure, and order makes no difference: of metrics, or of the outcomes of one look.
     """
-    if run.phase.over:
+    if run.phase.is_terminal:
         return Progress(run)
     mine = {(one.key.metric, one.key.number): one for one in outcomes if one.key.run == run.id}
-    known = known_of(analysis.args, about)
+    known = resolve_args(analysis.args, about)
     results = tuple(_take_outcomes(metric, run, mine, known) for metric in analysis.metrics)
     phase = verdict(results)
-    if phase.over:
+    if phase.is_terminal:
         results = tuple(one.stopped(phase) for one in results)
         message = "; ".join(one.message for one in results if one.phase is phase and not one.dry_run)
         done = message or "only dry runs, which decide nothing"
@@ -65,7 +67,7 @@ def advance(analysis: Analysis, run: AnalysisRun, outcomes: Iterable[Outcome], a
     run = evolve(run, metrics=results)
     tasks, whens = list[Measure](), list[datetime]()
     for metric, result in zip(analysis.metrics, results, strict=True):
-        if result.phase.over:
+        if result.phase.is_terminal:
             continue
         due = _due(metric, result, run)
         if due <= now:
@@ -82,7 +84,7 @@ def _take_outcomes(
     result = evolve(run.metric(metric.name), dry_run=metric.dry_run)
     if not result.query:
         result = evolve(result, query=filled(metric.query, known))
-    if result.phase.over:
+    if result.phase.is_terminal:
         return result
     if not metric.both:
         came = outcomes.get((metric.name, result.taken))
@@ -117,7 +119,7 @@ def _tasks(
     run: AnalysisRun,
     args: tuple[Arg, ...],
     known: Mapping[str, str],
-    about: About,
+    about: RunContext,
 ) -> list[Measure]:
     """What has to be measured: one thing, or, of a metric that measures both revisions, what is missing of the two."""
     secrets: dict[str, SecretKeyRef] = {one.name: one.secret for one in args if one.secret}
@@ -134,7 +136,7 @@ def _tasks(
     return [measure(name, {**known, "revision": one}) for name, one in names.items() if name not in there]
 
 
-def known_of(args: tuple[Arg, ...], about: About) -> dict[str, str]:
+def resolve_args(args: tuple[Arg, ...], about: RunContext) -> dict[str, str]:
     """What the arguments stand for now. Those of secrets are not among them, nor one whose place has nothing in it: a
     query in which something is left to fill in is not asked."""
     found: dict[str, str] = {}

@@ -11,7 +11,7 @@ from bluegreen.core.analysis.comparison import SAMPLES_MAX, compare
 from bluegreen.core.analysis.measurement import Judged, judge, numbers
 from bluegreen.core.json_values import printable, truncated
 from bluegreen.core.record import elapsed
-from bluegreen.core.runs import AnalysisPhase, Came, Measurement, MetricResult
+from bluegreen.core.runs import AnalysisPhase, Measurement, MetricResult, ResultKind
 from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import Metric
 
@@ -65,7 +65,7 @@ def add_measurement(metric: Metric, result: MetricResult, outcome: Outcome) -> M
 
 def _with_samples(metric: Metric, result: MetricResult, outcome: Outcome, judged: Judged) -> MetricResult:
     """What a comparison will be made of: no more than it will look at, so that what is remembered stays small."""
-    if metric.comparison is None or judged.came is not Came.VALUE:
+    if metric.comparison is None or judged.came is not ResultKind.VALUE:
         return result
     preview, active = numbers(outcome.value["preview"]), numbers(outcome.value["active"])
     if preview is None or active is None:
@@ -144,7 +144,7 @@ def verdict(results: Iterable[MetricResult]) -> AnalysisPhase:
     for phase in _WORST:
         if phase in phases:
             return phase
-    return AnalysisPhase.SUCCESSFUL if all(one.phase.over for one in all_of_them) else AnalysisPhase.RUNNING
+    return AnalysisPhase.SUCCESSFUL if all(one.phase.is_terminal for one in all_of_them) else AnalysisPhase.RUNNING
 
 
 def _nth(number: int) -> str:

@@ -82,7 +82,7 @@ def decide(rollout: Rollout, record: Record | None, snapshot: Snapshot, now: dat
     acknowledge(plan)
     if adopt(plan):
         if plan.record.current is None and plan.workloads is None:
-            plan.say("cannot look yet at the workloads")
+            plan.set_message("cannot look yet at the workloads")
         elif follow_template(plan):
             run_phase(plan)
         cancel_unwanted(plan)

@@ -79,7 +79,7 @@ class Plan:
         state = self.revisions.get(revision) if revision is not None else None
         return state.available if state else 0
 
-    def whole(self, revision: RevisionId | None) -> bool:
+    def is_fully_available(self, revision: RevisionId | None) -> bool:
         """The revision was seen, with all the replicas that are wanted available."""
         state = self.revisions.get(revision) if revision is not None else None
         return state is not None and state.available >= self.rollout.replicas
@@ -135,7 +135,7 @@ class Plan:
         if phase != self.record.phase:
             self.remember(phase=phase)
 
-    def say(self, message: str) -> None:
+    def set_message(self, message: str) -> None:
         """Sets the phase's message."""
         if self.record.phase.message != message:
             self.remember(phase=evolve(self.record.phase, message=message))

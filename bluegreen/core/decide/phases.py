@@ -11,7 +11,7 @@ from bluegreen.core.decide.release_lifecycle import complete, fail
 from bluegreen.core.decide.traffic import bring_back, end_pending, followed, hold, point, settled, stranded, track
 from bluegreen.core.gates import No, Stage, WaitUntil
 from bluegreen.core.record import FAST_TRACK, RECOVERING, Degraded, Healthy, Paused, Progressing, Promoting, Reason
-from bluegreen.core.snapshot import RouterState, Trouble, Unobserved
+from bluegreen.core.snapshot import ActionFailure, RouterState, Unobserved
 from bluegreen.core.spec import RevisionId
 
 
@@ -79,7 +79,7 @@ def _refused(plan: Plan, name: str) -> str:
     return ""
 
 
-def _about(trouble: Trouble, name: str) -> bool:
+def _about(trouble: ActionFailure, name: str) -> bool:
     return f" layer {name} " in f" {trouble.what} "
 
 
@@ -116,7 +116,7 @@ def healthy(plan: Plan) -> None:
     blind = [name for name, state in plan.layers if state is None]
     blind += ["the workloads"] if plan.workloads is None else []
     troubles = [f"cannot look at {', '.join(blind)}: nothing is retired before it can be"] if blind else []
-    plan.say("; ".join([*troubles, *filter(None, [stranded(plan, stable)])]))
+    plan.set_message("; ".join([*troubles, *filter(None, [stranded(plan, stable)])]))
     _watch_the_window(plan, stable)
 
 
@@ -129,7 +129,7 @@ def report_outage(plan: Plan) -> None:
     dark = [f"{one}, which {name} shows," for name, one in shown if not plan.available(one)]
     if dark:
         what = f"revision {' and '.join(dark)} has nothing available"
-        plan.say(f"{phase.message}; {what}" if phase.message else what)
+        plan.set_message(f"{phase.message}; {what}" if phase.message else what)
 
 
 def report_fast_track(plan: Plan) -> None:
@@ -156,13 +156,13 @@ def _say_too(plan: Plan, what: str) -> None:
     """Adds this to the phase's message, unless it is there."""
     message = plan.record.phase.message
     if what not in message:
-        plan.say(f"{message}; {what}" if message else what)
+        plan.set_message(f"{message}; {what}" if message else what)
 
 
 def _watch_the_window(plan: Plan, stable: RevisionId) -> None:
     previous = plan.record.previous
     gone = plan.workloads is not None and plan.available(stable) == 0 and plan.rollout.replicas > 0
-    if not (gone and previous and plan.whole(previous) and not plan.pending("revision", previous)):
+    if not (gone and previous and plan.is_fully_available(previous) and not plan.pending("revision", previous)):
         if plan.record.dead_since:
             plan.remember(dead_since=None)
         return
@@ -185,16 +185,18 @@ def degraded(plan: Plan) -> None:
         plan.preparing = True
         assert plan.record.current is not None  # an attempt is always about a revision
         hold(plan, plan.record.current)
-        plan.say(f"{phase.why}; frozen, with both revisions kept. abort goes back, promote --full accepts")
+        plan.set_message(f"{phase.why}; frozen, with both revisions kept. abort goes back, promote --full accepts")
         return
     stable, follows = plan.record.stable, ask_after_abort(plan)
     also = f"; {follows}" if follows else ""
     if stable is None:
-        plan.say(f"{phase.why}; there is no stable revision to go back to. retry, or apply another template{also}")
+        plan.set_message(
+            f"{phase.why}; there is no stable revision to go back to. retry, or apply another template{also}"
+        )
         return
     track(plan, stable)
     bring_back(plan, stable)
-    plan.say(f"{phase.why}; {_whereabouts(plan, stable)}{also}")
+    plan.set_message(f"{phase.why}; {_whereabouts(plan, stable)}{also}")
 
 
 def _whereabouts(plan: Plan, stable: RevisionId) -> str:

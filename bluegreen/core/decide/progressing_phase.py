@@ -71,7 +71,9 @@ def _say_if_stranded(plan: Plan, current: RevisionId, stable: RevisionId) -> Non
     """Traffic that should go back, and cannot since the stable revision is dead, is not left to be found out."""
     if why := stranded(plan, stable):
         way_out = "resume" if plan.rollout.paused else "" if plan.record.waived() else "promote --full"
-        plan.say(f"{plan.record.phase.message}; {why}" + (f": {way_out} takes {current} live" if way_out else ""))
+        plan.set_message(
+            f"{plan.record.phase.message}; {why}" + (f": {way_out} takes {current} live" if way_out else "")
+        )
 
 
 def _prepare(plan: Plan, current: RevisionId, stable: RevisionId | None, forced: bool) -> None:
@@ -240,7 +242,7 @@ def _return_to_stable(plan: Plan, stable: RevisionId) -> None:
     """The declared template is the stable one again: nothing is promoted, traffic only has to be there."""
     plan.preparing = True
     phase = plan.record.phase
-    if all_followed(plan, stable) and plan.whole(stable) and not plan.pending_layers():
+    if all_followed(plan, stable) and plan.is_fully_available(stable) and not plan.pending_layers():
         if isinstance(phase, Degraded):
             plan.enter(Progressing(stable, plan.now))
             return
@@ -248,7 +250,7 @@ def _return_to_stable(plan: Plan, stable: RevisionId) -> None:
         plan.note("Completed", why="the declared template is the stable one")
     elif plan.in_time(phase.since, plan.rollout.progress_deadline_seconds) and not isinstance(phase, Degraded):
         why = stranded(plan, stable)
-        plan.say(f"traffic goes back to {stable}" + (f"; {why}" if why else ""))
+        plan.set_message(f"traffic goes back to {stable}" + (f"; {why}" if why else ""))
     else:
         what = stranded(plan, stable) or f"traffic is not settled on {stable} with all replicas of it available"
         why = f"after {plan.rollout.progress_deadline_seconds} s {what}"

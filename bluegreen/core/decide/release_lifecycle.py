@@ -36,7 +36,9 @@ def adopt(plan: Plan) -> bool:
         return True
     unseen = [name for name, state in plan.layers if state is None]
     if plan.workloads is None or unseen:
-        plan.say("cannot look yet at " + ", ".join((["the workloads"] if plan.workloads is None else []) + unseen))
+        plan.set_message(
+            "cannot look yet at " + ", ".join((["the workloads"] if plan.workloads is None else []) + unseen)
+        )
         return False
     shown = [state.active for _, state in plan.layers if state]
     pointed = [one for one in shown if isinstance(one, str) and one in plan.revisions]
@@ -89,9 +91,11 @@ def _close(plan: Plan, template: RevisionId) -> None:
     if isinstance(phase, Promoting | Healthy | Paused):
         plan.enter(Progressing(template, plan.now))
     if isinstance(plan.record.phase, Progressing):
-        plan.say(f"traffic goes back to {stable} before revision {template} is prepared")
+        plan.set_message(f"traffic goes back to {stable} before revision {template} is prepared")
     else:
-        plan.say(f"the next attempt, of revision {template}, starts when no write of the last one can land any more")
+        plan.set_message(
+            f"the next attempt, of revision {template}, starts when no write of the last one can land any more"
+        )
     bring_back(plan, stable)
 
 

@@ -73,7 +73,7 @@ def _window_open(plan: Plan) -> bool:
 
 def _stable_is_whole(plan: Plan) -> bool:
     """What remains can carry all traffic; where nothing was ever stable, there is none to carry."""
-    return plan.record.stable is None or plan.whole(plan.record.stable)
+    return plan.record.stable is None or plan.is_fully_available(plan.record.stable)
 
 
 def _entries(plan: Plan) -> list[Retained]:

@@ -22,6 +22,7 @@ from aiohttp import (
 from attrs import evolve, field, frozen
 from yarl import URL
 
+from bluegreen import deprecated_names
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.io.proxy_environment import proxy_for
 from bluegreen.metrics.http.access import Access, OAuth2, basic_of, masked
@@ -61,6 +62,7 @@ class HttpRequest:
             yield self.body.decode(errors="replace")
 
 
+@deprecated_names.members(said="text", words="excerpt")
 @frozen
 class Reply:
     """An answer of 2xx (or another, where the caller looks itself), read to its end. `place`: host and port."""
@@ -81,22 +83,23 @@ class Reply:
         try:
             return json.loads(self.body)
         except (ValueError, RecursionError) as error:
-            raise json_error(self.place, self.said) from error
+            raise json_error(self.place, self.text) from error
 
     def refused(self) -> BackendError:
         """What a status other than 2xx means to the engine, in words for a person."""
-        return status_error(self.status, self.place, self.said, self.headers)
+        return status_error(self.status, self.place, self.text, self.headers)
 
     @property
-    def said(self) -> str:
+    def text(self) -> str:
         """The body as text, without the secrets of the request."""
         return masked(self.body.decode(errors="replace"), iter(self._hide))
 
-    def words(self, said: str) -> str:
+    def excerpt(self, said: str) -> str:
         """A part of what the server said itself, fit to be shown: short, and without the secrets of the request."""
         return excerpt(masked(said, iter(self._hide)))
 
 
+@deprecated_names.members(ask="request")
 class Http:
     """The session of one provider: made with the first request, ended by `close`.
 
@@ -116,7 +119,7 @@ class Http:
         if session is not None:
             await session.close()
 
-    async def ask(self, request: HttpRequest, access: Access) -> Reply:
+    async def request(self, request: HttpRequest, access: Access) -> Reply:
         """The answer, whatever its status. Redirects are followed within the host only.
 
         Raises `BackendError` when there is none in time or in full, `PermanentBackendError` for a certificate that is
@@ -206,7 +209,7 @@ class Http:
                 return token
             reply = await self._request_token(oauth2, access)
             if not reply.ok:
-                raise status_error(reply.status, f"the token server {reply.place}", reply.said, reply.headers)
+                raise status_error(reply.status, f"the token server {reply.place}", reply.text, reply.headers)
             found = reply.json()
             given = found.get("access_token") if isinstance(found, dict) else None
             if not isinstance(given, str) or not given:

@@ -50,7 +50,7 @@ class HttpProvider:
 
     async def answer(self, request: HttpRequest, access: Access) -> Reply:
         """The answer, if it is one of 2xx. Raises `BackendError` and `PermanentBackendError`."""
-        reply = await self._http.ask(request, access)
+        reply = await self._http.request(request, access)
         if not reply.ok:
             raise reply.refused()
         return reply

@@ -87,7 +87,7 @@ def _error(said: Mapping[str, Any], reply: Reply) -> BackendError:
     """An error that came with a good status: the answer had begun when it happened."""
     if not isinstance(said["error"], str):
         raise TypeError("an error is a text")
-    return BackendError(f"{reply.place} could not answer: {reply.words(said['error'])}")
+    return BackendError(f"{reply.place} could not answer: {reply.excerpt(said['error'])}")
 
 
 def _cells(statement: Mapping[str, Any], place: str, divisors: Mapping[str, int]) -> Iterator[tuple[JSON, JSON]]:

@@ -83,9 +83,9 @@ class Prometheus(HttpProvider):
         return _parse_answer(reply)
 
     async def _ask(self, asked: _PrometheusQuery, url: URL, form: Mapping[str, str]) -> Reply:
-        reply = await self._http.ask(HttpRequest(url, "POST", form=form, timeout_s=asked.timeout_s), asked.access)
+        reply = await self._http.request(HttpRequest(url, "POST", form=form, timeout_s=asked.timeout_s), asked.access)
         if reply.status in (405, 501):  # a gateway that lets GET pass only
-            reply = await self._http.ask(HttpRequest(url, params=form, timeout_s=asked.timeout_s), asked.access)
+            reply = await self._http.request(HttpRequest(url, params=form, timeout_s=asked.timeout_s), asked.access)
         return reply
 
     @staticmethod
@@ -128,7 +128,7 @@ def _check_time(fields: Fields, key: str, read: Callable[[JSON], object], messag
 
 def _refuses_parameters(reply: Reply) -> bool:
     """Google's managed Prometheus takes none that it does not know, and says so in a form of its own."""
-    return reply.status == 400 and ('"errorType"' not in reply.said or any(name in reply.said for name in _WHOLE))
+    return reply.status == 400 and ('"errorType"' not in reply.text or any(name in reply.text for name in _WHOLE))
 
 
 def _parse_answer(reply: Reply) -> NoData | Reading:
@@ -150,7 +150,7 @@ def _check_whole(answer: Mapping[str, Any], reply: Reply) -> None:
     warnings = [str(one) for one in (warnings if isinstance(warnings, list) else [warnings])]
     for one in warnings:
         if not _REMARK.match(one):
-            raise BackendError(f"{reply.place} gave a part of the answer only: {reply.words(one)}")
+            raise BackendError(f"{reply.place} gave a part of the answer only: {reply.excerpt(one)}")
     if warnings:  # which may repeat a part of the query, and with it a secret
         log.warning("%s gave an answer with %d warnings: ask it there to read them", reply.place, len(warnings))
 
@@ -161,7 +161,7 @@ def _parse_result(kind: Any, result: Any, reply: Reply) -> NoData | Reading:
     if kind == "scalar":
         return Reading(float(result[1]))
     if kind not in ("vector", "matrix"):
-        said = reply.words(kind)
+        said = reply.excerpt(kind)
         raise PermanentBackendError(f"the query gives {reply.place}'s type {said}", remedy="ask for numbers")
     if not isinstance(result, list):
         raise TypeError("a list of series is due")

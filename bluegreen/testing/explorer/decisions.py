@@ -27,7 +27,7 @@ from bluegreen.core.snapshot import (
     Unobserved,
     WorkloadsState,
 )
-from bluegreen.engine.events import Looked
+from bluegreen.engine.events import SnapshotTaken
 from bluegreen.testing.explorer.bounds import Scope
 from bluegreen.testing.explorer.canonical_records import NOW, RecordTable
 from bluegreen.testing.explorer.safety import InvariantChecker
@@ -137,7 +137,7 @@ class DecisionCache:
         record, snapshot = self.look(given)
         decision = decide(self._scope.rollout, record, snapshot, NOW)
         wake_s = None if decision.wake_at is None else (decision.wake_at - NOW).total_seconds()
-        turn = Turn(0, 0.0, "an engine", Looked(record, snapshot, NOW, self._scope.rollout), decision)
+        turn = Turn(0, 0.0, "an engine", SnapshotTaken(record, snapshot, NOW, self._scope.rollout), decision)
         after = decision.record if record is not None or decision.record.saved_at else None
         return DecisionResult(
             self._records.intern(after),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from bluegreen.engine.events import Looked
+from bluegreen.engine.events import SnapshotTaken
 from bluegreen.testing.explorer.canonical_records import NOW
 from bluegreen.testing.explorer.engine_transitions import EngineTransitions
 from bluegreen.testing.explorer.safety import InvariantChecker, truth_as_observed
@@ -105,5 +105,5 @@ class LivenessCheck:
         given, _ = self._space.decision_input(world, self._space.idle)
         record, snapshot = self._space.decisions.look(given)
         decision = self._space.decisions.decide(given).decision
-        turn = Turn(0, 0.0, "an engine", Looked(record, snapshot, NOW, self._space.scope.rollout), decision)
+        turn = Turn(0, 0.0, "an engine", SnapshotTaken(record, snapshot, NOW, self._space.scope.rollout), decision)
         return self._checker.check_end(turn, truth_as_observed(turn))

@@ -5,7 +5,8 @@
 The eight are those of `bluegreen.core.decide`. A turn is one look and what was decided on it. Each action is
 judged by the
 look that it was decided on, since pods may fail and outsiders may edit between a look and a write; what our own
-engines do to each other is judged by the truth. Once `trace.calm()` was called, the end of the trace is judged too:
+engines do to each other is judged by the truth. Once `trace.end_faults()` was called, the end of the trace is
+judged too:
 the rollout must have come to rest, in the time the trace went on.
 """
 

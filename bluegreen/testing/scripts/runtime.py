@@ -164,7 +164,7 @@ class ScriptRuntime(Harness):
                 one.ready_after_s = READY_S
         self.world.mend()
         await self.mend()
-        self.transcript.calm()
+        self.transcript.end_faults()
         await settle()
 
     async def check(self) -> None:

@@ -10,7 +10,7 @@ from bluegreen.backends.memory import World
 from bluegreen.core.actions import Action, Cancel, Ensure, Forget, Measure, Point, Prepare, Retire, RunHook
 from bluegreen.core.json_values import brief
 from bluegreen.core.record import Degraded, Paused, Phase, Promoting, Record
-from bluegreen.core.runs import Came, Measurement
+from bluegreen.core.runs import Measurement, ResultKind
 from bluegreen.core.snapshot import Everything, Foreign, Nothing, Shown, Slot
 from bluegreen.core.spec import RevisionId
 from bluegreen.engine.events import Acted, Acting, Decided, Dropped, Failed, SaveLost
@@ -213,7 +213,7 @@ def action_text(action: Action) -> str:
 
 
 def _measurement_text(metric: str, one: Measurement) -> str:
-    came = f"{brief(one.value)} is {one.phase}" if one.came is Came.VALUE else one.phase
+    came = f"{brief(one.value)} is {one.phase}" if one.came is ResultKind.VALUE else one.phase
     return f"measured {metric}: {came}, {one.why}"
 
 

@@ -11,12 +11,12 @@ from typing import Any, Final
 from attrs import evolve
 
 from bluegreen.core.actions import Action
-from bluegreen.core.snapshot import LayerSeen, Observed, Outcome, Trouble
+from bluegreen.core.snapshot import ActionFailure, LayerSeen, Observed, Outcome
 from bluegreen.core.spec import Rollout
 from bluegreen.engine import Engine
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import Acted, Acting, Event
-from bluegreen.engine.observation import Look, Looker
+from bluegreen.engine.observation import Observation, WorldReader
 from bluegreen.engine.tasks import Tasks
 from bluegreen.ports import Backend
 from bluegreen.testing.simulator.fault_proxy import FaultProxy, is_nth, with_faults
@@ -104,7 +104,7 @@ class EngineProcess:
             self.kill()
 
 
-class SimulatedLooker(Looker):
+class SimulatedLooker(WorldReader):
     """Observes the world for an engine, and can be made to return old observations, or old outcomes again.
 
     The next `stale_looks` looks show what was true `age` looks ago, marked as not live; the next `repeats` looks have
@@ -117,10 +117,10 @@ class SimulatedLooker(Looker):
 
     def __init__(self, rollout: Rollout, backend: Backend, clock: Clock, tasks: Tasks) -> None:
         super().__init__(rollout, backend, clock, tasks)
-        self._looks: list[Look] = []
+        self._looks: list[Observation] = []
         self._outcomes: list[Outcome] = []
 
-    async def look(self, troubles: tuple[Trouble, ...] = ()) -> Look:
+    async def look(self, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
         """The record as it is; the world as it is, or as it was."""
         look = await super().look(troubles)
         if self.repeats > 0:

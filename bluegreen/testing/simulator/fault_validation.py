@@ -15,7 +15,7 @@ from bluegreen.testing.simulator.faults import Faults, Happening
 from bluegreen.testing.simulator.world_spec import SimulatedWorld
 
 EVENTS: Final = (
-    "Looked",
+    "SnapshotTaken",
     "Decided",
     "Saved",
     "Acting",

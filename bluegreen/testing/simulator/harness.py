@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final
 
-from bluegreen.backends.memory import World, over
+from bluegreen.backends.memory import World, backend_for
 from bluegreen.backends.memory.objects import MemoryRevision
 from bluegreen.core import commands
 from bluegreen.core.record import Healthy
@@ -60,7 +60,7 @@ class Harness:
 
     def backend(self) -> Backend:
         """The backend of this world, without faults."""
-        return over(self.world, metrics=self._metrics, hooks=self._hooks)
+        return backend_for(self.world, metrics=self._metrics, hooks=self._hooks)
 
     # Engines.
 
@@ -166,11 +166,11 @@ class Harness:
 
     # The end of the faults.
 
-    async def calm(self, seconds: float) -> Trace:
+    async def run_without_faults(self, seconds: float) -> Trace:
         """Ends every fault, leaves the engines alone for so long, stops them, and returns the trace."""
         self.world.mend()
         await self.mend()
-        self.trace.calm()
+        self.trace.end_faults()
         await asyncio.sleep(min(seconds, MISSED_S))
         for process in self.processes.values():
             process.trust_watches()

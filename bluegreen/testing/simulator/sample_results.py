@@ -15,7 +15,7 @@ from bluegreen.core.analysis.measurement import judge
 from bluegreen.core.conditions import ConditionError
 from bluegreen.core.conditions.parser import parse
 from bluegreen.core.conditions.syntax_tree import Node, walk
-from bluegreen.core.runs import AnalysisPhase, Came
+from bluegreen.core.runs import AnalysisPhase, ResultKind
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, Direction, Metric, RevisionId
 from bluegreen.testing.simulator.metric_series import BAD, GOOD
@@ -60,7 +60,7 @@ def _found(success: str, failure: str, both: bool, direction: Direction | None) 
         return _without_conditions(both, direction)
     for result in itertools.islice(_results((success, failure), both), TRIES_MAX):
         judged = judge(metric, Outcome(_KEY, _AT, _AT, result))
-        if judged.came is Came.VALUE:
+        if judged.came is ResultKind.VALUE:
             found.setdefault(judged.phase, result)
         if {AnalysisPhase.SUCCESSFUL, AnalysisPhase.FAILED} <= found.keys():
             break

@@ -102,7 +102,7 @@ class _Simulation:
             self.approver.after_s = self.like.promotes_after_s
             await self._play()
             await self.injector.stop()
-            await self.harness.calm(long_enough_s(self.rollout) if for_s is None else for_s)
+            await self.harness.run_without_faults(long_enough_s(self.rollout) if for_s is None else for_s)
             trace.turned_bad = self.providers.turned_bad()
             return trace
         finally:

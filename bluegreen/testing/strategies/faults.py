@@ -81,7 +81,7 @@ def commands(rollout: Rollout | None = None, *, most: int = 5, within_s: float =
 
     @given(commands(SHOP))
     def test_whatever_people_ask_for_traffic_stays_somewhere(asked: Faults) -> None:
-        assert simulate(SHOP, faults=asked).dark == timedelta(0)
+        assert simulate(SHOP, faults=asked).downtime == timedelta(0)
     """
     return fault_plans(rollout, commands=most, within_s=within_s)
 

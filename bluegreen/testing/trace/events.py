@@ -13,7 +13,7 @@ from bluegreen.core.decide import Decision
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Observed, RevisionState, RouterState, Shown
 from bluegreen.core.spec import RevisionId
-from bluegreen.engine.events import Event, Looked
+from bluegreen.engine.events import Event, SnapshotTaken
 
 TraceEvent: TypeAlias = Event | str
 """An event of an engine; or a note, in words, of what somebody else did."""
@@ -75,7 +75,7 @@ class Turn:
     number: int
     at_s: float
     who: str
-    look: Looked
+    look: SnapshotTaken
     decision: Decision
 
     @cached_property

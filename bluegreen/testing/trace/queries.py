@@ -33,7 +33,7 @@ def live(moments: Sequence[Moment], revision: RevisionId | None, *, since_s: flo
     return _time_while(moments, lambda truth: revision is not None and _shown(truth, revision), since_s)
 
 
-def dark(moments: Sequence[Moment]) -> timedelta:
+def downtime(moments: Sequence[Moment]) -> timedelta:
     """How long some layer that had served before showed what had nothing available."""
     served: set[str] = set()
 

@@ -6,16 +6,18 @@ from bisect import bisect_left
 from collections.abc import Callable, Mapping
 from datetime import datetime, timedelta
 
+from bluegreen import deprecated_names
 from bluegreen.backends.memory import World
 from bluegreen.core.record import Phase
 from bluegreen.core.spec import RevisionId
-from bluegreen.engine.events import Acted, Decided, Looked, Observer
+from bluegreen.engine.events import Acted, Decided, Observer, SnapshotTaken
 from bluegreen.testing.trace import queries
 from bluegreen.testing.trace.events import Landed, Moment, TraceEvent, TrueLayer, TrueRevision, Truth, Turn
 from bluegreen.testing.trace.queries import Promotion
 from bluegreen.testing.trace.timeline import format_clock, format_moment, timeline_lines
 
 
+@deprecated_names.members(dark="downtime", calm="end_faults")
 class Trace:
     """A list of moments, fed by observers of any number of engines that share one world in memory.
 
@@ -78,17 +80,17 @@ class Trace:
         self._add("the release", "begins")
         self.released = self.moments[-1].number
 
-    def calm(self) -> None:
+    def end_faults(self) -> None:
         """From here on nothing goes wrong any more: now the rollout has to finish, in the time the trace goes on."""
         self._add("the faults", "stop")
         self.calm_at_s = self.moments[-1].at_s
 
     def turns(self) -> list[Turn]:
         """Every decision, with its look, in the order in which they were made."""
-        looks: dict[str, Looked] = {}
+        looks: dict[str, SnapshotTaken] = {}
         found: list[Turn] = []
         for moment in self.moments:
-            if isinstance(moment.event, Looked):
+            if isinstance(moment.event, SnapshotTaken):
                 looks[moment.who] = moment.event
             elif isinstance(moment.event, Decided):
                 look, decision = looks[moment.who], moment.event.decision
@@ -153,9 +155,9 @@ class Trace:
         return queries.rollback_time(self.moments)
 
     @property
-    def dark(self) -> timedelta:
+    def downtime(self) -> timedelta:
         """How long some layer that had been serving had nothing available behind it, all in all."""
-        return queries.dark(self.since_release)
+        return queries.downtime(self.since_release)
 
     @property
     def weakest(self) -> int:

@@ -12,7 +12,7 @@ from bluegreen.core.actions import Action
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Everything, Foreign, Shown, Slot
 from bluegreen.core.spec import RevisionId
-from bluegreen.engine.events import Acted, Acting, Decided, Dropped, Failed, Looked, Resting, Saved
+from bluegreen.engine.events import Acted, Acting, Decided, Dropped, Failed, Resting, Saved, SnapshotTaken
 from bluegreen.testing.trace.events import Moment, TraceEvent
 
 _SIMULATION = ("the release", "the faults", "the simulation")
@@ -144,7 +144,7 @@ def _event_text(event: TraceEvent) -> str:
     match event:
         case str():
             return event
-        case Looked(record, snapshot):
+        case SnapshotTaken(record, snapshot):
             unseen = [one.name for one in snapshot.layers if not hasattr(one.seen, "value")]
             unseen += [] if hasattr(snapshot.workloads, "value") else ["workloads"]
             return "looks" + (f", not seeing {', '.join(unseen)}" if unseen else "") + f" ({_record_text(record)})"

@@ -158,7 +158,7 @@ def outcome_of(
         healthy_at_s=promoted[0] if promoted else None,
         retired_at_s=first(lambda truth: not truth.replicas(stable), live_at_s) if live_at_s is not None else None,
         split_s=_longest_split_s(trace),
-        dark_s=trace.dark.total_seconds(),
+        dark_s=trace.downtime.total_seconds(),
         ended_s=moments[-1].at_s - began_s,
         violations=tuple(invariants.violations(trace, *numbers)),
     )

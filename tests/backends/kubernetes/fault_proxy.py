@@ -1,9 +1,9 @@
 """A proxy in front of an API server that misbehaves on demand. What is behind it is real.
 
 async with faulty(cluster.kubeconfig, tmp_path) as faults, connect(kubeconfig=str(faults.kubeconfig)) as api:
-    faults.trouble = Trouble(conflict_every=2)  # every second write is refused with 409
-    faults.trouble = Trouble(slow_s=0.5, busy_s=1)
-    faults.trouble = Trouble()  # all is well again
+    faults.trouble = ActionFailure(conflict_every=2)  # every second write is refused with 409
+    faults.trouble = ActionFailure(slow_s=0.5, busy_s=1)
+    faults.trouble = ActionFailure()  # all is well again
     faults.cut_watches()
     faults.expire()  # the token is refused until `log_in` writes another one into its file
 """
@@ -27,7 +27,7 @@ from bluegreen.backends.kubernetes.client.credentials import Credentials
 
 
 @frozen
-class Trouble:
+class ActionFailure:
     """What goes wrong at present. `every=2` means each second one; 0 none."""
 
     slow_s: float = 0.0
@@ -52,7 +52,7 @@ class Faults:
 
     kubeconfig: Path
     _upstream: Any
-    trouble: Trouble = Trouble()
+    trouble: ActionFailure = ActionFailure()
     watches: int = 0
     """How many were begun."""
     _token: int = 0

@@ -78,9 +78,9 @@ async def driven(cluster: Connection, production: Production, rollout: Rollout) 
             await cluster.api.create(SERVICE, production.namespace, one)
     services = await kubernetes.addresses(cluster, rollout)
     async with (
-        kubernetes.over(rollout, cluster, drive=False) as looking,
+        kubernetes.backend_for(rollout, cluster, drive=False) as looking,
         metrics.connect(rollout, looking.workloads, services=services) as providers,
-        kubernetes.over(rollout, cluster, metrics=providers) as backend,
+        kubernetes.backend_for(rollout, cluster, metrics=providers) as backend,
         Engine(rollout, backend) as engine,
         discovered(production.where, rollout, looking),
     ):

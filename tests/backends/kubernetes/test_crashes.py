@@ -79,7 +79,7 @@ async def test_engines_killed_at_every_point_of_a_promotion_and_of_its_rollback_
     await shop.expose(api, namespace, "shop-preview")
     async with (
         witness(cluster.kubeconfig, namespace) as seen,
-        kubernetes.over(first, Connection(api, caches)) as backend,
+        kubernetes.backend_for(first, Connection(api, caches)) as backend,
     ):
         async with Engine(first, backend) as engine:
             old = await engine.apply(first)

@@ -74,8 +74,8 @@ async def released(
     )
     async with (
         witness(cluster.kubeconfig, rollout.namespace) as seen,
-        kubernetes.over(first, Connection(api, caches)) as backend,
-        kubernetes.over(first, Connection(api, caches)) as looking,
+        kubernetes.backend_for(first, Connection(api, caches)) as backend,
+        kubernetes.backend_for(first, Connection(api, caches)) as looking,
         Engine(first, backend) as engine,
     ):
         old = await engine.apply(first)

@@ -20,7 +20,7 @@ from bluegreen.backends import local
 from bluegreen.codec import load_rollout
 from bluegreen.core.record import Degraded, Healthy, Record
 from bluegreen.core.snapshot import Slot, Unobserved
-from bluegreen.engine.events import Acted, Acting, Decided, Event, Looked, Saved
+from bluegreen.engine.events import Acted, Acting, Decided, Event, Saved, SnapshotTaken
 from bluegreen.errors import RecordConflict
 
 
@@ -33,7 +33,7 @@ class Killer:
     def __call__(self, event: Event) -> None:
         """Called with each event of the engine."""
         match event:
-            case Looked():
+            case SnapshotTaken():
                 decision = decide(event.rollout, event.record, event.snapshot, event.at)
                 self.armed = any(self._is_wanted(action) for action in decision.actions)
                 self._at("look")

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from bluegreen import Record, Slot, Target
-from bluegreen.backends.memory import NEVER, World, over, revision_of
+from bluegreen.backends.memory import NEVER, World, backend_for, revision_of
 from bluegreen.core.snapshot import EVERYTHING, NOTHING, RevisionState
 from bluegreen.errors import Conflict, RecordConflict
 from bluegreen.ports import Backend
@@ -234,7 +234,7 @@ async def test_nothing_is_stored_at_first(world: World, backend: Backend) -> Non
 async def test_what_was_saved_is_loaded(world: World, backend: Backend) -> None:
     record = Record.new(START)
     version = await backend.records.save(record, rollout(), if_version=(await backend.records.load()).version)
-    stored = await over(world).records.load()
+    stored = await backend_for(world).records.load()
     assert (stored.version, stored.record, stored.rollout) == (version, record, rollout())
     assert world.record is record
 

@@ -7,7 +7,7 @@ import pytest
 
 from bluegreen import Engine, Healthy, Slot
 from bluegreen.backends import memory
-from bluegreen.backends.memory import World, over
+from bluegreen.backends.memory import World, backend_for
 from bluegreen.core.snapshot import NOTHING
 from bluegreen.errors import BackendError
 from bluegreen.ports import Backend, Watched
@@ -96,7 +96,7 @@ async def test_the_records_watch_returns_when_somebody_else_saves(world: World, 
     watch = asyncio.ensure_future(watched.changed())
     await asyncio.sleep(100)
     assert not watch.done(), "one's own save is no news"
-    await over(world).records.save(None, None, if_version=mine)
+    await backend_for(world).records.save(None, None, if_version=mine)
     await asyncio.wait_for(watch, 1)
 
 

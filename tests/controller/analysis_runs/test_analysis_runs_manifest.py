@@ -6,7 +6,7 @@ from attrs import evolve
 
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT
 from bluegreen.controller.analysis_runs.manifest import run_metadata, run_spec
-from bluegreen.core.analysis import About
+from bluegreen.core.analysis import RunContext
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.spec import Analysis, Arg, Metric, PodTemplateHash, SecretKeyRef
 from bluegreen.core.spec.check import POST_ANALYSIS
@@ -41,7 +41,7 @@ ANALYSIS = Analysis(
     ("success-rate",),
     {"service": "shop"},
 )
-ABOUT = About(V2, V1, {"spec": {"containers": [{"image": "shop:v2"}]}})
+ABOUT = RunContext(V2, V1, {"spec": {"containers": [{"image": "shop:v2"}]}})
 
 
 def test_the_spec_says_what_the_templates_said_with_the_arguments_of_this_run() -> None:

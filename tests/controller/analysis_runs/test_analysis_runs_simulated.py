@@ -59,8 +59,8 @@ def test_what_keeps_a_run_from_being_minded_is_told_of_it() -> None:
         api = SimulatedApi(server)
         heard = lambda one, event: told.append((one["kind"], str(event.error)))  # noqa: E731
         async with Informers(api) as caches:
-            controller = Controller(Connection(api, caches), heard=heard)
-            async with controller.following():
+            controller = Controller(Connection(api, caches), on_event=heard)
+            async with controller.watching():
                 await asyncio.sleep(1)
                 server.away = True
                 leading = asyncio.create_task(controller.lead())

@@ -92,7 +92,7 @@ def test_a_run_that_is_known_by_its_status_alone_goes_on_as_if_nothing_had_happe
             break
         body = stored(step.run, wanted, body)
         run = run_from_status(body, NOW)
-        if step.run.phase.over:
+        if step.run.phase.is_terminal:
             break
     assert body["status"] == run_status(whole, {}, wanted) if whole.metrics[0].taken else not body
 

@@ -61,10 +61,10 @@ class Shops:
 
     async def taken_over_s(self, name: str) -> float:
         """After how many seconds it is."""
-        began_s = self.clock.lived_s()
+        began_s = self.clock.uptime_s()
         while (wait_s := await self.wait_s(name)) is not None:
             await asyncio.sleep(wait_s)
-        return self.clock.lived_s() - began_s
+        return self.clock.uptime_s() - began_s
 
 
 @virtual

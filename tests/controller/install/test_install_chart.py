@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 import yaml
 
-from bluegreen.controller.install import ARGO_SERVICE, ours
+from bluegreen.controller.install import ARGO_SERVICE, bluegreen_crds
 from bluegreen.controller.install.helm_chart import chart
 from tests.controller.installed import CONTROLLER, ROOT, Kubectl, new_cluster, typed
 
@@ -71,7 +71,7 @@ def test_helm_installs_beside_argos_kinds_and_leaves_them_alone(kubectl: Kubectl
 @pytest.mark.cluster
 @pytest.mark.timeout(240)
 def test_an_upgrade_renews_the_definitions_and_keeps_the_rollouts(kubectl: Kubectl) -> None:
-    names = [one["metadata"]["name"] for one in ours()]
+    names = [one["metadata"]["name"] for one in bluegreen_crds()]
     kubectl("delete", "crd", "--ignore-not-found", *names)  # what another test has left
     kubectl.shell("helm install bluegreen tests/compat/released/chart.tgz -n bluegreen --create-namespace", "helm")
     kubectl("wait", "crd", *names, "--for=condition=Established", "--timeout=100s")
@@ -83,7 +83,7 @@ def test_an_upgrade_renews_the_definitions_and_keeps_the_rollouts(kubectl: Kubec
         kubectl.shell(command, "helm")
     after = kubectl.json("rollouts.bluegreen.dev", "shop")
     assert after["metadata"]["uid"] == before["metadata"]["uid"]
-    for one in ours():
+    for one in bluegreen_crds():
         there = kubectl.json("crd", one["metadata"]["name"])["spec"]["versions"]
         assert there[0]["schema"] == one["spec"]["versions"][0]["schema"]
     kubectl.shell("helm uninstall bluegreen -n bluegreen", "helm")

@@ -130,7 +130,7 @@ async def test_an_abort_that_is_found_in_an_objects_status_is_a_line_too() -> No
     assert lines(written) == ["WARNING default/shop: Degraded, revision 06222923cb: aborted by client kubectl"]
 
 
-# Trouble.
+# ActionFailure.
 
 
 @pytest.mark.usefixtures("log")

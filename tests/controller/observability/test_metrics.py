@@ -9,7 +9,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from bluegreen import Engine, Healthy, Paused, Rollout
 from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, ROLLOUT
-from bluegreen.backends.memory import World, over
+from bluegreen.backends.memory import World, backend_for
 from bluegreen.controller.reconcilers.context import ObjectKey
 from tests.controller.stories import Errors, Telling, declared
 from tests.support.engines import driving, virtual
@@ -169,7 +169,7 @@ async def test_an_abort_before_the_promotion_is_no_rollback_of_traffic() -> None
 async def test_what_an_analysis_measured_is_shown_until_the_next_release() -> None:
     start = rollout(gates=(Does("check", measuring),))
     told, world = Telling(declared()), World(start)
-    measured = over(world, metrics={"numbers": Errors([0.25])})
+    measured = backend_for(world, metrics={"numbers": Errors([0.25])})
     async with Engine(start, measured, observers=[told.heard]) as engine:
         await engine.wait_for(Healthy)
         await engine.apply(start.with_image("v2"))

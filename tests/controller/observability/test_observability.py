@@ -14,7 +14,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from bluegreen import Engine, Healthy
 from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_RUN
-from bluegreen.backends.memory import World, over
+from bluegreen.backends.memory import World, backend_for
 from bluegreen.controller.observability.http_server import serve
 from bluegreen.controller.reconcilers.context import ObjectKey
 from bluegreen.controller.runtime.workqueue import WorkTiming
@@ -119,7 +119,7 @@ def test_no_secret_is_in_an_event_a_metric_or_the_log(how: str, caplog: pytest.L
 
     async def run() -> str:
         told, echo = Telling(declared()), Echo(how)
-        safe = evolve(over(World(declared_with)), metrics={"echo": echo}, secrets=Safe())
+        safe = evolve(backend_for(World(declared_with)), metrics={"echo": echo}, secrets=Safe())
         async with Engine(declared_with, safe, observers=[heard, told.heard]) as engine:
             await engine.wait_for(Healthy)
             await engine.apply(declared_with.with_image("v2"))

@@ -356,7 +356,7 @@ def test_a_cache_without_rollouts_releases_nothing() -> None:
         version = cluster.service()["metadata"]["resourceVersion"]
         async with Informers(api) as caches:
             one = Controller(Connection(api, caches))
-            async with one.following():
+            async with one.watching():
                 working = asyncio.create_task(one.lead())
                 await asyncio.sleep(60)
                 assert not list(caches.of(ROLLOUT).everywhere())
@@ -379,7 +379,7 @@ def test_services_at_rest_cost_no_request_and_a_dry_run_releases_nothing() -> No
         api = SimulatedApi(cluster.server)
         async with Informers(api) as caches:
             one = Controller(Connection(api, caches), dry_run=True)
-            async with one.following():
+            async with one.watching():
                 working = asyncio.create_task(one.lead())
                 await asyncio.sleep(60)
                 working.cancel()

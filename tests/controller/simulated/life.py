@@ -49,7 +49,7 @@ class Process:
 async def _control(api: SimulatedApi, server: Server) -> None:
     async with Informers(api) as caches:
         controller = Controller(Connection(api, caches), clock=Clock(wall=server.now))
-        async with controller.following():
+        async with controller.watching():
             await controller.lead()
 
 

@@ -11,7 +11,7 @@ import pytest
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, Kind, Object
-from bluegreen.controller.install import ours
+from bluegreen.controller.install import bluegreen_crds
 from bluegreen.controller.reconcilers.rollout.status_records import StatusRecords
 from bluegreen.controller.status import invalid
 from bluegreen.controller.status.kstatus import status_for_kind
@@ -74,7 +74,7 @@ def test_a_spec_that_cannot_be_used_has_failed() -> None:
 async def test_a_server_has_the_generation_as_its_definition_wants_it(api: Api, namespace: str) -> None:
     """Of a kind that is like ours, with an integer there. Before anybody writes a status, nothing is done."""
     group, definitions = f"{uuid4().hex[:8]}.example", Kind("apiextensions.k8s.io/v1", "", "customresourcedefinitions")
-    definition = ours()[0]
+    definition = bluegreen_crds()[0]
     version = definition["spec"]["versions"][0]
     schema = version["schema"]["openAPIV3Schema"]["properties"]["status"]
     schema["properties"] = {"observedGeneration": {"type": "integer"}}

@@ -9,7 +9,7 @@ import pytest
 from attrs import evolve
 
 from bluegreen.core.actions import Measure
-from bluegreen.core.analysis import About, Progress, advance, definition_of
+from bluegreen.core.analysis import Progress, RunContext, advance, definition_of
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, Analysis, Arg, Comparison, Metric, PodTemplateHash, SecretKeyRef
@@ -19,18 +19,20 @@ from tests.support.worlds import V1, V2
 TOKEN = SecretKeyRef("prometheus", "token")
 
 
-def step(wanted: Analysis, run: AnalysisRun, *outcomes: Outcome, second: float = 0, about: About = ABOUT) -> Progress:
+def step(
+    wanted: Analysis, run: AnalysisRun, *outcomes: Outcome, second: float = 0, about: RunContext = ABOUT
+) -> Progress:
     """One step of the run, so many seconds after it began."""
     return advance(wanted, run, outcomes, about, at(second))
 
 
-def asked(query: JSON, *args: Arg, about: About = ABOUT, **fields: Any) -> dict[str, Measure]:
+def asked(query: JSON, *args: Arg, about: RunContext = ABOUT, **fields: Any) -> dict[str, Measure]:
     """What the first look asks for, by the metric's name in the key."""
     wanted = Analysis((metric("one", query={"query": query}, **fields),), args)
     return {task.key.metric: task for task in step(wanted, begun(wanted), about=about).tasks}
 
 
-def sent(query: JSON, *args: Arg, about: About = ABOUT) -> JSON:
+def sent(query: JSON, *args: Arg, about: RunContext = ABOUT) -> JSON:
     """The query as it is sent."""
     return asked(query, *args, about=about)["one"].query["query"]
 
@@ -68,7 +70,7 @@ def test_what_belongs_to_another_run_or_number_is_not_looked_at() -> None:
     for key in (Key(V2, 1, "pre.1", "success-rate", 0), Key(V2, 1, "pre", "success-rate", 1), Key(V2, 1, "pre", "up")):
         assert step(wanted, run, outcome(key, F, at(0))).run.metrics[0].taken == 0
     second = evolve(run, number=1)
-    assert step(wanted, second, outcome(Key(V2, 1, "pre.1", "success-rate", 0), S, at(0))).run.phase.over
+    assert step(wanted, second, outcome(Key(V2, 1, "pre.1", "success-rate", 0), S, at(0))).run.phase.is_terminal
 
 
 def test_a_run_that_is_over_stays_as_it_is() -> None:
@@ -122,7 +124,7 @@ def test_an_argument_may_stand_for_either_revision() -> None:
     latest = Arg("hash", pod_template_hash=PodTemplateHash.LATEST)
     stable = Arg("old", pod_template_hash=PodTemplateHash.STABLE)
     assert sent("{{args.hash}} {{ args.old }}", latest, stable) == f"{V2} {V1}"
-    assert sent("{{args.old}}", stable, about=About(V2)) == V2
+    assert sent("{{args.old}}", stable, about=RunContext(V2)) == V2
 
 
 TEMPLATE: dict[str, JSON] = {
@@ -156,7 +158,7 @@ TEMPLATE: dict[str, JSON] = {
     ],
 )
 def test_an_argument_may_stand_for_a_place_in_the_pod_template(path: str, found: str) -> None:
-    assert sent("{{args.it}}", Arg("it", field=path), about=About(V2, V1, TEMPLATE)) == found
+    assert sent("{{args.it}}", Arg("it", field=path), about=RunContext(V2, V1, TEMPLATE)) == found
 
 
 def test_of_no_pod_template_an_argument_is_left_as_it_is_and_whoever_asks_refuses_it() -> None:
@@ -179,7 +181,7 @@ def test_a_query_that_names_the_revision_is_sent_for_both_colours() -> None:
         "one/preview": f"up{{hash='{V2}'}}",
         "one/active": f"up{{hash='{V1}'}}",
     }
-    first_ever = asked("{{revision}}", about=About(V2))
+    first_ever = asked("{{revision}}", about=RunContext(V2))
     assert {task.query["query"] for task in first_ever.values()} == {V2}
 
 

@@ -226,7 +226,7 @@ def test_no_values_at_all_make_it_raise(
     preview: list[float], active: list[float], tolerance: float, direction: Direction
 ) -> None:
     said = compare(preview, active, Comparison(direction, tolerance))
-    assert said.phase.over
+    assert said.phase.is_terminal
     assert said.why
 
 

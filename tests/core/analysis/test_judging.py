@@ -14,7 +14,7 @@ from bluegreen.core.analysis.measurement import SERIES_MAX, Judged, join_outcome
 from bluegreen.core.conditions import compiled
 from bluegreen.core.conditions.engine import CelProgram
 from bluegreen.core.json_values import encoded
-from bluegreen.core.runs import AnalysisPhase, Came
+from bluegreen.core.runs import AnalysisPhase, ResultKind
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, Metric, OnNoData
 from tests.support.measuring import at, metric
@@ -37,20 +37,20 @@ def of(value: object, one: Metric = ONE, **fields: Any) -> Judged:
 
 
 def test_an_error_is_an_error_whatever_the_conditions_say() -> None:
-    assert judge(metric(success_condition=""), came(error="HTTP 503")) == Judged(ERROR, Came.ERROR, "HTTP 503")
+    assert judge(metric(success_condition=""), came(error="HTTP 503")) == Judged(ERROR, ResultKind.ERROR, "HTTP 503")
 
 
 @pytest.mark.parametrize("side", ["success_condition", "failure_condition"])
 def test_a_condition_that_cannot_be_used_is_an_error(side: str) -> None:
     """It was checked when it was loaded; a record from elsewhere may hold what was not."""
     said = of([1.0], metric(**{side: "result[0] >="}))
-    assert (said.phase, said.came, said.sample) == (ERROR, Came.ERROR, False)
+    assert (said.phase, said.came, said.sample) == (ERROR, ResultKind.ERROR, False)
     assert said.why.startswith("a condition cannot be used: ")
 
 
 def test_a_value_that_the_condition_cannot_be_asked_about_is_an_error_and_no_sample() -> None:
     said = of([{"rate": 1.0}])
-    assert (said.phase, said.came, said.sample) == (ERROR, Came.ERROR, False)
+    assert (said.phase, said.came, said.sample) == (ERROR, ResultKind.ERROR, False)
     assert said.why.startswith('result[0] >= 0.9 cannot be evaluated on [{"rate": 1.0}]: ')
 
 
@@ -132,14 +132,14 @@ def test_its_reason_names_the_condition() -> None:
 def test_no_data_counts_as_declared(
     nothing: JSON, declared: OnNoData, phase: AnalysisPhase, skipped: bool, why: str
 ) -> None:
-    assert of(nothing, metric(on_no_data=declared)) == Judged(phase, Came.NO_DATA, why, skipped)
+    assert of(nothing, metric(on_no_data=declared)) == Judged(phase, ResultKind.NO_DATA, why, skipped)
 
 
 @pytest.mark.parametrize("nothing", [None, [], {}])
 @pytest.mark.parametrize("source", ["", "result[0] >= 0.9"])
 def test_no_data_that_nobody_declared_anything_about_is_waited_for(nothing: JSON, source: str) -> None:
     said = of(nothing, metric(success_condition=source, failure_condition=""))
-    assert said == Judged(INCONCLUSIVE, Came.NO_DATA, "no data", awaited=True)
+    assert said == Judged(INCONCLUSIVE, ResultKind.NO_DATA, "no data", awaited=True)
 
 
 def test_an_empty_text_is_an_answer_as_of_a_service_that_says_all_with_its_status() -> None:
@@ -157,32 +157,32 @@ def test_no_data_counts_as_the_condition_says_if_it_can_tell_and_is_never_a_samp
     passed = of([], metric(success_condition="len(result) == 0 || result[0] >= 0.9", failure_condition=""))
     failed = of([], metric(success_condition="len(result) > 0 && result[0] >= 0.9", failure_condition=""))
     assert (passed.phase, failed.phase) == (SUCCESSFUL, FAILED)
-    assert (passed.came, passed.sample, failed.sample) == (Came.NO_DATA, False, False)
+    assert (passed.came, passed.sample, failed.sample) == (ResultKind.NO_DATA, False, False)
     assert passed.why.startswith("no data, and ")
 
 
 def test_a_provider_says_what_is_no_data() -> None:
-    assert of(0.0, no_data=True).came is Came.NO_DATA
+    assert of(0.0, no_data=True).came is ResultKind.NO_DATA
 
 
 @pytest.mark.parametrize(("number", "word"), [(math.nan, "NaN"), (math.inf, "+Inf"), (-math.inf, "-Inf")])
 def test_what_is_not_finite_does_not_succeed_by_accident(number: float, word: str) -> None:
     for value in (number, [number], {"rate": [number]}):
         said = of(value, metric(success_condition="", failure_condition=""))
-        assert (said.phase, said.came, said.sample) == (INCONCLUSIVE, Came.NOT_FINITE, False)
+        assert (said.phase, said.came, said.sample) == (INCONCLUSIVE, ResultKind.NOT_FINITE, False)
         assert said.why.startswith(f"{word} came, and that is no value: ")
 
 
 def test_what_is_not_finite_may_fail() -> None:
     said = of([math.nan])
-    assert (said.phase, said.came) == (FAILED, Came.NOT_FINITE)
+    assert (said.phase, said.came) == (FAILED, ResultKind.NOT_FINITE)
     assert said.why.startswith("NaN: ")
 
 
 def test_what_no_condition_looks_at_may_be_what_it_likes() -> None:
     assert (
         of([{"up": 1}, math.nan], metric(success_condition="result[0].up == 1", failure_condition="")).came
-        is Came.VALUE
+        is ResultKind.VALUE
     )
 
 
@@ -195,7 +195,7 @@ def test_series_of_words_have_to_agree_too() -> None:
 
 @pytest.mark.parametrize("nothing", [[None], [None, None], {"value": None}, [[]], {"x": []}, {"x": {"y": [""]}}])
 def test_nothing_is_nothing_however_it_is_wrapped(nothing: JSON) -> None:
-    assert of(nothing, metric(success_condition="", failure_condition="")).came is Came.NO_DATA
+    assert of(nothing, metric(success_condition="", failure_condition="")).came is ResultKind.NO_DATA
 
 
 @pytest.mark.parametrize(("name", "minded", "other"), [("isNaN", math.nan, math.inf), ("isInf", math.inf, math.nan)])
@@ -210,11 +210,11 @@ def test_who_asks_for_one_of_nan_and_infinity_has_not_asked_for_the_other(
 
 
 def test_several_series_have_to_agree() -> None:
-    assert of([1.0, 0.95]) == Judged(SUCCESSFUL, Came.SEVERAL, of([1.0, 0.95]).why, sample=True)
+    assert of([1.0, 0.95]) == Judged(SUCCESSFUL, ResultKind.SEVERAL, of([1.0, 0.95]).why, sample=True)
     assert of([1.0, 0.95]).why.startswith("2 series came, and for each of them ")
     assert of([0.5, 0.0]).phase is FAILED
     mixed = of([1.0, 0.95, 0.5])
-    assert (mixed.phase, mixed.came, mixed.sample) == (INCONCLUSIVE, Came.SEVERAL, True)
+    assert (mixed.phase, mixed.came, mixed.sample) == (INCONCLUSIVE, ResultKind.SEVERAL, True)
     assert mixed.why == (
         "3 series came, and the condition looks at the first one only: 1 Failed, 2 Successful. "
         "Aggregate them, or ask about all of them"
@@ -245,19 +245,19 @@ def test_when_each_series_is_put_in_its_place_their_number_stays() -> None:
 def test_too_many_series_are_not_asked_about_one_by_one() -> None:
     assert of([1.0] * SERIES_MAX).phase is SUCCESSFUL
     said = of([1.0] * (SERIES_MAX + 1))
-    assert (said.phase, said.came) == (INCONCLUSIVE, Came.SEVERAL)
+    assert (said.phase, said.came) == (INCONCLUSIVE, ResultKind.SEVERAL)
     assert "101 series came" in said.why
 
 
 def test_several_series_that_cannot_be_asked_about_are_an_error_and_no_sample() -> None:
     cannot = metric(success_condition="result[0] >= 'up'", failure_condition="")
     said = of([1.0, 2.0], cannot)
-    assert (said.phase, said.came, said.sample) == (ERROR, Came.ERROR, False)
+    assert (said.phase, said.came, said.sample) == (ERROR, ResultKind.ERROR, False)
 
 
 def test_a_condition_that_looks_at_all_series_decides_by_itself() -> None:
     every = metric(success_condition="result.all(one, one >= 0.9)", failure_condition="")
-    assert (of([1.0, 0.5], every).phase, of([1.0, 0.5], every).came) == (FAILED, Came.VALUE)
+    assert (of([1.0, 0.5], every).phase, of([1.0, 0.5], every).came) == (FAILED, ResultKind.VALUE)
 
 
 def test_both_colours_are_joined_into_one_outcome() -> None:

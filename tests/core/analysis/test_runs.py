@@ -17,7 +17,7 @@ def test_the_second_run_of_an_attempt_has_a_suffix() -> None:
 
 
 def test_only_two_phases_are_not_over() -> None:
-    assert {one for one in AnalysisPhase if not one.over} == {AnalysisPhase.PENDING, AnalysisPhase.RUNNING}
+    assert {one for one in AnalysisPhase if not one.is_terminal} == {AnalysisPhase.PENDING, AnalysisPhase.RUNNING}
 
 
 def test_a_metric_of_which_nothing_is_known_has_a_blank_result() -> None:
@@ -25,4 +25,4 @@ def test_a_metric_of_which_nothing_is_known_has_a_blank_result() -> None:
     run = evolve(RUN, metrics=(known,))
     assert run.metric("one") is known
     assert run.metric("two") == MetricResult("two")
-    assert not run.metric("two").phase.over
+    assert not run.metric("two").phase.is_terminal

@@ -134,7 +134,7 @@ def test_an_error_does_not_interrupt_successes_in_a_row_nor_does_what_is_skipped
 )
 def test_the_verdict_says_why_in_words(came: list[Seen], fields: dict[str, Any], message: str) -> None:
     result = result_of(metric(count=3, **fields), *came)
-    assert result.phase.over
+    assert result.phase.is_terminal
     assert result.message.startswith("success-rate: ")
     assert result.message.endswith(message)
 

@@ -17,7 +17,7 @@ from bluegreen import codec
 from bluegreen.core.analysis.measurement import Judged
 from bluegreen.core.conditions import compiled
 from bluegreen.core.record import Record
-from bluegreen.core.runs import AnalysisPhase, Came, MetricResult
+from bluegreen.core.runs import AnalysisPhase, MetricResult, ResultKind
 from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import Metric
 from tests.support import verdict_properties as properties
@@ -126,7 +126,7 @@ def nan_is_a_value(_: Any, outcome: Outcome, __: str, success: Any, failure: Any
     phase, why = importlib.import_module("bluegreen.core.analysis.measurement")._by_conditions(
         success, failure, outcome.value, outcome.labels
     )
-    return Judged(phase, Came.NOT_FINITE, why)
+    return Judged(phase, ResultKind.NOT_FINITE, why)
 
 
 def only_the_last_matters(original: Settled, metric: Metric, result: MetricResult) -> MetricResult:
@@ -159,8 +159,8 @@ def forever(original: Settled, metric: Metric, result: MetricResult) -> MetricRe
 def the_first_decides(_: Any, results: Any) -> AnalysisPhase:
     """The first metric that is over with anything but a success decides."""
     results = list(results)
-    bad = [one.phase for one in results if one.phase.over and one.phase is not AnalysisPhase.SUCCESSFUL]
-    done = all(one.phase.over for one in results)
+    bad = [one.phase for one in results if one.phase.is_terminal and one.phase is not AnalysisPhase.SUCCESSFUL]
+    done = all(one.phase.is_terminal for one in results)
     return bad[0] if bad else AnalysisPhase.SUCCESSFUL if done else AnalysisPhase.RUNNING
 
 
@@ -203,7 +203,7 @@ PLANTS: list[tuple[str, Callable[..., Any], Callable[..., None]]] = [
     ("measurement._not_finite", nan_is_a_value, TWIN),
     ("measurement._several", lambda *_: False, TWIN),
     ("measurement._empty", lambda *_: False, TWIN),
-    ("measurement._nothing", lambda *_: Judged(AnalysisPhase.SUCCESSFUL, Came.NO_DATA, ""), TWIN),
+    ("measurement._nothing", lambda *_: Judged(AnalysisPhase.SUCCESSFUL, ResultKind.NO_DATA, ""), TWIN),
     ("verdict.settled", wider(failure_limit=1), TWIN),
     ("verdict.settled", wider(inconclusive_limit=1), TWIN),
     ("verdict.settled", wider(consecutive_error_limit=1), TWIN),

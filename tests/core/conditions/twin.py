@@ -18,7 +18,7 @@ ORDER: dict[str, Callable[[Any, Any], bool]] = {
 }
 
 
-class Trouble(Exception):
+class ActionFailure(Exception):
     """It has no value."""
 
 
@@ -64,7 +64,7 @@ class Twin:
         """Whether the condition holds; None where it has no answer."""
         try:
             value = self.value(tree)
-        except Trouble:
+        except ActionFailure:
             return None
         return value if isinstance(value, bool) else None
 
@@ -109,7 +109,7 @@ class Twin:
                 return self.operator(op, *values)
 
     def fail(self) -> Any:
-        raise Trouble
+        raise ActionFailure
 
     def boolean(self, tree: Tree) -> bool:
         value = self.value(tree)
@@ -122,7 +122,7 @@ class Twin:
             try:
                 if holds(part) is until:
                     return until
-            except Trouble:
+            except ActionFailure:
                 if not self.cel:
                     raise
                 troubled = True  # CEL: an error does not count if another part decides

@@ -241,5 +241,5 @@ def test_after_an_abort_nothing_shows_as_running(begin: Callable[[], Play]) -> N
     play.go(5)
     runs = [one.run for one in play.memory.gates if one.run]
     assert runs
-    assert all(run.phase.over and all(metric.phase.over for metric in run.metrics) for run in runs)
+    assert all(run.phase.is_terminal and all(metric.phase.is_terminal for metric in run.metrics) for run in runs)
     assert not play.running

@@ -112,16 +112,16 @@ LONGEST_S = 600
 @pytest.mark.property
 @given(
     stage=st.sampled_from(STAGES),
-    lived_s=st.integers(0, 900),
+    uptime_s=st.integers(0, 900),
     back_s=st.integers(1, 10**7),
     ahead_s=st.integers(0, 10**5),
 )
 def test_whatever_the_clocks_said_nothing_is_further_away_than_its_own_delay(
-    stage: Callable[[], Play], lived_s: int, back_s: int, ahead_s: int
+    stage: Callable[[], Play], uptime_s: int, back_s: int, ahead_s: int
 ) -> None:
     """The clock is set back, and somebody whose clock is ahead gives a command."""
     play = stage()
-    play.go(lived_s)
+    play.go(uptime_s)
     play.seconds -= back_s
     play.world._clock = lambda: play.seconds + back_s
     play.restart()

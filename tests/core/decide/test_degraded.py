@@ -9,7 +9,7 @@ from bluegreen import Degraded, Healthy, Paused, Progressing, Promoting, Snapsho
 from bluegreen.backends.memory import NEVER
 from bluegreen.core import commands
 from bluegreen.core.record import Reason, Request
-from bluegreen.core.snapshot import NOTHING, Observed, Trouble
+from bluegreen.core.snapshot import NOTHING, ActionFailure, Observed
 from tests.support.worlds import START, V1, V2, V3, Play, healthy
 
 
@@ -168,9 +168,9 @@ def test_time_spent_going_back_to_stable_first_does_not_make_it_late() -> None:
     assert V3 not in play.world.revisions
 
 
-def refused(what: str = f"ensure 2 replicas of revision {V2}") -> Trouble:
+def refused(what: str = f"ensure 2 replicas of revision {V2}") -> ActionFailure:
     """An action that the world refuses for good."""
-    return Trouble(what, "quota exceeded (ask for more)", START, permanent=True)
+    return ActionFailure(what, "quota exceeded (ask for more)", START, permanent=True)
 
 
 def test_what_the_world_refuses_for_good_is_degraded_with_the_remedy_and_recovers_by_itself() -> None:

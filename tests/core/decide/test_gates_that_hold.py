@@ -7,7 +7,7 @@ from attrs import evolve, frozen
 from bluegreen.core import commands
 from bluegreen.core.gates import CannotSay, OnDeadline, Stage, Yes
 from bluegreen.core.record import Healthy, Paused
-from bluegreen.core.snapshot import Trouble, Unobserved
+from bluegreen.core.snapshot import ActionFailure, Unobserved
 from tests.support.worlds import START, Play, healthy
 
 
@@ -60,7 +60,7 @@ def test_a_mistake_in_an_adapter_is_named_once():
         look,
         workloads=broken,
         layers=tuple(evolve(one, seen=broken) for one in look.layers),
-        troubles=(Trouble("the workloads", "TypeError: no such thing", play.now, unexpected=True),),
+        troubles=(ActionFailure("the workloads", "TypeError: no such thing", play.now, unexpected=True),),
     )
     play.step()
     play.step()

@@ -11,7 +11,7 @@ from bluegreen.core import commands
 from bluegreen.core.actions import Point
 from bluegreen.core.gates import Answer, Release, Stage, Yes
 from bluegreen.core.record import Reason
-from bluegreen.core.snapshot import LayerSeen, Observed, Trouble
+from bluegreen.core.snapshot import ActionFailure, LayerSeen, Observed
 from tests.support.worlds import START, V1, V2, Play, Says, healthy
 
 LAYERS = ("outer", "middle", "inner")
@@ -201,7 +201,7 @@ def test_a_layer_settles_in_a_time_of_its_own() -> None:
 
 def refused(what: str) -> Callable[[Snapshot], Snapshot]:
     """The same look, after which the world refused this for good."""
-    trouble = Trouble(what, "forbidden (grant it)", START, permanent=True)
+    trouble = ActionFailure(what, "forbidden (grant it)", START, permanent=True)
     return lambda snapshot: evolve(snapshot, troubles=(trouble,))
 
 

@@ -8,7 +8,7 @@ from typing import Any
 
 from attrs import evolve
 
-from bluegreen.backends.memory import World, over
+from bluegreen.backends.memory import World, backend_for
 from bluegreen.core.actions import Measure
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, SecretKeyRef
@@ -41,7 +41,7 @@ class Measuring:
 
     async def __aenter__(self) -> Measuring:
         self.providers = Providers(Context("shop"))
-        backend = over(World(rollout()))
+        backend = backend_for(World(rollout()))
         self._done = dict[Key, asyncio.Future[Outcome]]()
         self._tasks = Tasks(
             evolve(backend, metrics=self.providers, secrets=Kept(self.secrets)),

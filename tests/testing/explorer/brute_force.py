@@ -13,7 +13,7 @@ from typing import Any
 
 from attrs import define, evolve, field
 
-from bluegreen.backends.memory import NEVER, World, over
+from bluegreen.backends.memory import NEVER, World, backend_for
 from bluegreen.backends.memory.objects import MemoryRevision
 from bluegreen.core.actions import Action, Ensure, Forget, Point, Retire
 from bluegreen.core.commands import abort
@@ -188,7 +188,7 @@ def _same(one: Record | None, other: Record) -> bool:
 
 
 def _read(state: State, part: str) -> Any:
-    backend = over(state.world)
+    backend = backend_for(state.world)
     if part == "workloads":
         seen = at_once(backend.workloads.observe(state.declared))
         return evolve(seen, revisions=tuple(evolve(one, template=None) for one in seen.revisions))
@@ -206,7 +206,7 @@ def _decision(state: State, read: dict[str, Any], record: Record | None) -> Deci
 
 
 def _perform(state: State, action: Action) -> None:
-    backend = over(state.world)
+    backend = backend_for(state.world)
     try:
         match action:
             case Ensure(revision, replicas):

@@ -9,7 +9,7 @@ from bluegreen.core.actions import Measure, Point
 from bluegreen.core.decide import Decision
 from bluegreen.core.record import Degraded
 from bluegreen.core.snapshot import NOTHING
-from bluegreen.engine.events import Looked
+from bluegreen.engine.events import SnapshotTaken
 from bluegreen.testing.explorer import Check
 from bluegreen.testing.explorer.safety import InvariantChecker, check_landing
 from bluegreen.testing.explorer.states import LayerState, PendingAction, WorldState
@@ -19,7 +19,7 @@ from tests.support.worlds import V1, V2, Play, healthy
 
 def judged(play: Play) -> tuple[Decision, str]:
     """What would be decided now, and the first invariant that it breaks."""
-    look, decision = Looked(play.record, play.look(), play.now, play.rollout), play.decide()
+    look, decision = SnapshotTaken(play.record, play.look(), play.now, play.rollout), play.decide()
     return decision, InvariantChecker(play.rollout).check_decision(Turn(0, 0.0, "an engine", look, decision))
 
 
@@ -79,7 +79,7 @@ def test_where_all_is_gone_a_way_out_has_to_be_named_as_long_as_anything_runs() 
     play.settle()
     play.command(commands.abort)
     play.settle()
-    look, decision = Looked(play.record, play.look(), play.now, play.rollout), play.decide()
+    look, decision = SnapshotTaken(play.record, play.look(), play.now, play.rollout), play.decide()
     assert isinstance(decision.record.phase, Degraded)
     gone = Truth({"edge": TrueLayer(NOTHING, "1")}, {V2: TrueRevision(2, 2, "1")}, decision.record)
 

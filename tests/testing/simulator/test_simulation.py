@@ -113,7 +113,7 @@ def test_a_build_that_never_gets_ready_never_has_live_traffic() -> None:
     trace = released(build=Build("v2", ready_after_s=NEVER))
     assert isinstance(trace.phase, Degraded)
     assert trace.phase.reason is Reason.PROGRESS_DEADLINE
-    assert trace.dark == timedelta(0)
+    assert trace.downtime == timedelta(0)
 
 
 def test_a_build_that_dies_while_the_old_one_is_there_is_taken_back() -> None:
@@ -121,7 +121,7 @@ def test_a_build_that_dies_while_the_old_one_is_there_is_taken_back() -> None:
     trace = released(build=Build("v2", dies_after_s=60), on=on)
     assert isinstance(trace.phase, Degraded)
     assert trace.phase.reason is Reason.DIED
-    assert timedelta(seconds=25) < trace.dark < timedelta(seconds=40), "30 s, then back to the one that is whole"
+    assert timedelta(seconds=25) < trace.downtime < timedelta(seconds=40), "30 s, then back to the one that is whole"
 
 
 def test_somebody_promotes_what_has_waited_long_enough_and_nobody_leaves_it_waiting() -> None:

@@ -78,6 +78,7 @@ class Api:
     live: ClassVar[bool] = True
     """Whether it asks the server each time."""
 
+    @deprecated_names.parameters(minded="interceptor")
     def __init__(
         self,
         client: Transport | ApiClient,
@@ -85,14 +86,14 @@ class Api:
         *,
         login: Credentials | None = None,
         limit: RateLimiter | None = None,
-        minded: RequestInterceptor | None = None,
+        interceptor: RequestInterceptor | None = None,
     ) -> None:
         self._transport = client if isinstance(client, Transport) else BorrowedTransport(client)
         self.namespace = namespace
         """The namespace of the kubeconfig's context, or the pod's own."""
         self._credentials = login
         self._flow, self._limit = FlowControl(), limit
-        self._minded = minded or RequestInterceptor()
+        self._interceptor = interceptor or RequestInterceptor()
 
     async def get(self, kind: Kind, namespace: str, name: str, part: str = "") -> Object:
         """One object, read live."""
@@ -231,10 +232,10 @@ class Api:
             if self._limit:
                 await self._limit.acquire()
                 began_s = monotonic()
-            self._minded.sends(request)
+            self._interceptor.sends(request)
             with self._translated(request):
                 reply = await self._transport.call(request.as_http())
-                self._minded.answered(request, reply.status)
+                self._interceptor.answered(request, reply.status)
                 if reply.status > 299:
                     raise await self._refusal(request, reply)
                 return await read(reply.body)
@@ -250,7 +251,7 @@ class Api:
         """The server's answer if it is a success, else the error for it. The connection is always released."""
         with self._translated(request):
             async with await self._transport.send(request.as_http(), WATCH_TIMEOUT) as reply:
-                self._minded.answered(request, reply.status)
+                self._interceptor.answered(request, reply.status)
                 if reply.status > 299:
                     raise await self._refusal(request, await Response.of(reply))
                 try:
@@ -278,6 +279,7 @@ def _typed(kind: Kind, body: Object) -> Object:
     return {"apiVersion": kind.version, "kind": kind.name, **body}
 
 
+@deprecated_names.parameters(minded="interceptor")
 @asynccontextmanager
 async def connect(
     *,
@@ -286,19 +288,20 @@ async def connect(
     namespace: str | None = None,
     qps: float = QPS,
     burst: int = BURST,
-    minded: RequestInterceptor | None = None,
+    interceptor: RequestInterceptor | None = None,
 ) -> AsyncGenerator[Api]:
     """The cluster of a kubeconfig's context (`KUBECONFIG`, or ~/.kube/config), or the one that this runs in.
 
     `namespace` replaces the context's. `qps` limits how often the server is asked: so many calls a second, `burst` of
-    them at once (0: twice as many); with 0 only the server does. `minded` hears of each call, and may refuse it. Raises
+    them at once (0: twice as many); with 0 only the server does. `interceptor` hears of each call, and may refuse
+    it. Raises
     `PermanentBackendError` when there is no way in, `BackendError` when the login fails.
     """
     login = Credentials(context, kubeconfig)
     transport = await login.transport()
     limit = RateLimiter(qps, burst or math.ceil(2 * qps)) if qps else None
     try:
-        yield Api(transport, namespace or login.namespace, login=login, limit=limit, minded=minded)
+        yield Api(transport, namespace or login.namespace, login=login, limit=limit, interceptor=interceptor)
     finally:
         await transport.close()
         for _ in range(10):  # connections over TLS take a few turns of the loop to close, however busy the machine is

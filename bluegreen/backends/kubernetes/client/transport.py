@@ -57,7 +57,7 @@ class ClusterAccess:
         url = URL(str(cluster["server"]))
         if not url.host:
             raise ValueError("no host")
-        # Looked up once: aiohttp's `trust_env` would do so at each call, which takes longer than the call.
+        # SnapshotTaken up once: aiohttp's `trust_env` would do so at each call, which takes longer than the call.
         proxy = cluster.get("proxy-url") or (None if proxy_bypass(url.host) else getproxies().get(url.scheme))
         tls = _tls(cluster, user) if url.scheme == "https" else None
         certified = tls is not None and _has(user, "client-certificate")

@@ -27,7 +27,7 @@ from bluegreen.core.snapshot import LayerSeen, Observed, Snapshot
 from bluegreen.core.spec import Rollout
 from bluegreen.engine import Engine, Step
 from bluegreen.engine.draft import Draft
-from bluegreen.engine.observation import Look
+from bluegreen.engine.observation import Observation
 from bluegreen.engine.tasks import Tasks
 from bluegreen.ports import Stored
 
@@ -117,7 +117,7 @@ async def decide_from_cache(
         running=tasks.running() if tasks else frozenset(),
     )
     decision = decide(rollout, stored.record, snapshot, now)
-    draft = Draft(Look(stored, rollout, snapshot), decision, now)
+    draft = Draft(Observation(stored, rollout, snapshot), decision, now)
     return CachedDecision(draft, _is_settled(stored, decision, now), workloads, followed)
 
 

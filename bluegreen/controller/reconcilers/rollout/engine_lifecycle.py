@@ -89,10 +89,12 @@ async def open_engine(
     measures = strategy.pre_promotion_analysis or strategy.post_promotion_analysis
     services = await kubernetes.addresses(connection, rollout) if measures else {}
     async with (
-        hooks.beside("job", jobs) as steps,
-        kubernetes.over(rollout, connection, drive=False) as looking,
+        hooks.with_webhooks("job", jobs) as steps,
+        kubernetes.backend_for(rollout, connection, drive=False) as looking,
         metrics.connect(rollout, looking.workloads, services=services, own=own) as providers,
-        kubernetes.over(rollout, connection, metrics=providers, hooks=steps, records=records, owner=owner) as backend,
+        kubernetes.backend_for(
+            rollout, connection, metrics=providers, hooks=steps, records=records, owner=owner
+        ) as backend,
     ):
         engine = Engine(rollout, backend, observers=[records.on_event, *observers], clock=clock)
         async with engine.tasks:

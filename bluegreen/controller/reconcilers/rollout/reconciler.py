@@ -125,9 +125,9 @@ class Reconciler:
         try:
             seen = await self._decide_from_cache(body, stored)
         except BackendError as error:
-            lived_s = self._clock.lived_s()
-            since_s = lived_s if lags_since_s is None else lags_since_s
-            if isinstance(error, CacheLags) and not (new or stored.unsaved) and lived_s < since_s + STALE_CACHE_S:
+            uptime_s = self._clock.uptime_s()
+            since_s = uptime_s if lags_since_s is None else lags_since_s
+            if isinstance(error, CacheLags) and not (new or stored.unsaved) and uptime_s < since_s + STALE_CACHE_S:
                 self._lags_since_s = since_s
                 return STALE_CACHE_S  # or as soon as the watch has caught up
             return _soonest(await self._step(body, rollout, stored), 0.0 if new else None)
@@ -260,10 +260,10 @@ class Reconciler:
 
     def _in_grace_period(self) -> bool:
         """Whether the spec has become invalid only now."""
-        lived_s = self._clock.lived_s()
+        uptime_s = self._clock.uptime_s()
         if self._invalid_since_s is None:
-            self._invalid_since_s = lived_s
-        return lived_s < self._invalid_since_s + GRACE_S
+            self._invalid_since_s = uptime_s
+        return uptime_s < self._invalid_since_s + GRACE_S
 
 
 def _soonest(*waits_s: float | None) -> float | None:

@@ -22,7 +22,7 @@ from bluegreen.controller.status.writer import StatusWriter
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Snapshot
 from bluegreen.core.spec import Rollout
-from bluegreen.engine.events import Event, Looked
+from bluegreen.engine.events import Event, SnapshotTaken
 from bluegreen.errors import Conflict, PermanentBackendError, RecordConflict
 from bluegreen.ports import Stored
 
@@ -177,7 +177,7 @@ class StatusRecords:
 
     def on_event(self, event: Event) -> None:
         """Remembers the last snapshot."""
-        if isinstance(event, Looked):
+        if isinstance(event, SnapshotTaken):
             self._snapshot = event.snapshot
 
     async def _write(self, status: dict[str, Any], record: Record | None, version: str) -> None:

@@ -38,11 +38,11 @@ class WritePace:
         """How soon to ask again about a write that was left for later."""
         if self._yields_since_s is None:
             return COUNTS_S
-        return min(YIELD_S / 2, self._yields_since_s + YIELD_S - self._clock.lived_s())
+        return min(YIELD_S / 2, self._yields_since_s + YIELD_S - self._clock.uptime_s())
 
     def wrote_status(self) -> None:
         """The status is written now."""
-        self._written_s = self._clock.lived_s()
+        self._written_s = self._clock.uptime_s()
 
     def stepped(self) -> None:
         """The release has moved on, and written its status with that."""
@@ -51,7 +51,7 @@ class WritePace:
 
     def holds_counts(self) -> bool:
         """Whether a status that nobody waits for is to be written later."""
-        return self._clock.lived_s() < self._written_s + COUNTS_S or self.yields()
+        return self._clock.uptime_s() < self._written_s + COUNTS_S or self.yields()
 
     def yields(self) -> bool:
         """Whether a write that nobody waits for is to be left for later, since others have more to do."""
@@ -59,5 +59,5 @@ class WritePace:
             self._yields_since_s = None
             return False
         if self._yields_since_s is None:
-            self._yields_since_s = self._clock.lived_s()
-        return self._clock.lived_s() < self._yields_since_s + YIELD_S
+            self._yields_since_s = self._clock.uptime_s()
+        return self._clock.uptime_s() < self._yields_since_s + YIELD_S

@@ -154,7 +154,7 @@ async def test_a_release_goes_through_a_service_and_a_route_and_back(front: Rout
     rollout = Rollout("shop", names, shop.template(), namespace=front.namespace, policy=policy)
     newer = evolve(rollout, template=shop.template(image="shop:v2"))
     opened = kubernetes.Connection(front.api, caches)
-    async with kubernetes.over(rollout, opened) as backend, Engine(rollout, backend) as engine:
+    async with kubernetes.backend_for(rollout, opened) as backend, Engine(rollout, backend) as engine:
         await engine.wait_for(Healthy, timeout_s=100)
         first = (await backend.routers[1].observe()).active
         async with load(front.url, per_s=50) as traffic:

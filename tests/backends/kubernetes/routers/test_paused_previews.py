@@ -15,7 +15,7 @@ async def test_paused_means_that_the_preview_service_selects_the_revision(api, c
     await expose(api, namespace)
     releases = [version(namespace, number, auto_promotion_enabled=False) for number in range(1, 7)]
     async with (
-        kubernetes.over(releases[0], Connection(api, caches)) as backend,
+        kubernetes.backend_for(releases[0], Connection(api, caches)) as backend,
         Engine(releases[0], backend) as engine,
     ):
         await engine.wait_for(Healthy, timeout_s=SOON_S)

@@ -57,7 +57,7 @@ async def test_the_same_pods_lose_nothing_when_the_engine_releases_them_over_two
         replicas=2,
     )
     connection = kubernetes.Connection(api, caches)
-    async with kubernetes.over(rollout, connection) as backend, Engine(rollout, backend) as engine:
+    async with kubernetes.backend_for(rollout, connection) as backend, Engine(rollout, backend) as engine:
         await engine.wait_for(Healthy, timeout_s=100)
         old = (await backend.workloads.observe(rollout)).template
         async with load(url) as traffic:

@@ -65,7 +65,7 @@ async def front(api: Api, caches: Informers, namespace: str, *layers: tuple[Rout
         policy=RolloutPolicy(tuple(evolve(one, probe=ProbeSpec(url)) for one, url in whole), drain_min_seconds=1),
     )
     opened = Connection(api, caches)
-    async with kubernetes.over(rollout, opened) as backend, kubernetes.over(rollout, opened) as looking:
+    async with kubernetes.backend_for(rollout, opened) as backend, kubernetes.backend_for(rollout, opened) as looking:
         yield Front(rollout, {one.name: url for one, url in whole}, backend, looking)
 
 

@@ -57,8 +57,8 @@ async def minded(cluster: Cluster, api: Api, namespace: str, spec: dict[str, Any
     await expose(api, namespace, "shop")
     await api.create(ROLLOUT, namespace, {"metadata": {"name": "shop"}, "spec": spec})
     async with kubernetes.connection(kubeconfig=str(cluster.kubeconfig), qps=200) as opened:
-        controller = Controller(opened, namespace=namespace, heard=lambda *_: None)
-        async with controller.following():
+        controller = Controller(opened, namespace=namespace, on_event=lambda *_: None)
+        async with controller.watching():
             leading = asyncio.create_task(controller.lead())
             await comes_to(api, namespace, phase="Healthy")
             yield

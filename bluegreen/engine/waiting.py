@@ -13,7 +13,7 @@ def watched(port: object) -> TypeGuard[Watched]:
     return callable(getattr(port, "changed", None))  # `isinstance` says the same, ten times as slowly
 
 
-async def rest(backend: Backend | None, wake: asyncio.Event, seconds: float) -> None:
+async def wait_for_change(backend: Backend | None, wake: asyncio.Event, seconds: float) -> None:
     """Returns after so many seconds, once `wake` is set, or when a port says that another look may differ.
 
     `wake` is cleared when it ends the wait; if set at any other time, it ends the next one. A port that cannot watch,
