@@ -21,7 +21,8 @@ def _rate(work: Callable[[], object]) -> float:
     """Calls a second, the best of three runs of a third of `SECONDS` each."""
     best = 0.0
     for _ in range(3):
-        count, began = 0, time.perf_counter()
+        count = 0
+        began = time.perf_counter()
         while (passed := time.perf_counter() - began) < SECONDS / 3:
             for _ in range(10):
                 work()
@@ -43,7 +44,8 @@ def main() -> None:
             for number in range(5)
         )
     )
-    run, now = AnalysisRun("pre", ABOUT.revision, 1, NOW, definition=definition_of(analysis)), NOW
+    run = AnalysisRun("pre", ABOUT.revision, 1, NOW, definition=definition_of(analysis))
+    now = NOW
     for _ in range(10):
         run = advance(analysis, run, _outcomes(analysis, run, now), ABOUT, now).run
         now += timedelta(seconds=30)

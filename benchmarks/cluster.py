@@ -23,9 +23,11 @@ from tests.cluster.cluster import Cluster
 from tests.cluster.control_plane import control_plane
 from tests.cluster.network import new_network
 
-US, OTHERS = "outsider", "twin"
+US = "outsider"
+OTHERS = "twin"
 """Whose writes are counted."""
-PROMOTIONS, MANY = 15, 300
+PROMOTIONS = 15
+MANY = 300
 
 
 def _rollout(name: str, namespace: str, version: str, **strategy: Any) -> Rollout:
@@ -80,7 +82,8 @@ async def _promotions(opened: Connection) -> None:
 
     versions = [_rollout("promote", "default", f"v{number}", auto_promotion_enabled=False) for number in range(99)]
     await _expose(opened, versions[0])
-    ours, bare = list[float](), list[float]()
+    ours = list[float]()
+    bare = list[float]()
     async with (
         kubernetes.backend_for(versions[0], opened) as backend,
         Engine(versions[0], backend, observers=[told]) as engine,

@@ -110,7 +110,8 @@ async def _deploy(api: Api, namespace: str) -> None:
         service = {"selector": {"app": name}, "ports": [{"port": 80}]}
         await api.create(SERVICE, namespace, {"metadata": {"name": name}, "spec": service})
         strategy = {"blueGreen": {"activeService": name, "autoPromotionEnabled": name == "cart"}}
-        metadata, spec = {"name": name, "labels": {INSTANCE: namespace}}, {"replicas": 2, "strategy": strategy, **more}
+        metadata = {"name": name, "labels": {INSTANCE: namespace}}
+        spec = {"replicas": 2, "strategy": strategy, **more}
         create = partial(api.create, ROLLOUT, namespace, {"metadata": metadata, "spec": spec})
         await _time(api, namespace, name, create, "Healthy")
 
@@ -145,7 +146,8 @@ def _state(one: Mapping[str, Any]) -> tuple[Any, ...]:
 
 def _is_there(one: Mapping[str, Any], phase: str) -> bool:
     """What the plugin's `status` and Argo CD go by; and nothing that was asked for is left to do."""
-    status, spec = one.get("status") or {}, one["spec"]
+    status = one.get("status") or {}
+    spec = one["spec"]
     seen = str(status.get("observedGeneration")) == str(one["metadata"]["generation"])
     restarted = spec.get("restartAt") == status.get("restartedAt")
     counted = phase != "Healthy" or status.get("availableReplicas") == spec["replicas"]

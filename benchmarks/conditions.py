@@ -23,7 +23,8 @@ def _rate(work: Callable[[], object]) -> float:
     """Calls a second, the best of three runs."""
     best = 0.0
     for _ in range(3):
-        count, began = 0, time.perf_counter()
+        count = 0
+        began = time.perf_counter()
         while (passed := time.perf_counter() - began) < SECONDS:
             work()
             count += 1
@@ -36,7 +37,8 @@ def main() -> None:
     theirs = cel.NewEnv(variables=dict.fromkeys(VARIABLES, cel.Type.DYN))
     for source, result in CASES.items():
         variables = {"result": result, "labels": {}}
-        program, other = CelEngine().compile(source, VARIABLES), theirs.compile(source)
+        program = CelEngine().compile(source, VARIABLES)
+        other = theirs.compile(source)
         mine = _rate(lambda program=program, variables=variables: program.evaluate(variables))  # type: ignore[misc]
         native = _rate(lambda other=other, variables=variables: other.eval(data=variables).value())  # type: ignore[misc]
         compiling = _rate(lambda source=source: CelEngine().compile(source, VARIABLES))  # type: ignore[misc]

@@ -25,7 +25,8 @@ EACH_S: Final = 0.2
 AT_REST: Final = (500, 10000)
 CHURN: Final = 100
 WATCHED_S: Final = 30.0
-CALM_S, BUSY_S = 5.0, 0.25
+CALM_S = 5.0
+BUSY_S = 0.25
 """Who has computed no more than this in so long has nothing to do."""
 
 
@@ -87,7 +88,8 @@ async def _pattern(api: Api) -> list[tuple[Any, Object]]:
 
 async def _resting(cluster: ControlPlane, opened: Connection) -> None:
     """What the controller costs while nothing happens, and how soon it is there."""
-    api, made = opened.api, 0
+    api = opened.api
+    made = 0
     for namespace in ("pattern", "resting"):
         cluster.ask("POST", "/api/v1/namespaces", json.dumps({"metadata": {"name": namespace}}))
     async with bluegreen(cluster):
@@ -106,7 +108,8 @@ async def _resting(cluster: ControlPlane, opened: Connection) -> None:
         async with bluegreen(cluster) as program:
             ready_s = time.monotonic() - began
             await _calm(program)
-            settled_s, before = time.monotonic() - began, program.cpu_s()
+            settled_s = time.monotonic() - began
+            before = program.cpu_s()
             await asyncio.sleep(WATCHED_S)
             share = (program.cpu_s() - before) / WATCHED_S
             print(

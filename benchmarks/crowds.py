@@ -19,7 +19,8 @@ AT_A_TIME: Final = 10
 
 async def by_turns(of: Iterable[Awaitable[object]]) -> float:
     """Does all of it, a part at a time. Seconds that it took."""
-    free, began = asyncio.Semaphore(AT_A_TIME), time.monotonic()
+    free = asyncio.Semaphore(AT_A_TIME)
+    began = time.monotonic()
 
     async def one(what: Awaitable[object]) -> None:
         async with free:

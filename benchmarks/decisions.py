@@ -12,7 +12,8 @@ from bluegreen.core.snapshot import LayerSeen, Observed, RevisionState, Workload
 from bluegreen.core.spec import BlueGreen, RevisionId
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
-OLD, NEW = RevisionId("old"), RevisionId("new")
+OLD = RevisionId("old")
+NEW = RevisionId("new")
 SECONDS = 2.0
 
 
@@ -20,7 +21,8 @@ def _rate(work: Callable[[], object]) -> float:
     """Calls a second, the best of three runs of a third of `SECONDS` each."""
     best = 0.0
     for _ in range(3):
-        count, began = 0, time.perf_counter()
+        count = 0
+        began = time.perf_counter()
         while (passed := time.perf_counter() - began) < SECONDS / 3:
             for _ in range(100):
                 work()

@@ -28,9 +28,11 @@ def _milliseconds(code: str) -> float:
 
 def _process(command: list[str], env: dict[str, str]) -> tuple[float, float]:
     """The seconds of a whole process: by the clock, and of the processor."""
-    before, began = os.times(), time.perf_counter()
+    before = os.times()
+    began = time.perf_counter()
     subprocess.run(command, env=env, check=True, stdout=subprocess.DEVNULL)
-    took_s, after = time.perf_counter() - began, os.times()
+    took_s = time.perf_counter() - began
+    after = os.times()
     return took_s, after.children_user + after.children_system - before.children_user - before.children_system
 
 

@@ -18,10 +18,15 @@ from typing import Any
 from bluegreen.metrics import Context
 from bluegreen.metrics.load import Load
 
-RATE, DURATION_S, CONNECTIONS = 5000, 10, 200
-DELAY_MS, SLOW_MS, SLOW_SHARE = 5.0, 50.0, 0.02
+RATE = 5000
+DURATION_S = 10
+CONNECTIONS = 200
+DELAY_MS = 5.0
+SLOW_MS = 50.0
+SLOW_SHARE = 0.02
 """Each answer is held back for 5 ms, and one in fifty for 50 ms: the 99th percentile is known to be 50 ms."""
-WRK_S, WRK_ROUNDS = 3, 5
+WRK_S = 3
+WRK_ROUNDS = 5
 _SERVER = """
 import asyncio, sys
 delay, slow, every = (float(one) for one in sys.argv[1:4])
@@ -109,7 +114,9 @@ def _beside_wrk() -> None:
         print("there is no wrk to compare with: on Debian type apt-get install wrk")
         return
     for delay_ms in (10.0, 2.0):
-        theirs, ours, late = list[tuple[float, float]](), list[tuple[float, float]](), list[float]()
+        theirs = list[tuple[float, float]]()
+        ours = list[tuple[float, float]]()
+        late = list[float]()
         with _server(delay_ms) as (port, _):
             for _ in range(WRK_ROUNDS):
                 rate, p50, p99 = _wrk(port)
@@ -135,7 +142,8 @@ def _measure(delay_ms: float, slow_ms: float, every: int) -> tuple[tuple[float, 
     with _server(delay_ms, slow_ms, every) as (port, pid):
         _pin(pid, 1)
         bare = asyncio.run(_bare(port, 500))
-        began, used = time.perf_counter(), _used_s()
+        began = time.perf_counter()
+        used = _used_s()
         seen = asyncio.run(_loaded(port, RATE, DURATION_S, CONNECTIONS))
         took_s = time.perf_counter() - began
         return bare, seen, (_used_s() - used) / took_s, took_s

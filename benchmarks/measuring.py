@@ -18,7 +18,8 @@ from bluegreen.ports import Reading
 from tests.metrics.servers.measuring import Measuring
 from tests.metrics.servers.prometheus import prometheus_server
 
-METRICS, ROUNDS = 1000, 7
+METRICS = 1000
+ROUNDS = 7
 
 
 def _query(address: str, number: int) -> dict[str, str]:

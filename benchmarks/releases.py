@@ -86,14 +86,17 @@ async def _quiet(cluster: ControlPlane, namespace: str) -> Counter[tuple[str, st
 
 def _promote_calls(cluster: ControlPlane, namespace: str) -> dict[str, float]:
     """By the audit log: the median time of the calls from each promote up to its switch. Reads count as one."""
-    took, spans = defaultdict[str, list[float]](list), None
+    took = defaultdict[str, list[float]](list)
+    spans = None
     for event in cluster.audited():
-        about, who = event.get("objectRef", {}), event["user"]["username"]
+        about = event.get("objectRef", {})
+        who = event["user"]["username"]
         if about.get("namespace") != namespace or event["verb"] == "watch":
             continue
         call = f"{event['verb']} {about['resource']}/{about.get('subresource', '')}"
         if who == "outsider" and call == "patch rollouts/status":
-            spans, name = defaultdict[str, float](float), "the client's write"
+            spans = defaultdict[str, float](float)
+            name = "the client's write"
         elif spans is not None and who == WHO:
             name = "live look" if event["verb"] in READS else CALLS.get(call, "other writes")
         else:
@@ -108,8 +111,10 @@ def _promote_calls(cluster: ControlPlane, namespace: str) -> dict[str, float]:
 
 
 async def _measure(cluster: ControlPlane, start: _Start, number: int, rounds: int) -> Figures:
-    names, run = [f"shop-{one}" for one in range(number)], uuid4().hex[:6]
-    took_s, asked = list[float](), Counter[tuple[str, str]]()
+    names = [f"shop-{one}" for one in range(number)]
+    run = uuid4().hex[:6]
+    took_s = list[float]()
+    asked = Counter[tuple[str, str]]()
     many, builtin, idle = namespaces = f"many-{run}", f"builtin-{run}", f"idle-{run}"
     for namespace in namespaces:
         cluster.ask("POST", "/api/v1/namespaces", json.dumps({"metadata": {"name": namespace}}))
@@ -121,14 +126,16 @@ async def _measure(cluster: ControlPlane, start: _Start, number: int, rounds: in
             calls = _promote_calls(cluster, idle)
             await by_turns(deploy(api, many, name) for name in names)
             await all_reach(api, many, "Healthy")
-            before, cpu_s = await _quiet(cluster, many), program.cpu_s()
+            before = await _quiet(cluster, many)
+            cpu_s = program.cpu_s()
             for version in range(2, 2 + rounds):
                 began = time.monotonic()
                 await by_turns(release(api, many, name, f"v{version}") for name in names)
                 await all_reach(api, many, "Healthy")
                 took_s.append(time.monotonic() - began)
                 asked = await _quiet(cluster, many) - before
-            cpu_s, memory_mb = program.cpu_s() - cpu_s, program.memory_mb()
+            cpu_s = program.cpu_s() - cpu_s
+            memory_mb = program.memory_mb()
     promote_ms = 1000 * statistics.median(promoted.took_s)
     return Figures(
         number * rounds, statistics.median(took_s), deployments_s, cpu_s, memory_mb, asked, promote_ms, calls
@@ -140,7 +147,8 @@ def _cluster() -> Iterator[ControlPlane]:
     """A new cluster, or the one that `BLUEGREEN_CLUSTER` names, as `python -m tests.cluster up` says."""
     with ExitStack() as stack:
         if running := os.environ.get("BLUEGREEN_CLUSTER"):
-            folder, network = Path(running), Network(Path(running) / "network")
+            folder = Path(running)
+            network = Network(Path(running) / "network")
             cluster = ControlPlane(folder, network, stack.enter_context(Processes(network, folder)))
         else:
             network = stack.enter_context(new_network())

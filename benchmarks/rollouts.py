@@ -10,7 +10,9 @@ from bluegreen import Backend, Engine, Rollout
 from bluegreen.backends import memory
 from bluegreen.core.spec import BlueGreen
 
-COUNT, AT_ONCE, WEIGHED = 10_000, 100, 1_000
+COUNT = 10_000
+AT_ONCE = 100
+WEIGHED = 1_000
 
 
 async def _release(rollout: Rollout) -> tuple[Engine, Backend]:

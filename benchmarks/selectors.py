@@ -47,7 +47,8 @@ async def _restored_s(api: Api) -> float:
 
 async def _run(kubeconfig: str) -> None:
     async with kubernetes.connection(kubeconfig=kubeconfig) as opened:
-        api, blue_green = opened.api, {"activeService": "shop", "autoPromotionEnabled": False}
+        api = opened.api
+        blue_green = {"activeService": "shop", "autoPromotionEnabled": False}
         service = {"selector": LABELS, "ports": [{"port": 80}]}
         await api.create(SERVICE, "default", {"metadata": {"name": "shop"}, "spec": service})
         spec: dict[str, Any] = {"selector": {"matchLabels": LABELS}, "strategy": {"blueGreen": blue_green}}

@@ -28,7 +28,9 @@ from tests.backends.local.support import APP
 from tests.metrics.servers.running import free_port
 from tests.support.load import Load, load
 
-SWITCHES, PER_S, CONNECTIONS = 100, 300, 16
+SWITCHES = 100
+PER_S = 300
+CONNECTIONS = 16
 BEFORE = "e6d8419"
 """The last commit that ran three proxies. Its own sources are measured, where the repository has them."""
 ROOT = Path(__file__).parents[1]
@@ -85,7 +87,8 @@ def _proxies(folder: str) -> list[int]:
     found: list[int] = []
     for pid in filter(str.isdigit, os.listdir("/proc")):
         try:
-            program, where = os.readlink(f"/proc/{pid}/exe"), os.readlink(f"/proc/{pid}/cwd")
+            program = os.readlink(f"/proc/{pid}/exe")
+            where = os.readlink(f"/proc/{pid}/cwd")
         except OSError:
             continue
         if Path(program).name == "caddy" and where.startswith(os.path.realpath(folder)):
@@ -109,12 +112,14 @@ def _memory_mb(pids: list[int]) -> float:
 @asynccontextmanager
 async def _measured(url: str, folder: str) -> AsyncGenerator[tuple[Load, Figures]]:
     """Load for as long as the block lasts, and the figures, which are whole after it but for the times."""
-    pids, figures = _proxies(folder), Figures()
+    pids = _proxies(folder)
+    figures = Figures()
     before_s = _cpu_s(pids)
     async with load(url, per_s=PER_S, connections=CONNECTIONS) as seen:
         yield seen, figures
         figures.memory_mb = _memory_mb(pids)
-    figures.requests, figures.lost = len(seen.answers), len(seen.failed)
+    figures.requests = len(seen.answers)
+    figures.lost = len(seen.failed)
     figures.cpu_us = (_cpu_s(pids) - before_s) * 1e6 / figures.requests
 
 

@@ -148,7 +148,8 @@ def error_text(error: Exception, limit_s: float) -> str:
     seconds that it overran."""
     if isinstance(error, TimeoutError):
         return f"no answer within {limit_s:g} s"
-    words, kind = str(error), type(error).__name__
+    words = str(error)
+    kind = type(error).__name__
     return words if words and isinstance(error, BluegreenError) else f"{kind}: {words}" if words else kind
 
 

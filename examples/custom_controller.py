@@ -21,7 +21,8 @@ SHOP = Kind("example.com/v1", "Shop", "shops")
 
 def rollout_of(shop: Object) -> Rollout:
     """What a Shop declares: an image, and how many."""
-    name, spec = shop["metadata"]["name"], shop["spec"]
+    name = shop["metadata"]["name"]
+    spec = shop["spec"]
     container = {"name": "shop", "image": spec["image"], **spec.get("container", {})}
     template = {
         "metadata": {"labels": {"app": name}, "annotations": spec.get("annotations", {})},

@@ -42,7 +42,8 @@ class GatewayRouter:
         async with said_in_words(), self.http.get(self.url) as reply:
             reply.raise_for_status()
             slots = await reply.json()
-            active, preview = slots.get(Slot.ACTIVE), slots.get(Slot.PREVIEW)
+            active = slots.get(Slot.ACTIVE)
+            preview = slots.get(Slot.PREVIEW)
             return RouterState(active or NOTHING, reply.headers["ETag"], preview or NOTHING)
 
     async def prepare(self, targets: Collection[Target]) -> None:
@@ -50,7 +51,8 @@ class GatewayRouter:
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
         """One conditional write. A preview may be asked to show nothing, which is null here."""
-        headers, shown = {"If-Match": if_version}, {slot: None if revision == NOTHING else revision}
+        headers = {"If-Match": if_version}
+        shown = {slot: None if revision == NOTHING else revision}
         async with said_in_words(), self.http.patch(self.url, json=shown, headers=headers) as reply:
             if reply.status == 412:
                 raise Conflict(f"{self.url} changed since it was read")

@@ -22,7 +22,8 @@ class LastLook(Generic[T]):
     def look(self, value: T) -> None:
         """Somebody has looked, and saw this."""
         if self._waited:
-            self.value, self._waited = value, False
+            self.value = value
+            self._waited = False
 
     def wait(self) -> T:
         """Somebody begins to wait for a change since this."""

@@ -98,7 +98,9 @@ class _SlotProbe:
     """Counts who answers new connections to one slot."""
 
     def __init__(self, url: str, header: str, sent: Mapping[str, str]) -> None:
-        self._url, self._header, self._sent = url, header, sent
+        self._url = url
+        self._header = header
+        self._sent = sent
         self._target: RevisionId | None = None
         self._answers: list[float] = []
         self._asked_at = float("-inf")
@@ -108,7 +110,9 @@ class _SlotProbe:
 
     def begin(self, target: RevisionId | None) -> None:
         """What was answered so far does not count any more."""
-        self._target, self._answers, self._confirmed = target, [], False
+        self._target = target
+        self._answers = []
+        self._confirmed = False
 
     async def look(self, shown: Shown | None, *, ready: bool) -> str:
         """One probe, if the slot shows a revision, is `ready` and was not confirmed. Why it still waits, in words."""

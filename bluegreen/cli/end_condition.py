@@ -73,7 +73,8 @@ GOES_ON = Ending(None)
 
 def ending_of(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapshot, now: datetime) -> Ending:
     """How a command with this goal ends on this look. `decision` is the one made on it."""
-    record, workloads = decision.record, snapshot.workloads
+    record = decision.record
+    workloads = snapshot.workloads
     if not isinstance(workloads, Observed):
         return Ending(None, f"cannot look at the workloads: {workloads.error}")
     if lacks := lacking(rollout, record, snapshot):
@@ -100,7 +101,8 @@ def refused(record: Record, snapshot: Snapshot) -> bool:
 
 
 def _released(until: Until, rollout: Rollout, decision: Decision, snapshot: Snapshot, now: datetime) -> Ending:
-    record, phase = decision.record, decision.record.phase
+    record = decision.record
+    phase = decision.record.phase
     if isinstance(phase, Degraded) and phase.reason in RECOVERING:
         return Ending(Exit.DEGRADED)
     if record.asked or _is_busy(until, decision):
@@ -139,7 +141,8 @@ def _code_of_phase(until: Until, rollout: Rollout, decision: Decision, snapshot:
 
 def _taken_back(goal: Goal, decision: Decision, snapshot: Snapshot) -> Ending:
     """Traffic is on the stable revision; with none to go back to, it is not on the one that was given up."""
-    record, stable = decision.record, decision.record.stable
+    record = decision.record
+    stable = decision.record.stable
     writes = any(one.object.startswith("layer:") for one in record.outstanding)
     follows = any(one.run.startswith(f"{HookPoint.ON_ABORT}/") for one in record.asked)
     if writes or follows or any(isinstance(one, Point) for one in decision.actions):
@@ -164,7 +167,8 @@ def _is_back(record: Record, snapshot: Snapshot) -> bool:
 
 def _follow_up_due(decision: Decision) -> bool:
     """Whether an onAbort hook has not ended, and will be tried again."""
-    record, follows = decision.record, f"{HookPoint.ON_ABORT}/"
+    record = decision.record
+    follows = f"{HookPoint.ON_ABORT}/"
     mine = [one for one in record.gates if (one.revision, one.attempt) == (record.current, record.attempt)]
     return decision.wake_at is not None and any(one.gate.startswith(follows) and not one.answer for one in mine)
 
@@ -172,7 +176,8 @@ def _follow_up_due(decision: Decision) -> bool:
 def _retired(code: Exit, rollout: Rollout, decision: Decision, snapshot: Snapshot, now: datetime) -> Ending:
     """The same code once the old revisions are scaled down, or only wait for connections that nothing else ends."""
     assert isinstance(snapshot.workloads, Observed)  # `ending_of` sees to it
-    state, record = snapshot.workloads.value, decision.record
+    state = snapshot.workloads.value
+    record = decision.record
     leaving = [one.id for one in state.revisions if not one.replicas and (one.available or one.reasons)]
     left = [one for one in record.retained if one.delay_s is not None]
     if not leaving and not left and decision.wake_at is None:

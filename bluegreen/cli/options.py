@@ -19,7 +19,8 @@ from bluegreen.cli.exit_codes import Exit, code_of
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.errors import BluegreenError
 
-LOCAL, KUBERNETES = "local", "kubernetes"
+LOCAL = "local"
+KUBERNETES = "kubernetes"
 """The values of --backend."""
 
 

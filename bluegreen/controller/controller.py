@@ -105,8 +105,11 @@ class Controller:
         on_reconciled: OnReconciled = _ignore,
         clock: Clock | None = None,
     ) -> None:
-        self._connection, self._instance = opened, instance
-        self._workers, self._on_event, self._on_reconciled = workers, on_event, on_reconciled
+        self._connection = opened
+        self._instance = instance
+        self._workers = workers
+        self._on_event = on_event
+        self._on_reconciled = on_reconciled
         self._dry_run = dry_run
         self.queue = WorkQueue[ObjectKey]()
         self.leads = False
@@ -150,7 +153,9 @@ class Controller:
         for kind in WATCHED:
             await self._informers.of(kind).known.wait()
         self._enqueue_all()
-        specs, enqueue, busy = SpecReader(), self.queue.add, self.queue.is_behind
+        specs = SpecReader()
+        enqueue = self.queue.add
+        busy = self.queue.is_behind
         connection = Connection(self._connection.api, self._informers)
         shared = Dependencies(connection, self._informers, specs, self._clock, self._on_event, enqueue, busy=busy)
         self.leads = not self._dry_run
@@ -162,18 +167,21 @@ class Controller:
                     group.create_task(self._work(key, shared)).add_done_callback(lambda _: free.release())
         finally:
             self.leads = False
-            reconcilers, self._reconcilers = self._reconcilers, {}
+            reconcilers = self._reconcilers
+            self._reconcilers = {}
             self._dependents = Dependents()
             await asyncio.gather(*(one.close() for one in reconcilers.values()), return_exceptions=True)
 
     async def _work(self, key: ObjectKey, shared: Dependencies) -> None:
-        again_s, error = None, None
+        again_s = None
+        error = None
         try:
             again_s = await self._reconcile(key, shared)
         except CacheLags:
             again_s = STALE_CACHE_S
         except Exception as failed:
-            error, again_s = failed, failed.retry_after_s if isinstance(failed, BackendError) else None
+            error = failed
+            again_s = failed.retry_after_s if isinstance(failed, BackendError) else None
         finally:
             timing = self.queue.done(key, again_s, failed=error is not None)
             if changed := self._changed_meanwhile.pop(key, None):
@@ -268,7 +276,8 @@ class Controller:
 
     def _enqueue_all(self) -> None:
         """What is in progress at once, also Services whose Rollout is gone; the others one by one."""
-        resting, rollouts = 0, set[tuple[str, str]]()
+        resting = 0
+        rollouts = set[tuple[str, str]]()
         for kind in self._kinds:
             for one in self._informers.of(kind).everywhere():
                 if kind in ROLLOUTS:

@@ -83,13 +83,16 @@ class ControllerObserver:
     `recorder` there are no Events."""
 
     def __init__(self, metrics: ControllerMetrics, recorder: EventRecorder | None = None) -> None:
-        self._metrics, self._logger, self._recorder = metrics, RolloutLogger(), recorder
+        self._metrics = metrics
+        self._logger = RolloutLogger()
+        self._recorder = recorder
         self._trackers: LruDict[str, tuple[RolloutTracker, DurationTracker]] = LruDict(TRACKED_MAX)
 
     def on_event(self, declared: Object, event: Event) -> None:
         """Takes an event of the engine of this Rollout object. Returns at once."""
         metadata = declared["metadata"]
-        uid, name = metadata["uid"], (metadata["namespace"], metadata["name"])
+        uid = metadata["uid"]
+        name = (metadata["namespace"], metadata["name"])
         tracker, times = self._trackers.keep(uid, self._trackers.get(uid) or (RolloutTracker(), DurationTracker()))
         rollout_events = tracker.on_event(event)
         self._metrics.on_event(name, event, tracker, rollout_events)
@@ -152,7 +155,8 @@ async def _lead_when_elected(options: ManagerOptions, writes: LeaderOnlyWrites, 
     rate limit delays it."""
     connection = kubernetes.connection(context=options.context, kubeconfig=options.kubeconfig)
     async with connection as own, LeaderElector(own.api, own.api.namespace, instance=options.instance) as elector:
-        writes.leads, controller.argo.renews_lease = elector.leads, elector.argo_renews
+        writes.leads = elector.leads
+        controller.argo.renews_lease = elector.argo_renews
         while True:
             await elector.elected()
             leading = asyncio.create_task(controller.lead(), name="leading")

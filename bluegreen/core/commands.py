@@ -122,9 +122,11 @@ def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: 
 
 def failed(record: Record, reason: Reason, why: str, now: datetime) -> Record:
     """The attempt is over and traffic goes back. A promoted revision gives its place back to the previous one."""
-    stable, previous = record.stable, record.previous
+    stable = record.stable
+    previous = record.previous
     if isinstance(record.phase, Healthy) and previous is not None:
-        stable, previous = previous, None
+        stable = previous
+        previous = None
     return evolve(
         record.ended_runs(now, why),
         phase=Degraded(record.current, now, reason, why, why),
@@ -210,15 +212,20 @@ def _reason_to_undo(record: Record, state: RevisionState) -> tuple[int, UndoChoi
     """How far back in the queue this revision stands, and what speaks for it."""
     ended = [one.what for one in record.history if one.revision == state.id and one.what in ("Completed", "Aborted")]
     if state.id == record.previous:
-        rank, why = 0, "it served before, and still runs"
+        rank = 0
+        why = "it served before, and still runs"
     elif state.id == record.stable:
-        rank, why = 1, "it is the stable revision"
+        rank = 1
+        why = "it is the stable revision"
     elif state.id in record.proven:
-        rank, why = 2, "it is the newest that served and was never taken back"
+        rank = 2
+        why = "it is the newest that served and was never taken back"
     elif ended[-1:] != ["Aborted"]:
-        rank, why = 3, "no revision that served before is left, and this one has not failed"
+        rank = 3
+        why = "no revision that served before is left, and this one has not failed"
     else:
-        rank, why = 4, "there is no other, although this one failed"
+        rank = 4
+        why = "there is no other, although this one failed"
     return rank, UndoChoice(state, why)
 
 

@@ -186,7 +186,8 @@ _STAGES = {
     HookPoint.AFTER_PROMOTION: Stage.POST_PROMOTION,
     HookPoint.ON_ABORT: Stage.ON_ABORT,
 }
-FIRST_RETRY_S, LAST_RETRY_S = 2.0, 60.0
+FIRST_RETRY_S = 2.0
+LAST_RETRY_S = 60.0
 """A hook that did not even begin is tried again after so long, and twice as long each time."""
 _GRACE_S = 30.0
 """What decides about a hook that is late is its gate's deadline; the engine's own limit comes so much later, and not at

@@ -17,7 +17,8 @@ from bluegreen.core.spec import RevisionId, Rollout
 
 LIMIT: Final = 100
 """So many lines there are at most."""
-WHY_MAX, OLD_WHY_MAX = 1000, 160
+WHY_MAX = 1000
+OLD_WHY_MAX = 160
 """So many letters a reason has at most; likewise that of an older line."""
 _DETAILS: Final = ("Gate ", "Promoting", "Terminated", "Ignored")
 """How lines begin that nobody misses later."""
@@ -44,7 +45,8 @@ def _shortened(text: str, most: int) -> str:
 
 def without_forgotten(record: Record, known: Collection[RevisionId | None]) -> Record:
     """The record without older lines about revisions that are not among these."""
-    older, newest = record.history[:-HISTORY_LIMIT], record.history[-HISTORY_LIMIT:]
+    older = record.history[:-HISTORY_LIMIT]
+    newest = record.history[-HISTORY_LIMIT:]
     kept = tuple(one for one in older if one.revision in known)
     return record if len(kept) == len(older) else evolve(record, history=(*kept, *newest))
 

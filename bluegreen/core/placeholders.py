@@ -79,7 +79,8 @@ def secret_refs(value: JSON) -> Iterator[SecretKeyRef]:
     if isinstance(value, Mapping):
         ref = value.get("secretKeyRef")
         if isinstance(ref, Mapping) and not ref.get("optional"):
-            name, key = ref.get("name"), ref.get("key")
+            name = ref.get("name")
+            key = ref.get("key")
             if isinstance(name, str) and isinstance(key, str):
                 yield SecretKeyRef(name, key)
         value = list(value.values())
@@ -91,7 +92,8 @@ def secret_refs(value: JSON) -> Iterator[SecretKeyRef]:
 def _filled_text(text: str, known: Mapping[str, str]) -> str:
     if "{{" not in text:
         return text
-    parts, at = list[str](), 0
+    parts = list[str]()
+    at = 0
     try:
         for one in placeholders(text):
             if one.name in known:

@@ -131,7 +131,8 @@ class AnalysisRun:
         """The run, over: one that had no verdict yet never becomes a success by being ended."""
         if self.phase.is_terminal:
             return self
-        phase, message = AnalysisPhase.INCONCLUSIVE, f"ended without a verdict: {why}"
+        phase = AnalysisPhase.INCONCLUSIVE
+        message = f"ended without a verdict: {why}"
         metrics = tuple(one.stopped(phase) for one in self.metrics)
         return evolve(self, phase=phase, message=message, finished_at=now, metrics=metrics)
 

@@ -71,7 +71,8 @@ def quantity(value: JSON) -> Decimal:
     found = _QUANTITY.fullmatch(text) if len(text) <= _TEXT_MAX else None
     if found is None:
         raise UnitError(f"{_quoted(text)} is not a quantity", _quantity_remedy(text))
-    number, suffix = found[1], found[2] or ""
+    number = found[1]
+    suffix = found[2] or ""
     if suffix in _FACTOR:
         return Decimal(number) * _FACTOR[suffix]
     return Decimal(number + suffix)
@@ -79,7 +80,8 @@ def quantity(value: JSON) -> Decimal:
 
 def _quantity_remedy(text: str) -> str:
     if near := re.fullmatch(r"([0-9.]{1,20}) ?([kKmMgGtT])[bB]?", text):
-        number, suffix = near[1], near[2].upper()
+        number = near[1]
+        suffix = near[2].upper()
         decimal = "k" if suffix == "K" else suffix
         return f"write {number}{decimal} (powers of 1000) or {number}{suffix}i (powers of 1024)"
     return "write it like 500m, 2 or 512Mi"

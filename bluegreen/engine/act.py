@@ -20,11 +20,13 @@ from bluegreen.ports import Backend, Router
 
 FRESH_S = 5.0
 """An action that has not begun so long after its save is dropped."""
-ACT_TIMEOUT_S, PREPARE_TIMEOUT_S = 10.0, 30.0
+ACT_TIMEOUT_S = 10.0
+PREPARE_TIMEOUT_S = 30.0
 """So long a write may take (a layer may be slow to prepare). It holds up what is decided next, an abort included."""
 TIMER_S = 0.001
 """No wait is shorter than this: a timer may ring a little early, and would be set again and again."""
-FIRST_RETRY_S, LAST_RETRY_S = 0.5, 15.0
+FIRST_RETRY_S = 0.5
+LAST_RETRY_S = 15.0
 
 
 @frozen
@@ -107,7 +109,8 @@ class Actor:
         asked = error.retry_after_s if isinstance(error, BackendError) else None
         wait_s = asked if asked is not None else min(FIRST_RETRY_S * 2 ** min(times - 1, 10), LAST_RETRY_S)
         since: datetime = before.trouble.since if before else self._clock.now()
-        words, unexpected = error_text(error, _timeout_s(action)), is_unexpected(error)
+        words = error_text(error, _timeout_s(action))
+        unexpected = is_unexpected(error)
         trouble = ActionFailure(what, words, since, permanent=is_permanent(error), unexpected=unexpected)
         self._setbacks[what] = _Backoff(trouble, times, self._clock.uptime_s() + wait_s)
         self._emit(Failed(what, error, wait_s, action))

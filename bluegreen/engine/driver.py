@@ -38,7 +38,8 @@ from bluegreen.ports import Backend
 
 log = logging.getLogger("bluegreen")
 
-POLL_BUSY_S, POLL_SETTLED_S = 1.0, 15.0
+POLL_BUSY_S = 1.0
+POLL_SETTLED_S = 15.0
 """How often the world is looked at, at least: while something is under way in a world that cannot be watched; else."""
 
 LOST_MAX = 8
@@ -134,7 +135,8 @@ class Driver:
         self.begun += 1
         number = self.begun
         look = draft.look if draft else await self.looker.look(self._actor.troubles())
-        now, before = self.clock.now(), look.stored.record
+        now = self.clock.now()
+        before = look.stored.record
         self.emit(SnapshotTaken(before, look.snapshot, now, look.rollout))
         decision = draft.decision if draft else decide(look.rollout, before, look.snapshot, now)
         if any(isinstance(one, Measure | RunHook) for one in decision.actions):
@@ -157,7 +159,9 @@ class Driver:
         lost_a_write = not confirmed or await self._actor.carry_out(look.rollout, decision.actions, saved_at_s)
         step = Step(look, decision, 0.0 if lost_a_write else self._actor.again_in_s(), contended)
         async with self._stepped:
-            self.last, self.done, self.failure = step, number, None
+            self.last = step
+            self.done = number
+            self.failure = None
             self._stepped.notify_all()
         return step
 
@@ -193,7 +197,8 @@ class Driver:
                 watching = step.saw_all and setbacks < 2  # two that undo each other's saves would never rest
                 wait_s = self._wait_s(step)
             except RecordConflict:
-                setbacks, wait_s = setbacks + 1, 0.0
+                setbacks = setbacks + 1
+                wait_s = 0.0
                 if self._is_contended():
                     wait_s = POLL_BUSY_S
             except Exception as error:

@@ -87,7 +87,8 @@ class Engine:
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        driving, self._driving = self._driving, None
+        driving = self._driving
+        self._driving = None
         try:
             self.stop()
             if driving is not None:
@@ -131,7 +132,8 @@ class Engine:
                 message = f"this engine drives {self.rollout.name!r}, not {rollout.name!r}"
                 raise SpecError([Problem(("metadata", "name"), message, "use an engine of its own for it")])
             revision = (await self.backend.workloads.observe(rollout)).template
-            record, now = stored.record, self.clock.now()
+            record = stored.record
+            now = self.clock.now()
             if by and rollout != stored.rollout:
                 record = commands.note_declaration(record, stored.rollout, rollout, revision, by, now)
             if await self._saved(stored, record, rollout):
@@ -279,7 +281,8 @@ class Engine:
         phase = phase or self._phase
         if phase is None and not self._driven:
             return "it is not recorded yet, and nobody seems to drive it: this engine does inside `async with engine:`"
-        name, message = type(phase).__name__ if phase else "not recorded yet", phase.message if phase else ""
+        name = type(phase).__name__ if phase else "not recorded yet"
+        message = phase.message if phase else ""
         trouble = f"; the last look failed: {self.last_error}" if self.last_error else ""
         return f"it is {name}" + (f": {message}" if message else "") + trouble
 

@@ -62,9 +62,11 @@ class WorldReader:
     async def look_with(self, stored: Stored, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
         """Reads the world, for a record that was loaded before."""
         rollout = stored.rollout or self.rollout
-        outcomes, running = self._tasks.outcomes(), self._tasks.running()
+        outcomes = self._tasks.outcomes()
+        running = self._tasks.running()
         routers = self._backend.routers
-        see, observe = self._see, self._backend.workloads.observe
+        see = self._see
+        observe = self._backend.workloads.observe
         async with asyncio.TaskGroup() as group:
             parts = [group.create_task(see(f"layer {one.name}", one.observe, RouterState)) for one in routers]
             workloads = await see("the workloads", lambda: observe(rollout), WorkloadsState)
@@ -83,7 +85,8 @@ class WorldReader:
         except Exception as error:
             self._unexpected.log(f"looking at {what}", error)
             since = self._blind[what].since if what in self._blind else started_at
-            words, unexpected = error_text(error, LOOK_TIMEOUT_S), is_unexpected(error)
+            words = error_text(error, LOOK_TIMEOUT_S)
+            unexpected = is_unexpected(error)
             self._blind[what] = Unobserved(since, words, permanent=is_permanent(error), unexpected=unexpected)
             return self._blind[what]
         self._blind.pop(what, None)

@@ -20,7 +20,8 @@ _DERIVED_MIN: Final = 4
 A secret that is shorter itself is looked for as a word of its own: taken out of other words, it could be read from what
 is left of them.
 """
-_REST_MIN, _RESTS_MAX = 8, 24
+_REST_MIN = 8
+_RESTS_MAX = 24
 """What a cut may leave of a secret is searched for from so many characters on, at so many breaks of each line."""
 _CUT: Final = "\u2026 "
 """Behind this mark of a hook's output (see `hooks.command.process`) what a cut left is looked for however short."""
@@ -87,7 +88,8 @@ def _base64(secret: str) -> set[str]:
     found: set[str] = set()
     for before in range(3):
         data = b"\0" * before + secret.encode()
-        first, end = -(-before * 8 // 6), len(data) * 8 // 6
+        first = -(-before * 8 // 6)
+        end = len(data) * 8 // 6
         for written in (base64.b64encode(data).decode(), base64.urlsafe_b64encode(data).decode()):
             found |= {written[first:], written[first:end]}
     return found

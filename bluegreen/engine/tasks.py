@@ -54,7 +54,8 @@ class Tasks:
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        group, self._group = self._group, None
+        group = self._group
+        self._group = None
         for task in self._running.values():
             task.cancel()
         if group is not None:
@@ -112,7 +113,8 @@ class Tasks:
 
     async def _work(self, task: Measure | RunHook) -> None:
         """Does the work within its time, and reports what became of it, with no secret in it."""
-        started_at, secrets = self._clock.now(), dict[str, str]()
+        started_at = self._clock.now()
+        secrets = dict[str, str]()
         outcome: Outcome
         try:
             async with asyncio.timeout(task.timeout_s):
@@ -123,7 +125,8 @@ class Tasks:
         except Exception as error:
             what = f"{task.key.run} {task.key.metric}".rstrip()
             self._unexpected.log(what, error, lambda text: str(redacted(text, secrets)))
-            words, retry = error_text(error, task.timeout_s), not is_permanent(error)
+            words = error_text(error, task.timeout_s)
+            retry = not is_permanent(error)
             outcome = Outcome(task.key, started_at, self._clock.now(), error=words, retry=retry)
             if isinstance(error, TimeoutError) and isinstance(task, RunHook):
                 outcome = await self._too_late(task, outcome)
@@ -149,7 +152,8 @@ class Tasks:
         if left := unfilled(query):
             remedy = "see what its argument refers to"
             raise PermanentBackendError(f"nothing was asked: {{{{{left}}}}} has no value now", remedy=remedy)
-        provider, read = self._backend.metrics[task.provider], self._read_by.setdefault(task.provider, {})
+        provider = self._backend.metrics[task.provider]
+        read = self._read_by.setdefault(task.provider, {})
         named = {*task.secrets.values(), *secret_refs(task.query), *secret_refs_of(provider, task.query)}
         allow_secrets(self._backend.secrets, named, read)
         try:

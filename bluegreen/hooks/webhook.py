@@ -126,9 +126,12 @@ class WebhookHooks:
         value: JSON = None
         try:
             begins = key.number == 0 or call.idempotency_key in self._unseen
-            value, error, retry = await self._ask_until_final(call, begins=begins), "", True
+            value = await self._ask_until_final(call, begins=begins)
+            error = ""
+            retry = True
         except BackendError as failed:
-            error, retry = str(failed), not failed.permanent
+            error = str(failed)
+            retry = not failed.permanent
         return Outcome(key, started_at, datetime.now(UTC), value=value, error=error, retry=retry)
 
     async def _ask_until_final(self, call: _Call, *, begins: bool) -> JSON:
@@ -137,7 +140,9 @@ class WebhookHooks:
         `begins`: the server may still refuse the key's form. One that took it once is never sent another: that would
         be another step.
         """
-        method, url, clock = "POST", call.url, asyncio.get_running_loop()
+        method = "POST"
+        url = call.url
+        clock = asyncio.get_running_loop()
         call = evolve(call, quoted=call.idempotency_key in self._quoted)
         await asyncio.sleep(self._not_before.pop(call.idempotency_key, 0) - clock.time())
         while True:
@@ -145,7 +150,8 @@ class WebhookHooks:
             answer = await self._ask(method, url, call)
             if begins and answer.refuses_key:
                 self._quoted.add(call.idempotency_key)
-                call, begins = evolve(call, quoted=True), False
+                call = evolve(call, quoted=True)
+                begins = False
                 continue
             begins = False
             if answer.status == 202:
@@ -176,7 +182,8 @@ class WebhookHooks:
         """One answer. Notes when the server may have seen the idempotency key."""
         if self._http is None:
             self._http = ClientSession(timeout=ClientTimeout(total=REQUEST_S), cookie_jar=DummyCookieJar())
-        body, headers = call.body if method == "POST" else None, call.sent_headers()
+        body = call.body if method == "POST" else None
+        headers = call.sent_headers()
         try:
             async with self._http.request(
                 method, url, data=body, headers=headers, allow_redirects=False, proxy=proxy_for(url)
@@ -236,7 +243,9 @@ def idempotency_key(about: Mapping[str, Any]) -> str:
 
 
 def _call(hook: Mapping[str, JSON]) -> _Call:
-    about, body, headers = hook.get("release") or {}, hook.get("body") or {}, hook.get("headers") or {}
+    about = hook.get("release") or {}
+    body = hook.get("body") or {}
+    headers = hook.get("headers") or {}
     try:
         url = URL(str(hook.get("url", "")))
     except ValueError:

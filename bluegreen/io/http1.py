@@ -42,7 +42,8 @@ class HttpResponse:
         self.body = bytearray()
         self.done = False
         self.reusable = False
-        self._bodiless, self._kept = bodiless, kept
+        self._bodiless = bodiless
+        self._kept = kept
         self._headers = b""
         self._buffer = bytearray()
         self._left = 0
@@ -85,7 +86,8 @@ class HttpResponse:
 
     def _body(self, head: bytes) -> Step:
         """How the body is delimited."""
-        coding, lengths = _CODING.findall(head), {one.strip() for one in _LENGTH.findall(head)}
+        coding = _CODING.findall(head)
+        lengths = {one.strip() for one in _LENGTH.findall(head)}
         if self._bodiless or self.status in (204, 304):
             return self._length  # of nothing
         if coding:
@@ -181,7 +183,8 @@ class HttpConnection(asyncio.Protocol):
     @staticmethod
     async def to(one: TargetedRequest, tls: ssl.SSLContext | None) -> HttpConnection:
         """Connects; `tls` is used where the request wants it. Raises `OSError` (with its many kinds)."""
-        loop, place = asyncio.get_running_loop(), (one.host, one.port)
+        loop = asyncio.get_running_loop()
+        place = (one.host, one.port)
         secure = tls if one.tls else None
         _, made = await loop.create_connection(lambda: HttpConnection(place), one.host, one.port, ssl=secure)
         return made

@@ -17,7 +17,10 @@ from attrs import frozen
 PASSED_ON: Final = ("PATH", "HOME", "LANG")
 """The variables that every program is given of this process's own environment."""
 _APPEND: Final = os.O_WRONLY | os.O_CREAT | os.O_APPEND
-_SETSIGDEF, _SETSIGMASK, _SETSID = 0x04, 0x08, 0x80  # as <spawn.h> of Linux has them
+# as <spawn.h> of Linux has them
+_SETSIGDEF = 0x04
+_SETSIGMASK = 0x08
+_SETSID = 0x80
 
 
 @frozen

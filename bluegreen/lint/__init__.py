@@ -55,5 +55,6 @@ def warnings_of(around: Surroundings) -> Iterator[Finding]:
 
 
 def _finding(rule: Rule, hit: Hit) -> Finding:
-    message, remedy = rule.message.format_map(hit.words), rule.remedy.format_map(hit.words)
+    message = rule.message.format_map(hit.words)
+    remedy = rule.remedy.format_map(hit.words)
     return Finding(Problem(hit.at.path, message, remedy, rule.name), hit.at.owner)

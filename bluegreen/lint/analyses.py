@@ -47,7 +47,8 @@ def old_numbers(around: Surroundings) -> Iterator[Hit]:
 
 def nobody_asks(around: Surroundings) -> Iterator[Hit]:
     """A pre-promotion analysis that counts requests to a preview which gets none."""
-    rollout, preview = around.rollout, around.rollout.strategy.preview_service
+    rollout = around.rollout
+    preview = around.rollout.strategy.preview_service
     metrics = [one for _, one in _metrics(PRE_ANALYSIS, rollout.strategy.pre_promotion_analysis) if not one.dry_run]
     known = around.complete and preview in [one.name for one in rollout.services]
     mirrored = any(router.options.get("mirror") for router in rollout.policy.routers)

@@ -71,7 +71,8 @@ def _is_of_aws(one: Part, annotations: Mapping[str, str], classes: Iterable[str]
 
 
 def _service(one: Part, around: Surroundings) -> Iterator[IngressPath]:
-    spec, name = one.at("spec"), name_of(one)
+    spec = one.at("spec")
+    name = name_of(one)
     opened = spec.at("type").text in ("LoadBalancer", "NodePort") or bool(spec.at("externalIPs").value)
     if opened and around.namespace_of(one) == around.rollout.namespace:
         yield IngressPath(
@@ -82,7 +83,8 @@ def _service(one: Part, around: Surroundings) -> Iterator[IngressPath]:
 def _ingress(one: Part, around: Surroundings) -> Iterator[IngressPath]:
     if around.namespace_of(one) != around.rollout.namespace:
         return
-    spec, annotations = one.at("spec"), dict(one.at("metadata", "annotations").fields())
+    spec = one.at("spec")
+    annotations = dict(one.at("metadata", "annotations").fields())
     header = any(key.endswith("/canary-by-header") for key in annotations)
     backends = [spec.at("defaultBackend"), spec.at("backend")]  # the second, and serviceName: before version v1
     for rule in spec.at("rules").items():
@@ -99,12 +101,15 @@ def _ingress(one: Part, around: Surroundings) -> Iterator[IngressPath]:
 
 def _gateway_route(one: Part, around: Surroundings) -> Iterator[IngressPath]:
     """A route of the Gateway API. One whose parents are Services is for the requests within a mesh."""
-    spec, namespace = one.at("spec"), around.namespace_of(one)
+    spec = one.at("spec")
+    namespace = around.namespace_of(one)
     parents = [each.at("name").text for each in spec.at("parentRefs").items() if each.at("kind").text != "Service"]
-    outside, kept = bool(parents), is_guarded(one) or all(map(_PRIVATE.search, parents))
+    outside = bool(parents)
+    kept = is_guarded(one) or all(map(_PRIVATE.search, parents))
     previews = _preview_routes(one, around)
     for rule in spec.at("rules").items():
-        filters, matches = list(rule.at("filters").items()), list(rule.at("matches").items())
+        filters = list(rule.at("filters").items())
+        matches = list(rule.at("matches").items())
         header = bool(matches) and all(match.at("headers").value for match in matches)
         reads = bool(matches) and all(match.at("method").text in _READS for match in matches)
         guarded = kept or any(each.at("type").text == "ExternalAuth" for each in filters)
@@ -130,7 +135,8 @@ def _referred(reference: Part, around: Surroundings, namespace: str) -> str:
 def _virtual_service(one: Part, around: Surroundings) -> Iterator[IngressPath]:
     """Istio's. Without gateways, or with `mesh` alone, it is for the requests within the mesh. A route that the policy
     names as a preview's leads to the preview, whatever its host is."""
-    spec, namespace = one.at("spec"), around.namespace_of(one)
+    spec = one.at("spec")
+    namespace = around.namespace_of(one)
     gateways = [each.text for each in spec.at("gateways").items() if each.text != "mesh"]
     guarded = is_guarded(one) or all(map(_PRIVATE.search, gateways))
     previews = _preview_routes(one, around)
@@ -154,7 +160,8 @@ def _virtual_service(one: Part, around: Surroundings) -> Iterator[IngressPath]:
 def _preview_routes(one: Part, around: Surroundings) -> set[str]:
     """The routes of a VirtualService, or the rules of a route of the Gateway API, that a layer of the rollout switches
     for its preview."""
-    found, (key, names) = set[str](), _SWITCHED.get(one.at("kind").text, ("", ""))
+    found = set[str]()
+    (key, names) = _SWITCHED.get(one.at("kind").text, ("", ""))
     for router in around.rollout.policy.routers:
         layer = Part(router.options).at(key)
         if router.kind in ("istio", "gatewayApi") and layer.at("name").text == name_of(one):
@@ -165,13 +172,15 @@ def _preview_routes(one: Part, around: Surroundings) -> set[str]:
 def _traefik(one: Part, around: Surroundings) -> Iterator[IngressPath]:
     namespace = around.namespace_of(one)
     for route in one.at("spec", "routes").items():
-        guarded, header = bool(route.at("middlewares").value), bool(_HEADER.search(route.at("match").text))
+        guarded = bool(route.at("middlewares").value)
+        header = bool(_HEADER.search(route.at("match").text))
         for at in route.at("services").items():
             yield IngressPath(at, _referred(at, around, namespace), guarded=guarded, header=header)
 
 
 def _contour(one: Part, around: Surroundings) -> Iterator[IngressPath]:
-    spec, namespace = one.at("spec"), around.namespace_of(one)
+    spec = one.at("spec")
+    namespace = around.namespace_of(one)
     host = spec.at("virtualhost")
     guarded = any(host.at(*key).value for key in (("authorization",), ("jwtProviders",), ("tls", "clientValidation")))
     for route in spec.at("routes").items():
@@ -183,7 +192,8 @@ def _contour(one: Part, around: Surroundings) -> Iterator[IngressPath]:
 
 
 def _openshift(one: Part, around: Surroundings) -> Iterator[IngressPath]:
-    spec, namespace = one.at("spec"), around.namespace_of(one)
+    spec = one.at("spec")
+    namespace = around.namespace_of(one)
     backends: Iterable[Part] = (spec.at("to"), *spec.at("alternateBackends").items())
     for at in backends:
         if at.at("weight").number != _WEIGHTLESS:

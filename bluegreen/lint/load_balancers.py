@@ -43,7 +43,8 @@ def _of_ingresses(around: Surroundings, active: str, by_service: bool) -> Iterat
     """Ingresses of the AWS Load Balancer Controller; whether the pods are its targets may be said by the Service."""
     leading = {id(way.at.owner): Part(way.at.owner, (), way.at.owner) for way in paths_to(around, active)}
     for one in leading.values():
-        annotations, kind = one.at("metadata", "annotations"), one.at("kind").text
+        annotations = one.at("metadata", "annotations")
+        kind = one.at("kind").text
         said = annotations.at(_ALB_TYPE)
         classes = one.at("spec", "ingressClassName").text, annotations.at("kubernetes.io/ingress.class").text
         if kind == "Ingress" and said.text == "ip":
@@ -62,7 +63,8 @@ def _of_bindings(around: Surroundings, active: str) -> Iterator[Part]:
 
 def _of_nlb(service: Part) -> Iterator[Part]:
     annotations = service.at("metadata", "annotations")
-    kind, targets = annotations.at(f"{_NLB}type"), annotations.at(f"{_NLB}nlb-target-type")
+    kind = annotations.at(f"{_NLB}type")
+    targets = annotations.at(f"{_NLB}nlb-target-type")
     if service.at("spec", "type").text == "LoadBalancer":
         if kind.text == "nlb-ip":
             yield kind

@@ -79,7 +79,8 @@ class ObjectIndex:
 
     def around(self, rollout: Rollout) -> list[JSON]:
         """The objects that may have to do with a rollout, in their order."""
-        strategy, reference = rollout.strategy, rollout.workload_ref
+        strategy = rollout.strategy
+        reference = rollout.workload_ref
         names = {rollout.name, strategy.active_service, strategy.preview_service, reference.name if reference else ""}
         names.update(_words([one.options for one in rollout.policy.routers]))
         near = Surroundings(rollout, self._naming(names))

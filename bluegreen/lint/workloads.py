@@ -40,7 +40,8 @@ def other_autoscaler(around: Surroundings) -> Iterator[Hit]:
     theirs = {name_of(one) for one in around.beside("Deployment")} - {replaced}
     for one in around.beside(*_SCALERS):
         target = one.at("spec", "scaleTargetRef")
-        kind, name = target.at("kind").text or "Deployment", target.at("name").text
+        kind = target.at("kind").text or "Deployment"
+        name = target.at("name").text
         group = target.at("apiVersion").text.partition("/")[0]
         is_rollout = kind == "Rollout" and group in _GROUPS
         if (

@@ -128,7 +128,8 @@ def read_analysis(path: StrPath, args: Mapping[str, str], *more: StrPath) -> Ana
     one is left without a value. An AnalysisRun is read as a template; a RolloutPolicy's settings for metrics apply;
     other documents are ignored.
     """
-    problems, paths = ProblemList(), (path, *more)
+    problems = ProblemList()
+    paths = (path, *more)
     return assemble_analysis(_names(paths), from_paths(paths, problems), args, problems)
 
 

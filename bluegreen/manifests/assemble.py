@@ -28,7 +28,8 @@ from bluegreen.manifests.syntax.problems import ManifestProblem, ProblemList
 from bluegreen.manifests.syntax.source import Source
 from bluegreen.manifests.syntax.values import Document, DocumentReader, first_key
 
-_ARGO, _OWN = "argoproj.io/v1alpha1", "bluegreen.dev/v1alpha1"
+_ARGO = "argoproj.io/v1alpha1"
+_OWN = "bluegreen.dev/v1alpha1"
 _KINDS: Mapping[str, tuple[str, ...]] = {
     "Rollout": (_ARGO, _OWN),
     "RolloutPolicy": (_OWN,),
@@ -103,14 +104,17 @@ def _read(
     name: str, sources: Iterable[Source], problems: ProblemList, kinds: Mapping[str, tuple[str, ...]]
 ) -> DeclaredObjects:
     """All objects: those of these kinds are read, the others only kept."""
-    declared, others = DeclaredObjects(), Counter[str]()
+    declared = DeclaredObjects()
+    others = Counter[str]()
     for source in sources:
-        reader, lenient = DocumentReader(source, problems), DocumentReader(source, ProblemList())
+        reader = DocumentReader(source, problems)
+        lenient = DocumentReader(source, ProblemList())
         for document in _documents(source, problems):
             if reader.spent:
                 break
             for root in _objects(document, source, problems):
-                kind, version = scalar_at(root, "kind"), scalar_at(root, "apiVersion")
+                kind = scalar_at(root, "kind")
+                version = scalar_at(root, "apiVersion")
                 read = version in kinds.get(kind, ())
                 if not read and version not in _KINDS.get(kind, ()) and not _check_other_kind(root, source, problems):
                     continue
@@ -142,7 +146,8 @@ def _objects(root: Node, source: Source, problems: ProblemList) -> Iterator[MapN
 
     What aliases repeat is one object.
     """
-    waiting, seen = [root], set[Node]()
+    waiting = [root]
+    seen = set[Node]()
     while waiting:
         node = waiting.pop()
         if node in seen:
@@ -173,14 +178,17 @@ def _declare(at: Field, kind: str, version: str, declared: DeclaredObjects) -> N
 
 def _check_other_kind(root: MapNode, source: Source, problems: ProblemList) -> bool:
     """Whether a document that is not read need not be: it is an error if it was probably meant to be."""
-    kind, version = scalar_at(root, "kind"), scalar_at(root, "apiVersion")
+    kind = scalar_at(root, "kind")
+    version = scalar_at(root, "apiVersion")
     for key, word in (("apiVersion", version), ("kind", kind)):
         if not word:
             remedy = "a manifest begins with apiVersion and kind"
             problems.add(source, (), first_key(root), f"an object without {key}", remedy)
             return False
     at = Field(Document(source, root, {}, set()), (), {"kind": kind, "apiVersion": version}, problems)
-    versions, near = _KINDS.get(kind, ()), nearest(normalize("NFKC", kind), _KINDS)  # it may be typed in wide letters
+    # it may be typed in wide letters
+    versions = _KINDS.get(kind, ())
+    near = nearest(normalize("NFKC", kind), _KINDS)
     if (kind, version) == ("Experiment", _ARGO):
         message = "Experiment is not honoured yet by this version: it would not be run"
         at.child("kind").error(message, "remove this document")

@@ -46,7 +46,8 @@ class EffectivePolicy:
     def resolve(self, metrics: Mapping[str, Sequence[ResolvedMetric]]) -> RolloutPolicy:
         """The policy with all of its values, and where each comes from. `metrics` are those of the rollout's analyses,
         which have their settings already."""
-        found, sources = dict[str, Any](), dict[str, PolicySource]()
+        found = dict[str, Any]()
+        sources = dict[str, PolicySource]()
         for source in reversed(PolicySource):
             for name, value in _values(self.declared[source]) if source in self.declared else ():
                 found[name] = value

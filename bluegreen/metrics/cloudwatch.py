@@ -82,7 +82,8 @@ class CloudWatch:
         try:
             found = await _fetch(await self._client(asked.region), asked)
         except ClientError as error:
-            said, about = error.response.get("Error", {}), error.response.get("ResponseMetadata", {})
+            said = error.response.get("Error", {})
+            about = error.response.get("ResponseMetadata", {})
             headers = CIMultiDict(about.get("HTTPHeaders", {}))
             raise _refusal(str(said.get("Code", "")), about.get("HTTPStatusCode", 0), headers) from None
         except BotoCoreError as error:
@@ -125,7 +126,9 @@ class CloudWatch:
 
 async def _fetch(client: Any, asked: _CloudWatchQuery) -> list[dict[str, JSON]]:
     """Every series, whole. Raises `BackendError` when AWS leaves any of it out: half of the evidence is none."""
-    now, found, token = datetime.now(UTC), list[dict[str, JSON]](), ""
+    now = datetime.now(UTC)
+    found = list[dict[str, JSON]]()
+    token = ""
     for _ in range(PAGES_MAX):
         answer = await client.get_metric_data(
             MetricDataQueries=asked.queries,

@@ -101,7 +101,8 @@ class _Tail(asyncio.Protocol):
     """The end of what comes out of a pipe. `closed` is set once everybody has let go of its other end."""
 
     def __init__(self, most: int) -> None:
-        self._most, self._kept = most, bytearray()
+        self._most = most
+        self._kept = bytearray()
         self.cut = False
         self.closed = asyncio.Event()
 

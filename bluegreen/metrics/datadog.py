@@ -33,7 +33,9 @@ ADDRESS: Final = "https://api.datadoghq.com"
 """Whom to ask where neither the Secret nor the environment says it."""
 SECRET: Final = "datadog"
 """The Secret of a query that names none."""
-API_KEY, APP_KEY, ADDRESS_KEY = "api-key", "app-key", "address"
+API_KEY = "api-key"
+APP_KEY = "app-key"
+ADDRESS_KEY = "address"
 AGGREGATORS: Final = ("avg", "min", "max", "sum", "last", "percentile", "mean", "l2norm", "area")
 TIMEOUT_S: Final = 10.0
 """Argo's."""
@@ -99,12 +101,14 @@ class Datadog(HttpProvider):
         if version not in ("v1", "v2"):
             fields.wrong("v1 or v2 is needed", "", "apiVersion")
         query, formula = (fields.any_text(key).strip() if fields.json(key) else "" for key in ("query", "formula"))
-        queries, aggregator = fields.pairs("queries"), fields.text("aggregator")
+        queries = fields.pairs("queries")
+        aggregator = fields.text("aggregator")
         _check_queries(fields, version)
         if aggregator and aggregator not in AGGREGATORS:
             fields.wrong(f"one of {', '.join(AGGREGATORS)} is needed", "", "aggregator")
         interval_s = fields.seconds("interval", 300, least=1, most=_INTERVAL_MAX_S)
-        timeout_s, secret = _timeout_s(fields), _secret_name(fields)
+        timeout_s = _timeout_s(fields)
+        secret = _secret_name(fields)
         fields.refuse_unknown()
         queries = {name: one.strip() for name, one in queries.items()} or {"query": query}
         return _DatadogQuery(version, queries, formula, aggregator or "last", int(interval_s), timeout_s, secret)
@@ -126,7 +130,8 @@ class Datadog(HttpProvider):
     def secret_refs(query: Mapping[str, JSON]) -> Mapping[SecretKeyRef, bool]:
         """The keys of the Secret, and whether each has to be there: without an address, there is a default."""
         fields = Fields(query, filled=False)
-        ref, name = fields.mapping("secretRef"), _secret_name(fields)
+        ref = fields.mapping("secretRef")
+        name = _secret_name(fields)
         if (ref is not None and ref.has_placeholder("name")) or (not name and all(_keys_of_environment())):
             return {}
         return {SecretKeyRef(name or SECRET, key): key != ADDRESS_KEY for key in (API_KEY, APP_KEY, ADDRESS_KEY)}

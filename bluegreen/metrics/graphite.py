@@ -39,7 +39,8 @@ class Graphite(HttpProvider):
     @staticmethod
     def read_query(fields: Fields) -> tuple[HttpRequest, Access]:
         """The request, and what goes with it."""
-        address, target = fields.address("address"), fields.any_text("query", wanted=True)
+        address = fields.address("address")
+        target = fields.any_text("query", wanted=True)
         parameters = _parameters(target)
         if target.strip() and not fields.has_placeholder("query") and not any(_is_target(*one) for one in parameters):
             fields.wrong("there is no target in it", "write target=...&from=-10min, for instance", "query")
@@ -78,7 +79,8 @@ def _compact(target: str) -> str:
 
 def _parse_answer(reply: Reply) -> NoData | Reading:
     answer = reply.json()
-    values, labels = list[JSON](), list[JSON]()
+    values = list[JSON]()
+    labels = list[JSON]()
     with parsing(reply, "Graphite"):
         if not isinstance(answer, list):
             raise TypeError("a list is due")

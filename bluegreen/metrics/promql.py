@@ -27,7 +27,8 @@ def gives_list(query: str) -> bool:
 
 
 def _without_scalar_calls(query: str) -> str:
-    kept, at = list[str](), 0
+    kept = list[str]()
+    at = 0
     while found := _SCALAR_CALL.search(query, at):
         kept.append(query[at : found.start()])
         at = _end_of_parentheses(query, found.start(1))

@@ -126,7 +126,8 @@ def faults(
     """
     layers = tuple(one.name for one in rollout.policy.routers) if rollout else ("first", "last")
     gates = tuple(gate.name for stage in Stage for gate in gates_of(rollout, stage)) if rollout else ("promotion",)
-    who, times = {"who": engines}, {"times": (1, 1, 2, 3)}
+    who = {"who": engines}
+    times = {"times": (1, 1, 2, 3)}
     crash = {**who, "back_after_s": back_after_s, "clock_s": clocks_s}
     commands = ("promote", "abort", "abort", "retry", "retry", "promote-full", "pause", "resume")
     about = (*(f"apply {one}" for one in BUILDS), *(f"approve {one}" for one in gates))

@@ -43,7 +43,8 @@ def _named_traces(failure: pytest.ExceptionInfo[BaseException]) -> Iterator[tupl
     recorder = sys.modules.get("bluegreen.testing.trace.recorder")
     if recorder is None:
         return
-    message, seen = str(failure.value), set[int]()
+    message = str(failure.value)
+    seen = set[int]()
     for entry in failure.traceback:
         for name, value in entry.locals.items():
             if isinstance(value, recorder.Trace) and id(value) not in seen and repr(value) in message:

@@ -26,7 +26,9 @@ class Attempt:
 
 def attempts(history: tuple[Entry, ...], began: datetime | None = None) -> Iterator[Attempt]:
     """The attempts in a history, the oldest first. `began`: when one did whose first line is not there any more."""
-    result, stable, seen = "", None, list[RevisionId | None]()
+    result = ""
+    stable = None
+    seen = list[RevisionId | None]()
     for place, entry in enumerate(history):
         if entry.what == "Started":
             if began and (back := _way_back(entry, stable, seen)):

@@ -174,7 +174,8 @@ def _phase_as_seen(rollout: Rollout, record: Record | None, snapshot: Snapshot) 
     """The phase's name and message. What is recorded as Healthy is shown so only if it is seen to be."""
     if record is None:
         return "Unknown", "nothing is recorded yet"
-    phase, lacks = record.phase, lacking(rollout, record, snapshot)
+    phase = record.phase
+    lacks = lacking(rollout, record, snapshot)
     said = "" if "has nothing available" in phase.message else lacks
     message = "; ".join(filter(None, (phase.message, said)))
     if waits_for_replicas(rollout, record):
@@ -274,7 +275,8 @@ def lacking(rollout: Rollout, record: Record | None, snapshot: Snapshot) -> str:
     """
     if not isinstance(snapshot.workloads, Observed):
         return ""
-    state, stable = snapshot.workloads.value, record.stable if record else None
+    state = snapshot.workloads.value
+    stable = record.stable if record else None
     seen = {one.seen.value.active for one in snapshot.layers if isinstance(one.seen, Observed)}
     blind = any(not isinstance(one.seen, Observed) for one in snapshot.layers)
     available = {one.id: one.available for one in state.revisions}

@@ -90,7 +90,9 @@ async def main() -> None:
     """Serves until SIGTERM."""
     going = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, going.set)
-    host, port, service = os.environ.get("HOST", "127.0.0.1"), os.environ["PORT"], Service()
+    host = os.environ.get("HOST", "127.0.0.1")
+    port = os.environ["PORT"]
+    service = Service()
     server = await asyncio.start_server(service.serve, host, int(port))
     print(f"{IMAGE} listens on port {port}", flush=True)
     await going.wait()

@@ -41,7 +41,8 @@ Until then its files are in {folder}
 
 async def demo() -> bool:
     """The whole of it, from nothing to nothing. Says whether all went well."""
-    rollout, report = rollout_on_this_machine(), Report()
+    rollout = rollout_on_this_machine()
+    report = Report()
     with TemporaryDirectory(prefix="bluegreen-demo-", ignore_cleanup_errors=True) as folder:
         print(INTRODUCTION.format(folder=folder), flush=True)
         try:

@@ -17,8 +17,10 @@ from collections import defaultdict
 
 import aiohttp
 
-CONNECTIONS, REQUESTS_PER_S = 10, 200
-REPORT_S, PATIENCE_S = 0.1, 5.0
+CONNECTIONS = 10
+REQUESTS_PER_S = 200
+REPORT_S = 0.1
+PATIENCE_S = 5.0
 NOBODY = "no answer"
 
 
@@ -30,7 +32,8 @@ class Tally:
 
     def add(self, image: str, *, ok: bool) -> None:
         """One answer, now."""
-        count, now = self._counts[image], time.monotonic()
+        count = self._counts[image]
+        now = time.monotonic()
         count["ok" if ok else "failed"] += 1
         count["first"] = count["first"] or now
         count["last"] = now
@@ -54,11 +57,13 @@ async def connection(url: str, tally: Tally, offset_s: float) -> None:
     every_s = CONNECTIONS / REQUESTS_PER_S
     timeout = aiohttp.ClientTimeout(total=PATIENCE_S)
     async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=1), timeout=timeout) as session:
-        due, number = time.monotonic() + offset_s, 0
+        due = time.monotonic() + offset_s
+        number = 0
         while True:
             await asyncio.sleep(max(due - time.monotonic(), 0))
             await ask(session, url, number, tally)
-            due, number = due + every_s, number + 1
+            due = due + every_s
+            number = number + 1
 
 
 async def report(tally: Tally) -> None:

@@ -8,7 +8,8 @@ from attrs import define, field
 
 from examples.demo.customers import Customers
 
-GOOD, BAD = "demo:v2", "demo:v3"
+GOOD = "demo:v2"
+BAD = "demo:v3"
 
 
 @define

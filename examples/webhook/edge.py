@@ -46,7 +46,8 @@ class Edge:
         return web.Response(status=204)
 
     async def signed(self, request: web.Request) -> bytes:
-        at, body = request.headers.get("X-Bluegreen-Timestamp", ""), await request.read()
+        at = request.headers.get("X-Bluegreen-Timestamp", "")
+        body = await request.read()
         right = hmac.new(self.secret, f"{at}.".encode() + body, hashlib.sha256).hexdigest()
         found = request.headers.get("X-Bluegreen-Signature", "")
         if not hmac.compare_digest(right.encode(), found.encode()) or abs(time.time() - int(at)) > 300:

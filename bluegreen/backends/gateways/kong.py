@@ -53,7 +53,8 @@ class Kong:
             self._services[Slot.PREVIEW] = preview
             if preview == self._services[Slot.ACTIVE]:
                 options.wrong("previewService", "it is that of live traffic", "write another one, or leave it out")
-        self._token, self._secrets = options.secret("token"), layer.secrets
+        self._token = options.secret("token")
+        self._secrets = layer.secrets
         header = "a header's name is needed", "write tokenHeader: Kong-Admin-Token"
         self._header = options.text("tokenHeader", r"[A-Za-z0-9-]{1,100}", *header, default="Kong-Admin-Token")
         self._settle_s = options.settle_s(SETTLE_S)
@@ -108,7 +109,8 @@ class Kong:
     async def _claimed(self, service: str, version: str) -> AsyncGenerator[None]:
         """Nobody else replaces this version of a service meanwhile."""
         claim = "bluegreen-" + hashlib.sha256(f"{service} {version}".encode()).hexdigest()[:32]
-        mine, now_s = str(uuid.uuid4()), asyncio.get_running_loop().time()
+        mine = str(uuid.uuid4())
+        now_s = asyncio.get_running_loop().time()
         try:
             await self._ask("POST", "/key-sets", {"id": mine, "name": claim, "tags": [self._mark]})
             self._refused_s.clear()
@@ -172,7 +174,8 @@ class Kong:
         return _Service(found["host"], found.get("enabled", True), others, version)
 
     async def _listed(self, path: str, query: str = "") -> list[Mapping[str, Any]]:
-        found, offset = list[Mapping[str, Any]](), ""
+        found = list[Mapping[str, Any]]()
+        offset = ""
         while True:
             page = await self._ask("GET", f"{path}?size=1000&{query}{offset}")
             found += page["data"]
@@ -182,7 +185,8 @@ class Kong:
 
     async def _ask(self, method: str, path: str, body: object = None, *, missing: bool = False) -> Any:
         """What Kong answers; None for what is not there, where it may be `missing`."""
-        headers, token = dict[str, str](), ""
+        headers = dict[str, str]()
+        token = ""
         if self._token is not None:
             token = await read_secret(self._secrets, self._token, "which Kong's Admin API is asked with")
             headers[self._header] = token

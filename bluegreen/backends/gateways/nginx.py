@@ -119,7 +119,8 @@ class Nginx(FileRouter):
             pid = int(Path(self._pid).read_text())
             title = Path(f"/proc/{pid}/cmdline").read_bytes().rstrip(b"\0").decode(errors="replace")
         except (OSError, ValueError):
-            pid, title = 0, ""
+            pid = 0
+            title = ""
         if not title.startswith(_MASTER):
             todo = "start nginx on this machine, and write as `pid` what its configuration says"
             raise BackendError(f"{self._pid} leads to no nginx that runs ({todo})")

@@ -43,7 +43,8 @@ SIGNATURE: Final = "X-Bluegreen-Signature"
 """The header that holds the HMAC-SHA256, in hexadecimal digits, of the timestamp, a dot, and the body."""
 REQUEST_S: Final = 4.0
 """So long one request may take."""
-SHOWS_S, AGAIN_S = 8.0, 0.2
+SHOWS_S = 8.0
+AGAIN_S = 0.2
 """So long, and so often, it is looked whether what was accepted (202) shows."""
 BODY_MAX: Final = 2**20
 WORDS_MAX: Final = 200
@@ -67,7 +68,8 @@ class Webhook:
 
     async def close(self) -> None:
         """Ends what is left of its connections."""
-        session, self._http = self._http, None
+        session = self._http
+        self._http = None
         if session is not None:
             await session.close()
 
@@ -259,7 +261,8 @@ def _problems(options: Mapping[str, JSON]) -> Iterator[Problem]:
 def _is_reference(secret: JSON) -> bool:
     try:
         ref = secret["valueFrom"]["secretKeyRef"]
-        name, key = ref["name"], ref["key"]
+        name = ref["name"]
+        key = ref["key"]
     except (KeyError, TypeError):
         return False
     whole = secret == {"valueFrom": {"secretKeyRef": {"name": name, "key": key}}}

@@ -143,7 +143,8 @@ async def backend_for(
     written in code, and `owner` is the object that the ReplicaSets go with. Raises `SpecError` with all that is wrong
     with the policy's routers.
     """
-    api, caches = opened.api, opened.caches
+    api = opened.api
+    caches = opened.caches
     secrets = secrets or KubernetesSecrets(api, rollout.namespace)
     routers = routers_of(rollout, api, caches, secrets)
     records = records or ConfigMapRecords(api, caches, rollout.name, rollout.namespace, gates)

@@ -37,8 +37,10 @@ class ConfigMapRecords:
     """
 
     def __init__(self, api: Api, caches: Informers, rollout: str, namespace: str, gates: Sequence[Gate] = ()) -> None:
-        self._api, self._caches = api, caches
-        self._rollout, self._namespace = rollout, namespace
+        self._api = api
+        self._caches = caches
+        self._rollout = rollout
+        self._namespace = namespace
         self._name = record_name(rollout)
         self._gates = tuple(gates)
         self._seen = LastLook(("", ""))

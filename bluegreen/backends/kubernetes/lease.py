@@ -56,7 +56,9 @@ class DriverLease:
     """The Lease of one rollout. Its time is judged by clocks: where they differ, two may drive for a while."""
 
     def __init__(self, api: Api, rollout: str, namespace: str) -> None:
-        self._api, self._rollout, self._namespace = api, rollout, namespace
+        self._api = api
+        self._rollout = rollout
+        self._namespace = namespace
         self._name = f"bluegreen-{rollout}"
         self._me = identity()
 

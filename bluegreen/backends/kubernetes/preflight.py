@@ -112,7 +112,8 @@ def check_around(rollout: Rollout, objects: Sequence[JSON]) -> tuple[list[Findin
 def _without_image(spec: Mapping[str, Any]) -> list[Problem]:
     """The containers that only one machine could run, where a command is enough."""
     found = [(key, at, one) for key in ("containers", "initContainers") for at, one in enumerate(spec.get(key) or ())]
-    message, remedy = "missing: a cluster runs images", "write image: NAME:TAG"
+    message = "missing: a cluster runs images"
+    remedy = "write image: NAME:TAG"
     place = ("spec", "template", "spec")
     return [Problem((*place, key, at, "image"), message, remedy) for key, at, one in found if not one.get("image")]
 

@@ -27,7 +27,8 @@ class RolloutClient:
     """The Rollout object of this name."""
 
     def __init__(self, api: Api, rollout: Rollout) -> None:
-        self._api, self._rollout = api, rollout
+        self._api = api
+        self._rollout = rollout
 
     async def exists(self) -> bool:
         """Whether there is one. Without its CRD there is none."""

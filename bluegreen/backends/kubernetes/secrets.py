@@ -19,7 +19,8 @@ class KubernetesSecrets:
     """Reads the Secrets of one namespace. Keeps the `Secrets` port."""
 
     def __init__(self, api: Api, namespace: str) -> None:
-        self._api, self._namespace = api, namespace
+        self._api = api
+        self._namespace = namespace
 
     async def read(self, name: str, key: str) -> str:
         """The text under this key, without the line end that closes it, as `DirectorySecrets` has it.

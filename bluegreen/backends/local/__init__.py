@@ -142,7 +142,8 @@ async def connect(
         closing.enter_context(DriverLock(where))
         workloads, records, proxy = _open(where, rollout, closing)
         try:
-            listen, trusted = supervision.listen_addresses(rollout, planned), rollout.policy.local.trusted_proxies
+            listen = supervision.listen_addresses(rollout, planned)
+            trusted = rollout.policy.local.trusted_proxies
             async with supervision.supervised(where, workloads.store, proxy, listen, trusted):
                 router = _router(rollout, workloads.store, proxy, drives=True)
                 probed = supervision.probed(router, rollout, planned)
@@ -208,7 +209,8 @@ def _open(where: Place, rollout: Rollout, closing: ExitStack) -> tuple[LocalWork
 
 
 def _router(rollout: Rollout, store: StateStore, proxy: Proxy, *, drives: bool) -> LocalRouter:
-    name, has_preview = rollout.policy.routers[0].name, bool(rollout.strategy.preview_service)
+    name = rollout.policy.routers[0].name
+    has_preview = bool(rollout.strategy.preview_service)
     return LocalRouter(name, proxy, store.revisions_by_address, has_preview=has_preview, drives=drives)
 
 

@@ -139,7 +139,8 @@ def _main_port(rollout: Rollout, found: Findings) -> int | None:
 
 
 def _listen(rollout: Rollout, found: Findings, lowest: int) -> dict[str, str]:
-    given, addresses = rollout.policy.local.listen, dict[str, str]()
+    given = rollout.policy.local.listen
+    addresses = dict[str, str]()
     wrong: list[tuple[FieldPath, str]] = []
     for name in given:
         if name not in slots(rollout):

@@ -12,7 +12,8 @@ from bluegreen.core.snapshot import Foreign, Nothing, RouterState, Shown, Slot, 
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError
 
-BUSY_POLL_S, CALM_POLL_S = 0.2, 1.0
+BUSY_POLL_S = 0.2
+CALM_POLL_S = 1.0
 
 
 class LocalRouter:

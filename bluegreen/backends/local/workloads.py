@@ -45,7 +45,8 @@ class LocalWorkloads:
     async def observe(self, rollout: Rollout) -> WorkloadsState:
         self._min_ready_s = rollout.min_ready_seconds
         self._watch.mark()
-        replicas, revisions = self.store.replicas(), self.store.revisions()
+        replicas = self.store.replicas()
+        revisions = self.store.revisions()
         states = tuple(self._state(row, [one for one in replicas if one.revision == row.id]) for row in revisions)
         return WorkloadsState(revision_of(rollout.template), states)
 

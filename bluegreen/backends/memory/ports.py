@@ -84,7 +84,8 @@ class MemoryRouter:
         """The layer as it is now."""
         await self._world.call(f"layer {self.name} observe")
         self._seen.look(self._world.changes[self.name])
-        layer, now = self._world.layers[self.name], self._world.time()
+        layer = self._world.layers[self.name]
+        now = self._world.time()
         return RouterState(
             active=layer.active,
             preview=layer.preview,

@@ -98,7 +98,8 @@ class World:
             await self._reached(due)
 
     def _next_change(self, what: str) -> float | None:
-        now, times = self.time(), list[float]()
+        now = self.time()
+        times = list[float]()
         if what == "workloads":
             replicas = [one for rev in self.revisions.values() for one in rev.replicas]
             times = [at for one in replicas for at in (one.ready_at + self.min_ready_seconds, one.dies_at)]
@@ -123,7 +124,8 @@ class World:
 
     def state(self, revision: MemoryRevision) -> RevisionState:
         """The revision as a look shows it."""
-        available, now = self.available(revision.id), self.time()
+        available = self.available(revision.id)
+        now = self.time()
         return RevisionState(
             id=revision.id,
             ordinal=revision.ordinal,

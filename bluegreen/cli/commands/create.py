@@ -80,14 +80,16 @@ async def run_analysis(
     """
     _check_needs_no_release(declared)
     providers = Providers(Context(rollout=name))
-    came, clock = asyncio.Event(), Clock()
+    came = asyncio.Event()
+    clock = Clock()
     backend = _backend(name, providers, common)
     run = AnalysisRun(name, NONE, 0, clock.now(), definition=analysis.definition_of(declared))
     try:
         async with Tasks(backend, clock, lambda _outcome: came.set()) as tasks:
             while True:
                 came.clear()
-                outcomes, before = tasks.outcomes(), run
+                outcomes = tasks.outcomes()
+                before = run
                 progress = analysis.advance(declared, run, outcomes, analysis.RunContext(NONE), clock.now())
                 tasks.acknowledge(outcomes)
                 run = progress.run

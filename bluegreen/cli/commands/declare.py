@@ -49,7 +49,8 @@ async def undo(
     handle = await find(common, name)
     rollout = await handle.declared()
     async with handle.connect(rollout) as backend:
-        stored, state = await backend.records.load(), await backend.workloads.observe(rollout)
+        stored = await backend.records.load()
+        state = await backend.workloads.observe(rollout)
     record = stored.record
     if record is None:
         raise IllegalCommand(f"nothing of {handle.name} has been released yet: there is nothing to go back to")

@@ -137,19 +137,22 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
     quiet = Screen(common.output)
     with StopSignal(timeout_s) as stop:
         async with handle.connect(rollout) as backend:
-            onlooker, clock = RolloutReader(handle, rollout, backend), asyncio.get_running_loop().time
+            onlooker = RolloutReader(handle, rollout, backend)
+            clock = asyncio.get_running_loop().time
             alone_s: float | None = None
             while True:
                 began_s = clock()
                 sight = await onlooker.look()
-                ending, driver = sight.ending(Goal()), sight.driver
+                ending = sight.ending(Goal())
+                driver = sight.driver
                 if driver is not None or alone_s is None:
                     alone_s = clock()
                 alone = began_s - alone_s > sight.look.rollout.policy.settle_seconds + ALONE_S
                 if ending.code is not None or alone or stop.received is not None:
                     break
                 await stop.sleep(WATCH_S)
-    view, code = sight.view(ending), ending.code if ending.code is not None else stop.received or Exit.TIMED_OUT
+    view = sight.view(ending)
+    code = ending.code if ending.code is not None else stop.received or Exit.TIMED_OUT
     quiet.summary(view)
     if code is Exit.PAUSED:
         say_how_to_continue(common, screen, handle.name, view)
@@ -189,7 +192,8 @@ def _history_rows(record: Record) -> list[dict[str, Any]]:
         for one in record.history
     ]
     for run in runs_in(record):
-        at, what = (run.finished_at or run.started_at).isoformat(), f"Analysis {run.id}: {run.phase}"
+        at = (run.finished_at or run.started_at).isoformat()
+        what = f"Analysis {run.id}: {run.phase}"
         row = {"at": at, "what": what, "revision": run.revision, "by": "", "why": run.message}
         rows.append({**row, "analysis": run_data(run)})
     return sorted(rows, key=lambda row: datetime.fromisoformat(row["at"]))

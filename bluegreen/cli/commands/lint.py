@@ -42,11 +42,15 @@ async def lint(common: CommonOptions, screen: Screen, files: tuple[str, ...], st
     policies = dict[str, Mapping[str, PolicyValue]]()
     try:
         loaded = read_for_lint(common, files)
-        warnings, notes = loaded.warnings, loaded.notes
+        warnings = loaded.warnings
+        notes = loaded.notes
         text = f"{', '.join(files)}: {_result(loaded)}"
         policies = {_name(one): policy_values(one) for one in loaded.rollouts}
     except ManifestError as error:
-        problems, warnings, notes, text = error.problems, error.warnings, error.notes, str(error)
+        problems = error.problems
+        warnings = error.warnings
+        notes = error.notes
+        text = str(error)
     if screen.output is OutputFormat.TEXT:
         for kind, found in (("note", notes), ("warning", warnings)):
             for one in found:
@@ -66,7 +70,8 @@ def _result(loaded: Loaded) -> str:
     """What was checked (the rollouts, or else the parts of one), and what came of it."""
     named = [(one["kind"], name_of(Part(one))) for one in loaded.objects]
     parts = [f"{kind} {name}" for kind, name in named if kind in PARTS and name]
-    names, count = [one.name for one in loaded.rollouts] or parts, len(loaded.warnings)
+    names = [one.name for one in loaded.rollouts] or parts
+    count = len(loaded.warnings)
     if not names:
         return "nothing was checked: no part of a rollout is in it"
     more = " or more" * (count >= KEPT_MAX)

@@ -39,7 +39,8 @@ def _store_for(rollout: Rollout, common: CommonOptions) -> RolloutStore:
 def is_local(rollout: Rollout) -> bool:
     """Whether a manifest is for one machine: its policy has `local`, a hook is a program of the machine that drives, or
     a container has a command and no image."""
-    policy, spec = rollout.policy, rollout.template.get("spec") or {}
+    policy = rollout.policy
+    spec = rollout.template.get("spec") or {}
     if evolve(policy.local, folder="") != LocalSpec() or any(hook.kind == "command" for hook in policy.hooks):
         return True
     return any(one.get("command") and not one.get("image") for one in spec.get("containers") or ())

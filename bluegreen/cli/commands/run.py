@@ -23,7 +23,8 @@ from bluegreen.errors import CommandError, PermanentBackendError
 from bluegreen.manifests import read
 from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE
 
-RETRY_S, RETRY_MAX_S = 1.0, 15.0
+RETRY_S = 1.0
+RETRY_MAX_S = 15.0
 """How often `serve` looks for rollouts that nobody drives; after a failure the pause doubles, up to the second."""
 
 
@@ -104,7 +105,8 @@ def _chosen(files: Sequence[str], rollouts: Sequence[Rollout], name: str | None)
 
 async def _serve(common: CommonOptions, handle: RolloutHandle, stop: StopSignal) -> None:
     """Drives one rollout until the stop signal. A failure is logged, and tried again."""
-    screen, wait_s = Screen(common.output), RETRY_S
+    screen = Screen(common.output)
+    wait_s = RETRY_S
     while stop.received is None and await handle.exists():
         try:
             rollout = (await handle.stored()).rollout

@@ -25,7 +25,8 @@ if TYPE_CHECKING:
 
 _MARKS = {"fault": ("FAULT  ", "bold red"), "warning": ("WARNING", "bold yellow"), "ok": ("ok     ", "green")}
 _INDENT = " " * 9
-_TELL_AFTER_S, _TELL_EVERY_S = 1.0, 5.0
+_TELL_AFTER_S = 1.0
+_TELL_EVERY_S = 5.0
 
 
 @click.command("verify")
@@ -79,7 +80,9 @@ async def _run_verification(rollout: Rollout, assumptions: Assumptions, processe
     """The report. Simulations have event loops of their own, and so need a thread. Ctrl-C ends it after one more."""
     from bluegreen.testing.verification import verify as verified
 
-    stopped, began_s, told_s = threading.Event(), time.monotonic(), 0.0
+    stopped = threading.Event()
+    began_s = time.monotonic()
+    told_s = 0.0
 
     def progress(done: int, of: int, name: str) -> None:
         nonlocal told_s

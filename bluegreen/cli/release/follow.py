@@ -58,7 +58,8 @@ class ProgressObserver:
         self._resting = isinstance(event, Resting)
         match event:
             case SnapshotTaken():
-                self._look, self._decision = event, None
+                self._look = event
+                self._decision = None
             case Decided(decision):
                 self._decision = decision
             case Saved(record) if self._decision is not None and record is self._decision.record:
@@ -79,7 +80,8 @@ class ProgressObserver:
         self._screen.failure(f"{what}: {str(error) or type(error).__name__}")
 
     def _show(self, now: datetime | None = None) -> None:
-        look, decision = self._look, self._decision
+        look = self._look
+        decision = self._decision
         if look is None or decision is None:
             return
         self.last = (decision.record, look.rollout)
@@ -87,7 +89,8 @@ class ProgressObserver:
 
     def judge(self, now: datetime | None) -> None:
         """Whether the command may end by the last look, now that it is so late. Only while the engine rests."""
-        look, decision = self._look, self._decision
+        look = self._look
+        decision = self._decision
         if look is None or decision is None or now is None or not self._resting:
             return
         if _settings(look.rollout) != _settings(self._connected):
@@ -110,7 +113,8 @@ class ProgressObserver:
         if ending.code is None and ending.why not in ("", self._waits_for, shown):
             self._waits_for = ending.why
             self._screen.note(f"waiting: {ending.why}")
-        self.ending, self.refused = ending, refused
+        self.ending = ending
+        self.refused = refused
         if ending.code is not None:
             self._end(ending.code)
 
@@ -206,5 +210,6 @@ class Pursuit:
     async def _begin(self, rollout: Rollout, backend: Backend) -> ProgressObserver:
         """Saves what was asked for, if that has not been done yet."""
         if self.ask is not None:
-            self.goal, self.ask = await self.ask(Engine(rollout, backend)), None
+            self.goal = await self.ask(Engine(rollout, backend))
+            self.ask = None
         return ProgressObserver(self.screen, self.goal, rollout)

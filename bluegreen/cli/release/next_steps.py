@@ -19,7 +19,8 @@ _CUT_OFF = (Exit.INTERRUPTED, Exit.TERMINATED, Exit.TIMED_OUT)
 
 async def say_next_steps(common: CommonOptions, handle: RolloutHandle, screen: Screen, ending: Ending) -> None:
     """Prints the rollout's state in one line, and the command that continues from there."""
-    view, driver = screen.last, await handle.driver()
+    view = screen.last
+    driver = await handle.driver()
     serve = f"bluegreen serve {shlex.quote(handle.name)}{common.flags}"
     if view is None:
         screen.say(f"{handle.name}: not observed yet")
@@ -70,7 +71,8 @@ def _say_how_to_retry(common: CommonOptions, screen: Screen, name: str, view: Ro
 
 def say_how_to_continue(common: CommonOptions, screen: Screen, name: str, view: RolloutView) -> None:
     """Prints the command that a paused rollout waits for, and those to measure again or to abort where they apply."""
-    name, revision = shlex.quote(name), f" --revision {view.current}{common.flags}"
+    name = shlex.quote(name)
+    revision = f" --revision {view.current}{common.flags}"
     if view.reason == PauseReason.SPEC:
         screen.say(f"to go on: bluegreen resume {name}{common.flags}")
         return

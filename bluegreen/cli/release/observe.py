@@ -64,7 +64,8 @@ class RolloutReader:
 
     async def look(self) -> RolloutState:
         """One look. Raises what loading the record raises."""
-        look, driver = await self._looker.look(), await self._handle.driver()
+        look = await self._looker.look()
+        driver = await self._handle.driver()
         return RolloutState(look, self._clock.now(), driver)
 
 

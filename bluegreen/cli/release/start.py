@@ -73,7 +73,9 @@ class ManifestRelease:
 
     async def run(self, declared: Rollout) -> Exit:
         """Declares it, and follows it as far as was asked."""
-        store, screen, stop = store_of(self._common), self._screen, self._stop
+        store = store_of(self._common)
+        screen = self._screen
+        stop = self._stop
         rollout = await store.with_namespace(declared)
         handle = store.handle_for(rollout)
         await handle.finish_deletion()

@@ -124,7 +124,8 @@ class ClusterRolloutStore(RolloutStore):
 
 def _new_service(declared: ManifestObject, namespace: str) -> Object:
     """A Service as it is declared, without what a cluster wrote into it, where it was taken from one."""
-    metadata, spec = declared["metadata"], declared["spec"]
+    metadata = declared["metadata"]
+    spec = declared["spec"]
     if "uid" in metadata and spec.get("clusterIP") != "None":
         spec = {key: value for key, value in spec.items() if key not in ("clusterIP", "clusterIPs")}
     own = {key: metadata[key] for key in ("name", "labels", "annotations") if key in metadata}
@@ -135,7 +136,8 @@ class ClusterRollout(RolloutHandle):
     """One rollout of a cluster."""
 
     def __init__(self, cluster: ClusterRolloutStore, plain: str, namespace: str, common: CommonOptions) -> None:
-        self.plain, self.namespace = plain, namespace
+        self.plain = plain
+        self.namespace = namespace
         self._cluster = cluster
         self._secrets = common.secrets
 
@@ -189,7 +191,8 @@ class ClusterRollout(RolloutHandle):
             more["sinceSeconds"] = str(max(int((datetime.now(UTC) - since).total_seconds()), 1))
         found: list[PrintedLine] = []
         for pod in (await api.list(POD, self.namespace, labels=labels))[0] if revisions else ():
-            name, container = pod["metadata"]["name"], pod["spec"]["containers"][0]["name"]
+            name = pod["metadata"]["name"]
+            container = pod["spec"]["containers"][0]["name"]
             revision = RevisionId(pod["metadata"]["labels"][HASH_LABEL])
             with suppress(BackendError):  # one that has not begun has none
                 text = await api.log(self.namespace, name, container=container, lines=lines, **more)
@@ -220,7 +223,8 @@ async def hand_over(
     for one in objects:
         if one.get("kind") == "Rollout" and one["metadata"]["name"] == name:
             await client.declare(one)
-    shown, patience_s = "", asyncio.get_running_loop().time() + ANSWER_S
+    shown = ""
+    patience_s = asyncio.get_running_loop().time() + ANSWER_S
     while True:
         status = await client.status()
         line = f"{name}: {status.phase}" + (f": {status.message}" if status.message else "")

@@ -26,7 +26,8 @@ class LocalRollout(RolloutHandle):
     """One rollout of the local backend. `secrets` is the directory with the secrets that it needs."""
 
     def __init__(self, place: local.Place, secrets: Path | None = None) -> None:
-        self.plain, self.namespace = place.name, place.namespace
+        self.plain = place.name
+        self.namespace = place.namespace
         self._place = place
         self._secrets = secrets
 

@@ -22,7 +22,8 @@ STAGES: Final = {PRE_ANALYSIS: "PrePromotion", POST_ANALYSIS: "PostPromotion"}
 def run_metadata(kind: Kind, declared: Object, run: AnalysisRun, number: int) -> dict[str, Any]:
     """The labels, annotations and owner of a run of the Rollout object `declared`. `number` is what Argo's clients call
     its revision."""
-    owner, spec = declared["metadata"], declared.get("spec") or {}
+    owner = declared["metadata"]
+    spec = declared.get("spec") or {}
     given = (spec["strategy"]["blueGreen"].get(run.name) or {}).get("analysisRunMetadata") or {}
     instance = (owner.get("labels") or {}).get(INSTANCE)
     return {

@@ -77,7 +77,9 @@ class AnalysisRunSync:
     """
 
     def __init__(self, api: Api, cache: CachedClient, kind: Kind, clock: Clock) -> None:
-        self._cache, self._kind, self._clock = cache, kind, clock
+        self._cache = cache
+        self._kind = kind
+        self._clock = clock
         self._objects = AnalysisRunClient(api, cache)
         self._statuses: dict[str, dict[str, Any]] = {}
         """The status of each run, written or not: once a run is over, the record does not have its measurements."""
@@ -150,7 +152,8 @@ class AnalysisRunSync:
 
     async def _create(self, desired: DesiredRuns, name: str, run: AnalysisRun) -> None:
         """Creates the run's object, if it still measures what is declared."""
-        analysis, number = desired.analysis(run), await self._revision_number(desired, run.revision)
+        analysis = desired.analysis(run)
+        number = await self._revision_number(desired, run.revision)
         if analysis is None or number is None or definition_of(analysis) != run.definition:
             return
         about = RunContext(run.revision, desired.record.stable, desired.rollout.template)
@@ -171,7 +174,8 @@ class AnalysisRunSync:
         over = [one for one in others if phase_in(one.get("status") or {}).is_terminal]
         for one in others:
             if one["metadata"]["name"] not in desired.all and one not in over:
-                moment, status = format_time(self._clock.now()), one.get("status") or {}
+                moment = format_time(self._clock.now())
+                status = one.get("status") or {}
                 ended = {"phase": str(AnalysisPhase.INCONCLUSIVE), "message": ORPHANED, "completedAt": moment}
                 await self._objects.update(one, {"startedAt": moment, **status, **ended})
         for one in beyond_history(desired.rollout, over, desired.ordinals) if desired.ordinals else ():
@@ -183,7 +187,8 @@ class AnalysisRunClient:
     cache takes a moment to show. Writes only what differs. Its methods raise `BackendError`."""
 
     def __init__(self, api: Api, cache: CachedClient) -> None:
-        self._api, self._cache = api, cache
+        self._api = api
+        self._cache = cache
         self._written: dict[str, Object] = {}
         self._deleted: tuple[str, ...] = ()
 
@@ -213,7 +218,8 @@ class AnalysisRunClient:
     async def update(self, one: Object, status: Mapping[str, Any]) -> None:
         """Writes the status, if it differs."""
         if patch := merge_patch(one.get("status") or {}, status):
-            namespace, name = one["metadata"]["namespace"], one["metadata"]["name"]
+            namespace = one["metadata"]["namespace"]
+            name = one["metadata"]["name"]
             with suppress(NotFound):
                 self._written[name] = await self._api.patch(ANALYSIS_RUN, namespace, name, {"status": patch})
 

@@ -32,7 +32,10 @@ class ArgoAnnotations:
     the Rollout object, `scale-down-deadline` on its ReplicaSets."""
 
     def __init__(self, api: Api, cache: Api, kind: Kind, now: Callable[[], datetime]) -> None:
-        self._api, self._cache, self._kind, self._now = api, cache, kind, now
+        self._api = api
+        self._cache = cache
+        self._kind = kind
+        self._now = now
         self._allowed = True
         self._noted: Mapping[str, str] = {}
 

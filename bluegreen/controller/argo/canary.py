@@ -33,7 +33,8 @@ def is_canary(declared: Object) -> bool:
 
 async def rollout_for_handoff(api: Api, specs: SpecReader, declared: Object, record: Record) -> Rollout:
     """A rollout that points every managed Service at the stable revision, and keeps others no longer than needed."""
-    spec, metadata = declared["spec"], declared["metadata"]
+    spec = declared["spec"]
+    metadata = declared["metadata"]
     names = [one["metadata"]["name"] for one in await managed_services(api, metadata["namespace"], metadata["name"])]
     kept = {key: spec[key] for key in ("replicas", "minReadySeconds", "revisionHistoryLimit") if key in spec}
     strategy = {"activeService": names[0] if names else "", "scaleDownDelaySeconds": 0, "abortScaleDownDelaySeconds": 1}

@@ -56,7 +56,9 @@ class ArgoPresence:
     """
 
     def __init__(self, api: Api, rollouts: Callable[[str], Iterable[Object]], clock: Clock) -> None:
-        self._api, self._rollouts, self._clock = api, rollouts, clock
+        self._api = api
+        self._rollouts = rollouts
+        self._clock = clock
         self._namespaces: dict[str, _Namespace] = {}
         self.renews_lease: Callable[[], bool | None] = lambda: None
         """Whether Argo's controller renews its Lease; False: it was seen to, and has stopped; None: it was never seen
@@ -81,10 +83,13 @@ class ArgoPresence:
 
     async def stand_by(self, declared: Object) -> float | None:
         """For how long this Rollout is to be left alone; None: it is this controller's turn. Raises `BackendError`."""
-        namespace, now_s = declared["metadata"]["namespace"], self._clock.uptime_s()
+        namespace = declared["metadata"]["namespace"]
+        now_s = self._clock.uptime_s()
         here = self._namespaces.get(namespace) or self._look(namespace)
         if (written_at := written_by_argo(declared)) > here.written_at:
-            here.written_at, here.asked_at_s, here.gone = written_at, None, False
+            here.written_at = written_at
+            here.asked_at_s = None
+            here.gone = False
             here.ask_at_s = now_s + SILENT_S - ANSWER_S
             self._say_at_work(here, declared)
         if here.gone:
@@ -94,7 +99,8 @@ class ArgoPresence:
                 return AGAIN_S
             here.asked_at_s = self._clock.uptime_s()
         elif here.asked_at_s is not None and now_s >= here.asked_at_s + ANSWER_S:
-            here.gone, here.at_work = True, False
+            here.gone = True
+            here.at_work = False
             log.info("namespace %s: Argo Rollouts' controller is silent, and its rollouts are taken over", namespace)
             return None
         elif here.at_work and not _is_told(declared) and not await self._ask(declared):
@@ -113,7 +119,8 @@ class ArgoPresence:
         if here.at_work:
             return
         here.at_work = True
-        namespace, name = declared["metadata"]["namespace"], declared["metadata"]["name"]
+        namespace = declared["metadata"]["namespace"]
+        name = declared["metadata"]["name"]
         log.warning(
             "namespace %s: stands by, since Argo Rollouts' own controller is at work there: it has just written "
             "Rollout %s, and two would undo each other's work. Scale it to 0: its rollouts are taken over a minute "

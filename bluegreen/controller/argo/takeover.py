@@ -128,7 +128,8 @@ class _ArgoStatus:
 
     def gates(self) -> Iterator[GateMemory]:
         """The gates that were asked already, with their answers."""
-        phase, ran = self.phase(), self._run_status(PRE_ANALYSIS)
+        phase = self.phase()
+        ran = self._run_status(PRE_ANALYSIS)
         terminated = bool(ran.get("message"))  # then Argo calls it successful, too
         if ran.get("status") == AnalysisPhase.SUCCESSFUL and not terminated:
             yield self._answered(PRE_ANALYSIS, "yes", f"AnalysisRun {ran['name']} was successful")
@@ -152,7 +153,8 @@ class _ArgoStatus:
         """The pause before the promotion, also one that a client has ended and Argo's controller has not yet."""
         if self._inconclusive_run(PRE_ANALYSIS):
             return Paused(self.current, self.now, PauseReason.INCONCLUSIVE, gate=PRE_ANALYSIS)
-        pauses, strategy = self._pauses(), self.rollout.strategy
+        pauses = self._pauses()
+        strategy = self.rollout.strategy
         ended = self.status.get("controllerPause") and not pauses
         if BLUE_GREEN not in pauses and not ended:
             return None

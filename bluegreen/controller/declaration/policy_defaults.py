@@ -56,8 +56,11 @@ class AttemptDefaults:
     """
 
     def __init__(self, informers: Informers, specs: SpecReader, namespace: str, name: str, home: str) -> None:
-        self._informers, self._specs = informers, specs
-        self._namespace, self._name, self._home = namespace, name, home
+        self._informers = informers
+        self._specs = specs
+        self._namespace = namespace
+        self._name = name
+        self._home = home
         self._used = Defaults()
         self._next_attempt = 0
         """The attempt that is about to begin, with the newest defaults."""
@@ -70,15 +73,19 @@ class AttemptDefaults:
         """The rollout that an object declares, with the defaults of its attempt. Raises as `SpecReader.read` does."""
         self.again_s = None
         self._used = await self._defaults(cache, declared, record)
-        why, stages = self._used.unreadable, {Stage.PRE_PROMOTION}
+        why = self._used.unreadable
+        stages = {Stage.PRE_PROMOTION}
         try:
             loaded = await self._specs.read(cache, declared, self._used.policies)
         except PermanentBackendError as error:  # nor is it known which hooks and gates the rollout has
             if record is None or not await self._has_plain_layer(cache, declared, record):
                 raise
             loaded = await self._specs.read(cache, declared, self._used.policies, own_policy=False)
-            why, stages, self.again_s = str(error), set(Stage), AGAIN_S
-        before, self._missing = self._missing, why
+            why = str(error)
+            stages = set(Stage)
+            self.again_s = AGAIN_S
+        before = self._missing
+        self._missing = why
         if why and why != before:
             log.warning(
                 "%s/%s: nothing is promoted, since the defaults are not known: %s", self._namespace, self._name, why

@@ -41,7 +41,8 @@ class RolloutWarnings:
 
     async def read(self, api: Api, declared: Object, loaded: Loaded) -> str | None:
         """All of them in one line, empty if there are none; None when `api` does not know the objects around it."""
-        rollout, around = loaded.rollouts[0], list[Object]()
+        rollout = loaded.rollouts[0]
+        around = list[Object]()
         for kind, name in _objects_around(rollout):
             try:
                 around.append({**await api.get(kind, rollout.namespace, name), "kind": kind.name})
@@ -52,7 +53,8 @@ class RolloutWarnings:
         read_from = tuple(map(_version, (declared, *around)))
         if self._read_from != read_from:
             found = object_warnings(rollout, declared, around)
-            self._read_from, self._around = read_from, format_problems(one.problem for one in found)
+            self._read_from = read_from
+            self._around = format_problems(one.problem for one in found)
         own = format_problems(one for one in loaded.warnings if one.rule not in _OF_FILES)
         return shortened("; ".join(filter(None, (own, self._around))), LENGTH_MAX)
 

@@ -98,7 +98,8 @@ def format_problems(found: Iterable[Problem]) -> str:
 
 async def _templates(api: Api, declared: Object) -> list[Object]:
     """The templates that it refers to, those that these refer to, and so on; each once, also in a cycle."""
-    namespace, found = declared["metadata"]["namespace"], dict[tuple[Kind, str], Object]()
+    namespace = declared["metadata"]["namespace"]
+    found = dict[tuple[Kind, str], Object]()
     strategy = ((declared.get("spec") or {}).get("strategy") or {}).get("blueGreen") or {}
     left = [*_references(strategy.get("prePromotionAnalysis")), *_references(strategy.get("postPromotionAnalysis"))]
     while left and len(found) <= TEMPLATES_MAX:

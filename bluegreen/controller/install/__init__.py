@@ -73,7 +73,8 @@ def controller(
 
 
 def _given(kind: str, name: str, rules: Sequence[Object], namespace: str) -> list[Object]:
-    metadata, version = {"name": name}, f"{_GROUP}/v1"
+    metadata = {"name": name}
+    version = f"{_GROUP}/v1"
     account: dict[str, Any] = {"kind": "ServiceAccount", "name": NAME, "namespace": namespace}
     role = {"apiGroup": _GROUP, "kind": kind, "name": name}
     return [

@@ -29,7 +29,8 @@ log = logging.getLogger("bluegreen")
 
 EVENT: Final = Kind("v1", "Event", "events")
 COMPONENT: Final = "bluegreen-controller"
-AT_ONCE, EVERY_S = 50, 1.0
+AT_ONCE = 50
+EVERY_S = 1.0
 """The rate limit for Events, beside that for releases. One after the other they take half the processor time that they
 would at even intervals, here and in the API server."""
 QUEUED_MAX: Final = 20_000
@@ -38,7 +39,8 @@ KEPT_MAX: Final = 4000
 """The counts of so many Events are kept."""
 REPEAT_S: Final = 60.0
 """The same Event is updated this often at most."""
-RETRY_S, OLD_S = 5.0, 600.0
+RETRY_S = 5.0
+OLD_S = 600.0
 """A failed write is tried again at this interval, until the Event is this old."""
 COMPLAIN_S: Final = 600.0
 """How often the log says that Events cannot be written."""
@@ -95,7 +97,8 @@ class EventRecorder:
 
     def record(self, declared: Object, event: RolloutEvent) -> None:
         """Queues an Event about this Rollout object. Returns at once."""
-        now, now_s = datetime.now(UTC), asyncio.get_running_loop().time()
+        now = datetime.now(UTC)
+        now_s = asyncio.get_running_loop().time()
         name = _name(declared, event)
         entry = self._queue.get(name) or self._entries.get(name)
         entry = entry or _QueuedEvent(name, _involved_object(declared), event, now, now)
@@ -103,14 +106,18 @@ class EventRecorder:
             if len(self._queue) >= QUEUED_MAX:
                 self._complain(f"more than {QUEUED_MAX} wait for the server")
                 return
-            self._queue[name], entry.queued_at_s = entry, now_s
-        entry.event, entry.last, entry.count = event, now, entry.count + 1
+            self._queue[name] = entry
+            entry.queued_at_s = now_s
+        entry.event = event
+        entry.last = now
+        entry.count = entry.count + 1
         self._entries.keep(name, entry)
         self._wake.set()
 
     async def _write_queued(self) -> None:
         clock = asyncio.get_running_loop().time
-        left, refill_s = AT_ONCE, 0.0
+        left = AT_ONCE
+        refill_s = 0.0
         while self._queue or not self._ending:
             if not left and not self._ending:
                 await asyncio.sleep(refill_s - clock())
@@ -122,7 +129,8 @@ class EventRecorder:
                     await asyncio.wait_for(self._wake.wait(), wait_s if entry else None)
                 continue
             if clock() >= refill_s:
-                left, refill_s = AT_ONCE, clock() + EVERY_S
+                left = AT_ONCE
+                refill_s = clock() + EVERY_S
             left = max(left - 1, 0)
             del self._queue[entry.name]
             await self._try(entry)

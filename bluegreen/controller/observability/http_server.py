@@ -37,7 +37,9 @@ async def serve(
 
         return check
 
-    page, written_s, writing = b"", -CACHED_S, asyncio.Lock()
+    page = b""
+    written_s = -CACHED_S
+    writing = asyncio.Lock()
 
     async def scrape(_: web.Request) -> web.Response:
         nonlocal page, written_s

@@ -27,8 +27,10 @@ log = logging.getLogger("bluegreen")
 FORMATS: Final = ("text", "json")
 REPEAT_S: Final = 600.0
 """What goes on failing is logged again at this interval."""
-KEPT_MAX, FRAMES_MAX = 1000, 8
-FAILURES_MAX, WITHIN_S = 20, 60.0
+KEPT_MAX = 1000
+FRAMES_MAX = 8
+FAILURES_MAX = 20
+WITHIN_S = 60.0
 """So many failures are logged in so long: when more fails at once, it has one cause, which the log has by then."""
 
 
@@ -53,7 +55,8 @@ class RolloutLogger:
     def __init__(self) -> None:
         self._logged: LruDict[tuple[str, ...], float] = LruDict(KEPT_MAX)
         """When each failure was logged last."""
-        self._since_s, self._failures = -inf, 0
+        self._since_s = -inf
+        self._failures = 0
 
     def on_event(self, name: Name, event: Event, tracker: RolloutTracker) -> None:
         """Logs an event of this rollout's engine, if it is worth a line. `tracker` has had it before."""
@@ -72,7 +75,8 @@ class RolloutLogger:
         if now_s - self._logged.get(key, -inf) < REPEAT_S:
             return
         if now_s - self._since_s > WITHIN_S:
-            self._since_s, self._failures = now_s, 0
+            self._since_s = now_s
+            self._failures = 0
         self._failures += 1
         if self._failures > FAILURES_MAX:
             return
@@ -86,7 +90,8 @@ class RolloutLogger:
 
 def _is_news(tracker: RolloutTracker, record: Record) -> bool:
     """Whether the phase has changed, or what it waits for, or the release was aborted again."""
-    before, after = tracker.previous_phase, record.phase
+    before = tracker.previous_phase
+    after = record.phase
     aborted = any(one.what == "Aborted" for one in tracker.new_entries)
     return type(before) is not type(after) or pause_of(before) != pause_of(after) or aborted
 
@@ -101,7 +106,8 @@ def _traceback(error: Exception) -> str:
 
 def _log_phase(about: dict[str, str], before: Phase | None, record: Record) -> None:
     phase = record.phase
-    was, now = type(before).__name__ if before else "", type(phase).__name__
+    was = type(before).__name__ if before else ""
+    now = type(phase).__name__
     why = phase.why if isinstance(phase, Degraded) else phase.message
     asked = (one.by for one in reversed(record.history) if one.by and before and one.at > before.since)
     fields = {"revision": phase.revision, "from": was, "to": now, "why": why, "by": next(asked, "")}

@@ -126,7 +126,8 @@ class ControllerMetrics:
     async def page(self, controller: Controller) -> bytes:
         """The page that Prometheus reads. With ten thousand rollouts the first one takes a second, and later ones a
         fraction of that; other tasks run meanwhile."""
-        page, objects = MetricsPage(), controller.managed_objects
+        page = MetricsPage()
+        objects = controller.managed_objects
         await self._rollouts.write(page, objects(*ROLLOUTS))
         await self._runs.write(page, objects(ANALYSIS_RUN))
         await self._templates.write(page, objects(ANALYSIS_TEMPLATE, CLUSTER_ANALYSIS_TEMPLATE))

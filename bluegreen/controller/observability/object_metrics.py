@@ -95,7 +95,8 @@ class ObjectMetrics:
     whose names begin with `prefix`."""
 
     def __init__(self, gauges: Mapping[str, str], row: Callable[[Object], Row], prefix: str = "") -> None:
-        self._gauges, self._row = gauges, row
+        self._gauges = gauges
+        self._row = row
         self._rows: dict[Name, tuple[CachedObject, Row]] = {}
         self._counted = {
             f"{prefix}_reconcile": ("histogram", "How long a reconcile takes, in seconds."),
@@ -112,7 +113,8 @@ class ObjectMetrics:
     async def write(self, page: MetricsPage, objects: Iterable[CachedObject]) -> None:
         """Writes the metrics of these objects, and forgets those of all others."""
         # Each name once: Argo's group and ours may both have a Rollout of that name.
-        there, rows = {(one.namespace, one.name): one for one in objects}, dict[Name, tuple[CachedObject, Row]]()
+        there = {(one.namespace, one.name): one for one in objects}
+        rows = dict[Name, tuple[CachedObject, Row]]()
         for name, one in there.items():
             known = self._rows.get(name)
             rows[name] = known if known and known[0] is one else (one, self._row(one.body))
@@ -130,7 +132,8 @@ class ObjectMetrics:
             await page.write(metric, kind, about, (row[place] for row in counted))
 
     def _counter_row(self, namespace: str, name: str, counters: ObjectCounters) -> Row:
-        head, (reconciles, _, events, values) = format_labels(namespace=namespace, name=name), self._counted
+        head = format_labels(namespace=namespace, name=name)
+        (reconciles, _, events, values) = self._counted
         counts = (
             f'{{{head},type="{kind}",reason="{reason}"}} {count}' for (kind, reason), count in counters.events.items()
         )
@@ -154,10 +157,13 @@ def _number(value: JSON) -> float | None:
 
 def rollout_row(one: Object) -> Row:
     """The samples of a Rollout for `ROLLOUT_GAUGES`."""
-    head, phase = _head(one), phase_of(one)
-    status, spec = one.get("status") or {}, one.get("spec") or {}
+    head = _head(one)
+    phase = phase_of(one)
+    status = one.get("status") or {}
+    spec = one.get("spec") or {}
     strategy = next((name for name in ("blueGreen", "canary") if name in (spec.get("strategy") or {})), "none")
-    there, ready = status.get("replicas") or 0, status.get("availableReplicas") or 0
+    there = status.get("replicas") or 0
+    ready = status.get("availableReplicas") or 0
     wanted = spec.get("replicas")
     old = (f'{{{head},strategy="{strategy}",phase="{each}"}} {int(each == phase)}' for each in _OLD_PHASES)
     return (
@@ -181,11 +187,14 @@ def phase_of(rollout: Object) -> str:
 
 def run_row(one: Object) -> Row:
     """The samples of an AnalysisRun for `RUN_GAUGES`."""
-    head, status = _head(one), one.get("status") or {}
+    head = _head(one)
+    status = one.get("status") or {}
     results = {result["name"]: result for result in status.get("metricResults") or ()}
-    types, phases = list[str](), list[str]()
+    types = list[str]()
+    phases = list[str]()
     for name, kind in _metrics(one):
-        labels, result = f"{head},{format_labels(metric=name, type=kind)}", results.get(name, {})
+        labels = f"{head},{format_labels(metric=name, type=kind)}"
+        result = results.get(name, {})
         types.append(f"{{{labels}}} 1")
         phases += _phase_samples(f'{labels},dry_run="{str(bool(result.get("dryRun"))).lower()}"', result)
     return (

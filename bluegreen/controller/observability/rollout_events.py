@@ -100,8 +100,10 @@ class RolloutTracker:
     def _saved(self, record: Record) -> Iterator[RolloutEvent]:
         if self._reported is None:
             self._reported = _Reported() if self._look else _Reported.of(record, whole=False)
-        before, self._reported = self._reported, _Reported.of(record, whole=True)
-        self.new_entries, self.previous_phase = before.new_entries(record.history), before.phase
+        before = self._reported
+        self._reported = _Reported.of(record, whole=True)
+        self.new_entries = before.new_entries(record.history)
+        self.previous_phase = before.phase
         started = any(one.what == "Started" for one in self.new_entries)
         for memory in record.gates:
             if memory.run and before.runs.get((memory.attempt, memory.run.id)) is not memory.run.phase:
@@ -170,7 +172,8 @@ def _is_retry(entry: Entry, history: tuple[Entry, ...]) -> bool:
 
 def _paused_or_resumed(before: Phase | None, record: Record) -> Iterator[RolloutEvent]:
     """The Event for a pause that begins or ends. That a timer has run out was to be expected."""
-    was, now = pause_of(before), pause_of(record.phase)
+    was = pause_of(before)
+    now = pause_of(record.phase)
     if now and was != now:
         reason = PauseReason.PERSON if now[0] is PauseReason.CLOCK else now[0]
         yield RolloutEvent("RolloutPaused", f"Rollout is paused ({reason}): {record.phase.message}")
@@ -205,7 +208,8 @@ def _scaled(action: Action, look: SnapshotTaken, attempt: int) -> Iterator[Rollo
     before = state.replicas if state else 0
     if action.replicas == before or (isinstance(action, Retire) and not action.replicas):
         return
-    replica_set, about = f"ReplicaSet {look.rollout.name}-{action.revision}", f"attempt {attempt}"
+    replica_set = f"ReplicaSet {look.rollout.name}-{action.revision}"
+    about = f"attempt {attempt}"
     if state is None:
         yield RolloutEvent("NewReplicaSetCreated", f"Created {replica_set}", about=about)
         if not _is_first(look):

@@ -47,7 +47,8 @@ class StandaloneRun:
     """
 
     def __init__(self, key: ObjectKey, shared: Dependencies) -> None:
-        self._key, self._shared = key, shared
+        self._key = key
+        self._shared = shared
         self._tasks = BackgroundContext[Tasks]()
         self._run: AnalysisRun | None = None
         self._version = ""
@@ -113,7 +114,8 @@ class StandaloneRun:
     def _read_spec(self, one: Object) -> Analysis:
         """What is to be measured. Raises `SpecError` with everything that is wrong with it."""
         if self._analysis is None or one["spec"] != self._spec:
-            self._analysis, self._spec = read_run(one), one["spec"]
+            self._analysis = read_run(one)
+            self._spec = one["spec"]
         return self._analysis
 
     async def _open_tasks(self) -> Tasks:
@@ -123,7 +125,8 @@ class StandaloneRun:
     async def _write(self, one: Object, run: AnalysisRun, analysis: Analysis | None = None) -> None:
         before = one.get("status") or {}
         if patch := merge_patch(before, run_status(run, before, analysis)):
-            key, api = self._key, self._shared.connection.api
+            key = self._key
+            api = self._shared.connection.api
             found = await api.patch(ANALYSIS_RUN, key.namespace, key.name, {"status": patch})
             self._version = found["metadata"]["resourceVersion"]
 
@@ -149,7 +152,8 @@ async def _measuring_tasks(
 
 def ttl_left_s(one: Object, now: datetime) -> float | None:
     """In how many seconds a run that is over is to be deleted, by its `ttlStrategy`; None when it is kept."""
-    status, ttl = one.get("status") or {}, (one.get("spec") or {}).get("ttlStrategy") or {}
+    status = one.get("status") or {}
+    ttl = (one.get("spec") or {}).get("ttlStrategy") or {}
     after_s = ttl.get(_TTL.get(phase_in(status), ""), ttl.get("secondsAfterCompletion"))
     if after_s is None or "completedAt" not in status:
         return None

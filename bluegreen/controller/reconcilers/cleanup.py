@@ -29,7 +29,8 @@ class ReleasedObject:
     __slots__ = ("_key", "_shared", "marks")
 
     def __init__(self, key: ObjectKey, shared: Dependencies) -> None:
-        self._key, self._shared = key, shared
+        self._key = key
+        self._shared = shared
         self.marks: set[Mark] = set()
         """What the last look at the cache depended on."""
 

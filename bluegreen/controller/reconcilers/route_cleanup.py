@@ -58,7 +58,8 @@ class RouteCleanup(ReleasedObject):
             return SOON_S
 
     async def _release(self) -> float | None:
-        namespace, name = self._key.namespace, self._key.name
+        namespace = self._key.namespace
+        name = self._key.name
         routes, rollouts, policies = await asyncio.gather(
             PointedRoutes.read(self._api, namespace, name), self._rollouts(), self._list(ROLLOUT_POLICY)
         )
@@ -85,7 +86,8 @@ class RouteCleanup(ReleasedObject):
 
 def switches(declared: Object, name: str, policies: Iterable[Object]) -> bool:
     """Whether a layer of the Rollout's policy is this VirtualService. One that is being deleted has none."""
-    metadata, spec = declared["metadata"], declared.get("spec") or {}
+    metadata = declared["metadata"]
+    spec = declared.get("spec") or {}
     own = [spec.get("policy"), *(one.get("spec") for one in policies if rollout_name(one) == metadata["name"])]
     layers = [one.get("istio") or {} for policy in own if policy for one in policy.get("routers") or ()]
     named = ((one.get("virtualService") or {}).get("name") for one in layers)

@@ -94,7 +94,8 @@ class ServiceCleanup(ReleasedObject):
 
     async def _release(self) -> float | None:
         """Looks live, and releases the Service, or hands it to the Rollout that names it."""
-        namespace, name = self._key.namespace, self._key.name
+        namespace = self._key.namespace
+        name = self._key.name
         service, rollouts, policies = await asyncio.gather(
             self._api.get(SERVICE, namespace, name), self._rollouts(), self._list(ROLLOUT_POLICY)
         )
@@ -102,7 +103,8 @@ class ServiceCleanup(ReleasedObject):
         naming = {one["metadata"]["name"]: one for one in rollouts if names(one, service, policies or ())}
         if owner is None or owner in naming or await self._is_driven_alone(owner):
             return None
-        change, heir = released(service), min(naming, default=None)
+        change = released(service)
+        heir = min(naming, default=None)
         if heir:
             if any(one["metadata"]["name"] == owner for one in rollouts if "deletionTimestamp" in one["metadata"]):
                 return None  # until it is gone: then it is known whether its pods stay
@@ -120,7 +122,8 @@ class ServiceCleanup(ReleasedObject):
         """In how many seconds to look again, since with all its labels' pods the Service would lead to a revision that
         has never had live traffic; None when it would not."""
         selector = {key: one for key, one in (service["spec"].get("selector") or {}).items() if key != HASH_LABEL}
-        pinned, own = _revision(service), [one for one in rollouts if one["metadata"]["name"] == owner]
+        pinned = _revision(service)
+        own = [one for one in rollouts if one["metadata"]["name"] == owner]
         self._live = _live_revisions(*own) or self._live
         if not pinned or not selector or (self._live and pinned not in self._live):
             return None
@@ -154,7 +157,9 @@ def names(declared: Object, service: Object, policies: Iterable[Object]) -> bool
     """Whether a Rollout names this Service, in its strategy (`activeService`, `stableService`) or in the layers of its
     policy. One that is being deleted names none. One that is handed over to Argo's controller keeps what it has until
     that is done."""
-    metadata, spec, name = declared["metadata"], declared.get("spec") or {}, service["metadata"]["name"]
+    metadata = declared["metadata"]
+    spec = declared.get("spec") or {}
+    name = service["metadata"]["name"]
     if "deletionTimestamp" in metadata:
         return False
     if is_canary(declared) and has_record(declared) and annotations_of(service).get(MANAGED_BY) == metadata["name"]:

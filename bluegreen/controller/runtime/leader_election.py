@@ -79,9 +79,12 @@ class LeaderElector:
     ) -> None:
         if not 1 <= lasts_s <= LONGEST_S:
             raise ValueError(f"a Lease of {lasts_s:g} s: it has to last 1 to {LONGEST_S:g} s")
-        self._api, self._namespace, self._name = api, namespace, name
+        self._api = api
+        self._namespace = namespace
+        self._name = name
         self._me = f"{identity or this_process()} {uuid4().hex[:8]}"  # containers may share a name and a process number
-        self._lasts_s, self._clock = lasts_s, clock
+        self._lasts_s = lasts_s
+        self._clock = clock
         self._until_s = -inf
         """It leads until then."""
         self._renew_at_s = -inf
@@ -194,20 +197,24 @@ class LeaderElector:
         return bool(argo.holder) and argo.version not in self._expired_argo and not argo.expired(0)
 
     def _log(self) -> None:
-        seen, level = self._own_lease.seen.get(self._namespace), logging.INFO
+        seen = self._own_lease.seen.get(self._namespace)
+        level = logging.INFO
         refusal = self._own_lease.refusal or self._argo_leases.refusal
         rival = next(self._rivals(), None)
         if refusal:
-            text, level = f"cannot lead: {refusal}", logging.WARNING
+            text = f"cannot lead: {refusal}"
+            level = logging.WARNING
         elif rival and rival[1].renewed:
-            text, level = self._remedy(*rival), logging.WARNING
+            text = self._remedy(*rival)
+            level = logging.WARNING
         elif rival:
             wait_s = rival[1].lasts_s(0)
             text = f"waits up to {wait_s:g} s to see whether Argo Rollouts' controller {rival[1].holder} still runs"
         elif self.leads():
             text = "leads"
         elif self._error:
-            text, level = f"does not lead: {self._error}", logging.WARNING
+            text = f"does not lead: {self._error}"
+            level = logging.WARNING
         else:
             text = f"stands by while {seen.holder if seen and seen.holder else 'nobody'} leads"
         if text != self._logged:

@@ -21,7 +21,8 @@ from bluegreen.errors import BackendError
 
 LONGEST_S: Final = 60.0
 """No Lease counts for longer than this, whatever its duration says."""
-RETRY_S, FORBIDDEN_RETRY_S = 0.25, 5.0
+RETRY_S = 0.25
+FORBIDDEN_RETRY_S = 5.0
 """How soon to try again after an error; after the rights were missing."""
 log = logging.getLogger("bluegreen")
 
@@ -83,8 +84,13 @@ class LeaseWatcher:
         on_change: Callable[[], None],
         else_in: str = "",
     ) -> None:
-        self._api, self._namespace, self._name, self._else_in = api, namespace, name, else_in
-        self._least_s, self._clock, self._on_change = least_s, clock, on_change
+        self._api = api
+        self._namespace = namespace
+        self._name = name
+        self._else_in = else_in
+        self._least_s = least_s
+        self._clock = clock
+        self._on_change = on_change
         self.seen: dict[str, ObservedLease] = {}
         """By namespace."""
         self.synced = False
@@ -116,7 +122,8 @@ class LeaseWatcher:
         there = {str(one["metadata"]["namespace"]): one for one in found}
         for namespace in {*there, *self.seen, *filter(None, [self._namespace])}:
             self._update(namespace, there.get(namespace), version, began_s)
-        self.synced, self.refusal = True, None
+        self.synced = True
+        self.refusal = None
         self._on_change()
         return version
 

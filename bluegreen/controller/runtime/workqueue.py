@@ -18,7 +18,8 @@ RATE_LIMIT: Final = 20
 """So often a second a key is given out at most, however often it is added: the others want to be reconciled too. It may
 be so often at once, too; after that it waits for its next turn, never for the rest of the second."""
 BEHIND_S: Final = 0.1
-FIRST_BACKOFF_S, LAST_BACKOFF_S = 0.05, 30.0
+FIRST_BACKOFF_S = 0.05
+LAST_BACKOFF_S = 30.0
 
 
 @frozen

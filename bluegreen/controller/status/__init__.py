@@ -62,9 +62,11 @@ def status_of(
     `declared` stay. What `declared` has and this has not is to be removed.
     """
     before = status_in(declared)
-    requests, counts = RequestFields.of(record), ReplicaCounts.of(declared, rollout, record, snapshot)
+    requests = RequestFields.of(record)
+    counts = ReplicaCounts.of(declared, rollout, record, snapshot)
     phase = phase_status(rollout, record, requests, counts, restarts=restarts(rollout, declared))
-    failed, wrong = replica_failure(snapshot), wrong or _unreachable_parts(snapshot)
+    failed = replica_failure(snapshot)
+    wrong = wrong or _unreachable_parts(snapshot)
     gone = (
         [INVALID_SPEC, RECORD, STANDBY]
         + ([] if failed is None else [REPLICA_FAILURE])

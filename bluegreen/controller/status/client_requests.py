@@ -68,16 +68,19 @@ def apply_client_requests(declared: Object, record: Record, now: datetime) -> Re
     for field, command in _requests(status, record):
         by = _client(declared, field)
         try:
-            done, why = command(record, revision, by, now), "it changes nothing"
+            done = command(record, revision, by, now)
+            why = "it changes nothing"
         except CommandError as error:
-            done, why = record, str(error)
+            done = record
+            why = str(error)
         record = done if done is not record else commands.noted(record, "Ignored", now, by=by, why=f"{field}: {why}")
     return record
 
 
 def _requests(status: Mapping[str, Any], record: Record) -> Iterator[tuple[str, _Command]]:
     """The fields that differ from the record's, each with the command that it stands for. An abort voids all others."""
-    ours, abort = RequestFields.of(record), status.get("abort")
+    ours = RequestFields.of(record)
+    abort = status.get("abort")
     if abort and ours.aborted_at is None:
         yield "abort", commands.abort
         return
@@ -111,7 +114,8 @@ def _pause(record: Record) -> PauseCondition | None:
     phase = record.phase
     if not isinstance(phase, Paused | Promoting) or phase.reason is None or record.approved(phase.gate):
         return None
-    reason, since = _PAUSES.get(phase.reason), phase.since
+    reason = _PAUSES.get(phase.reason)
+    since = phase.since
     if isinstance(phase, Promoting):  # the promotion began before the pause did
         since = next((one.asked_at for one in record.gates if one.gate == phase.gate), since)
     return PauseCondition(reason, since, phase.gate) if reason else None

@@ -43,7 +43,8 @@ def conditions_of(rollout: Rollout, record: Record, counts: ReplicaCounts, phase
     """The conditions that every valid rollout has."""
     available = bool(counts.active or not rollout.replicas) and counts.available >= rollout.replicas
     completed = record.stable is not None and record.stable == record.current
-    paused, healthy = phase.phase is ArgoPhase.PAUSED, phase.phase is ArgoPhase.HEALTHY
+    paused = phase.phase is ArgoPhase.PAUSED
+    healthy = phase.phase is ArgoPhase.HEALTHY
     return (
         _condition("Available", available, "AvailableReason", "minimum availability", "Rollout has"),
         _progressing(phase),
@@ -80,7 +81,8 @@ def merge_conditions(
     controller wrote last.
     """
     new = {one.type: one for one in wanted}
-    gone, at = {*without, *new}, format_time(now)
+    gone = {*without, *new}
+    at = format_time(now)
     kept = (one for one in conditions_in(declared) if one["type"] in new or one["type"] not in gone)
     found = [_timed(new.pop(one["type"], None), one, at) for one in kept]
     return found + [_timed(one, {}, at) for one in new.values()]

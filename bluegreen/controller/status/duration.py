@@ -23,9 +23,11 @@ def duration_of(rollout: Rollout, record: Record, before: Mapping[str, Any], now
     newest = next(reversed(list(attempts(record.history, began))), None)
     if newest is None:
         return before
-    since, ended = format_time(newest.began), newest.ended
+    since = format_time(newest.began)
+    ended = newest.ended
     same = before if before.get("rolloutStartedAt") == since else {}
-    paused_at, paused_s = same.get("manualPauseStartedAt"), same.get("totalManualPauseDurationSeconds")
+    paused_at = same.get("manualPauseStartedAt")
+    paused_s = same.get("totalManualPauseDurationSeconds")
     if ended is None and _waits_for_person(rollout, record):
         paused_at = paused_at or format_time(now)
     elif paused_at:

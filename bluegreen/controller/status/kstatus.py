@@ -22,7 +22,8 @@ STALLED: Final = "Stalled"
 
 def status_for_kind(kind: Kind, declared: Object, status: Mapping[str, Any], now: datetime) -> dict[str, Any]:
     """The status as this kind has it. Argo's has generations of the type that is stored already, or else texts."""
-    own, before = kind == OWN_ROLLOUT, declared.get("status") or {}
+    own = kind == OWN_ROLLOUT
+    before = declared.get("status") or {}
     numbers = {name for name in GENERATIONS if own or isinstance(before.get(name), int)}
     typed = {name: (_number if name in numbers else str)(status[name]) for name in GENERATIONS if name in status}
     if not own:
@@ -38,7 +39,8 @@ def other_types(status: Mapping[str, Any], refusal: str) -> dict[str, Any]:
 
 
 def _conditions(status: Mapping[str, Any]) -> tuple[Condition, ...]:
-    phase, message = status["phase"], status.get("message", "")
+    phase = status["phase"]
+    message = status.get("message", "")
     is_live = any(one["type"] == "Completed" and one.get("status") == "True" for one in status["conditions"])
     if phase == ArgoPhase.DEGRADED:
         return (Condition(STALLED, "True", phase, message),)

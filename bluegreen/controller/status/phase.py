@@ -45,7 +45,8 @@ def phase_status(
 ) -> PhaseStatus:
     """The phase of the rollout; `Promoting` is Progressing here. Argo's message comes first, then our own detail. The
     messages of a pause are Argo's alone, since scripts compare them."""
-    phase, detail = record.phase, record.phase.message
+    phase = record.phase
+    detail = record.phase.message
     if isinstance(phase, Degraded) and not record.request:
         return _degraded(phase)
     if rollout.paused:

@@ -98,7 +98,8 @@ def _selector(declared: Object, rollout: Rollout, active: str) -> str:
 
 
 def _term(expression: Mapping[str, Any]) -> str:
-    key, values = expression["key"], ",".join(sorted(expression.get("values") or ()))
+    key = expression["key"]
+    values = ",".join(sorted(expression.get("values") or ()))
     formats: Mapping[str, str] = {
         "In": f"{key} in ({values})",
         "NotIn": f"{key} notin ({values})",

@@ -17,7 +17,8 @@ class StatusWriter:
 
     async def write(self, api: Api, kind: Kind, one: Object, status: Object, version: str) -> Object:
         """The object with this status in the place of its own. Raises `Conflict` unless it still has this version."""
-        namespace, name = one["metadata"]["namespace"], one["metadata"]["name"]
+        namespace = one["metadata"]["namespace"]
+        name = one["metadata"]["name"]
         if kind not in self._patched:
             metadata = {key: value for key, value in one["metadata"].items() if key != "managedFields"}
             body = {**one, "metadata": {**metadata, "resourceVersion": version}, "status": status}

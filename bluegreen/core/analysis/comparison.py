@@ -53,7 +53,8 @@ def compare(preview: Sequence[float], active: Sequence[float], comparison: Compa
 
     Takes the newest `SAMPLES_MAX` of each, given oldest first; values that are not finite are left out. Never raises.
     """
-    ours, theirs = _newest(preview), _newest(active)
+    ours = _newest(preview)
+    theirs = _newest(active)
     if not ours or not theirs:
         side = "preview and active have" if not ours and not theirs else "preview has" if not ours else "active has"
         return Compared(AnalysisPhase.INCONCLUSIVE, f"nothing to compare: {side} no values")
@@ -100,7 +101,8 @@ def shift(x: Sequence[float], y: Sequence[float], confidence: float) -> Shift:
 def median(values: Sequence[float]) -> float:
     """The middle of the sorted values, or halfway between the two that are; finite if they are."""
     ordered = sorted(values)
-    below, above = ordered[(len(ordered) - 1) // 2], ordered[len(ordered) // 2]
+    below = ordered[(len(ordered) - 1) // 2]
+    above = ordered[len(ordered) // 2]
     return below if below == above else below / 2 + above / 2
 
 

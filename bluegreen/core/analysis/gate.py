@@ -54,7 +54,8 @@ class AnalysisGate:
 
     def _run(self, release: Release, now: datetime) -> AnalysisRun:
         """The run in hand, or a new one."""
-        run, definition = release.run, definition_of(self.analysis)
+        run = release.run
+        definition = definition_of(self.analysis)
         if run is not None and run.definition == definition and run.again >= release.again:
             return run
         number = run.number + 1 if run else 0

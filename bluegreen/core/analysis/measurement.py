@@ -171,7 +171,8 @@ def _each(outcome: Outcome, success: Program | None, failure: Program | None) ->
 
     Their number stays what it is, for conditions that look at that too.
     """
-    values, many = outcome.value, f"{len(outcome.value)} series came"
+    values = outcome.value
+    many = f"{len(outcome.value)} series came"
     if len(values) > SERIES_MAX:
         why = f"{many}, and the condition looks at the first one only. Aggregate them: the most is {SERIES_MAX}"
         return Judged(AnalysisPhase.INCONCLUSIVE, ResultKind.SEVERAL, why, sample=True)

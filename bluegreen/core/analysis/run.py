@@ -19,7 +19,8 @@ from bluegreen.core.spec import JSON, Analysis, Arg, Metric, PodTemplateHash, Re
 
 ERROR_BACKOFF_MAX_S = 60.0
 """However many errors there were in a row, the next try comes after so long."""
-PREVIEW, ACTIVE = "preview", "active"
+PREVIEW = "preview"
+ACTIVE = "active"
 
 
 @frozen
@@ -65,7 +66,8 @@ def advance(
         done = message or "only dry runs, which decide nothing"
         return Progress(evolve(run, phase=phase, message=done, finished_at=now, metrics=results))
     run = evolve(run, metrics=results)
-    tasks, whens = list[Measure](), list[datetime]()
+    tasks = list[Measure]()
+    whens = list[datetime]()
     for metric, result in zip(analysis.metrics, results, strict=True):
         if result.phase.is_terminal:
             continue

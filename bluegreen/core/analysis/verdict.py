@@ -24,7 +24,9 @@ def add_measurement(metric: Metric, result: MetricResult, outcome: Outcome) -> M
     judged = judge(metric, outcome)
     why = printable(judged.why).strip()  # what a service says ends up on terminals
     result = _with_samples(metric, result, outcome, judged)
-    phase, error, skipped = judged.phase, judged.phase is AnalysisPhase.ERROR, judged.skipped
+    phase = judged.phase
+    error = judged.phase is AnalysisPhase.ERROR
+    skipped = judged.skipped
     succeeded = phase is AnalysisPhase.SUCCESSFUL
     measurement = Measurement(
         result.taken,
@@ -67,7 +69,8 @@ def _with_samples(metric: Metric, result: MetricResult, outcome: Outcome, judged
     """What a comparison will be made of: no more than it will look at, so that what is remembered stays small."""
     if metric.comparison is None or judged.came is not ResultKind.VALUE:
         return result
-    preview, active = numbers(outcome.value["preview"]), numbers(outcome.value["active"])
+    preview = numbers(outcome.value["preview"])
+    active = numbers(outcome.value["active"])
     if preview is None or active is None:
         return result
     return evolve(
@@ -108,7 +111,8 @@ def settled(metric: Metric, result: MetricResult) -> MetricResult:
 
 def _counted(metric: Metric, result: MetricResult) -> MetricResult:
     """The verdict when as many measurements as wanted were taken, and no limit was exceeded."""
-    name, of = metric.name, f"of {result.count} measurements"
+    name = metric.name
+    of = f"of {result.count} measurements"
     if result.samples < metric.samples_wanted:
         samples = f"{result.samples} real samples, and {metric.samples_wanted} are needed for a verdict"
         return _over(result, AnalysisPhase.INCONCLUSIVE, f"{result.message}; {samples}")

@@ -130,7 +130,8 @@ class _Evaluator(Evaluator):
     def _binary(self, tree: Tree[Token]) -> Value:
         marked = tree.children[0]
         assert isinstance(marked, Tree)
-        left, right = self._below(marked, 0), self._below(tree, 1)
+        left = self._below(marked, 0)
+        right = self._below(tree, 1)
         return self.activation.resolve_function(_OPERATORS[marked.data])(left, right)
 
     def member_dot(self, tree: Tree[Token]) -> Value:
@@ -151,7 +152,8 @@ class _Evaluator(Evaluator):
         name = str(tree.children[1])
         if name not in LOOPS:
             return super().member_dot_arg(tree)
-        over, arguments = self._below(tree, 0), tree.children[2]
+        over = self._below(tree, 0)
+        arguments = tree.children[2]
         assert isinstance(arguments, Tree)
         if not isinstance(over, ListType | MapType):
             raise EvaluationError(f"{name} wants a list, and {op.describe(over)} is none")

@@ -156,7 +156,8 @@ def parse_duration(text: object) -> CelDuration | None:
     if not isinstance(text, str) or len(text) > _DURATION_LENGTH_MAX:
         return None
     sign, rest = (-1, text[1:]) if text.startswith("-") else (1, text.removeprefix("+"))
-    total, at = Fraction(0), 0
+    total = Fraction(0)
+    at = 0
     while match := _DURATION_PART.match(rest, at):
         total += Fraction(match.group(1)) * _UNITS[match.group(2)]
         at = match.end()

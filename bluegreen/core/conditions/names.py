@@ -96,7 +96,8 @@ def _has(parser: TokenReader, token: Token, arguments: tuple[Node, ...]) -> Node
 
 def _closure(parser: TokenReader, token: Token) -> Node:
     """`all(list, {# > 0})`, and its like."""
-    kind, at = CLOSURES[token.text], token.at
+    kind = CLOSURES[token.text]
+    at = token.at
     over = parser.expression()
     if token.text == "sum" and parser.next.text == ")":
         parser.take()

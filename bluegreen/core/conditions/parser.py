@@ -52,7 +52,8 @@ class _Parser(TokenReader):
 
     def _let(self) -> Node:
         """expr-lang's `let x = result[0]; x > 1`: the value is evaluated once, and before the rest."""
-        at, name = self.take().at, self.take()
+        at = self.take().at
+        name = self.take()
         self.expect("=")
         value = self.node("list", at, self.expression())
         self.expect(";")
@@ -62,7 +63,8 @@ class _Parser(TokenReader):
         return self.node("index", at, loop, self.node("literal", at, value=0))
 
     def _binary(self, least: int) -> Node:
-        left, before = self._unary(), 0
+        left = self._unary()
+        before = 0
         while (found := self._operator()) and _PRECEDENCE[found[0]] >= least:
             op, negated = found
             precedence = _PRECEDENCE[op]
@@ -127,7 +129,8 @@ class _Parser(TokenReader):
             if token.text == "[":
                 left = self._index(left, token.at)
             elif token.text == "?.":
-                left, optional = self._optional(left, token.at), True
+                left = self._optional(left, token.at)
+                optional = True
             else:
                 left = self._dot(left)
         return left

@@ -55,7 +55,8 @@ def tokens(source: str) -> list[Token]:
         match = _TOKEN.match(source, at)
         if match is None:
             raise _no_word(source, at)
-        kind, text = str(match.lastgroup), match.group()
+        kind = str(match.lastgroup)
+        text = match.group()
         if kind == "int":
             found.append(Token("literal", text, at, int(text, 0)))
         elif kind == "float":

@@ -60,7 +60,8 @@ def mismatch(node: Node, source: str, result: JSON) -> str:
     for one in walk(node):
         for side, other in (one.args, one.args[::-1]) if one.op in ("==", "!=") else ():
             value = _part_of(result, side)
-            kind, compared = _kind_of(value), _Checker(source, ValueType.ANY).kind(other)
+            kind = _kind_of(value)
+            compared = _Checker(source, ValueType.ANY).kind(other)
             if value is not None and (kind is compared or compared in (ValueType.ANY, ValueType.NULL)):
                 return ""
             if value is not None:
@@ -111,7 +112,8 @@ class _Checker:
                 return self._loop(node)
             case "?:":
                 self._want(node.args[0], "?", ValueType.BOOL)
-                yes, no = self.kind(node.args[1]), self.kind(node.args[2])
+                yes = self.kind(node.args[1])
+                no = self.kind(node.args[2])
                 return yes if yes is no else _either(yes, no)
             case _:
                 return self._operator(node)

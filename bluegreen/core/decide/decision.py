@@ -148,7 +148,8 @@ class Plan:
         """Adds ended analysis runs to those of earlier attempts: the newest, as many as the rollout's limits say."""
         every = (*self.record.runs, *runs)
         limits = (True, self.rollout.successful_run_history_limit), (False, self.rollout.unsuccessful_run_history_limit)
-        left, kept = dict(limits), list[AnalysisRun]()
+        left = dict(limits)
+        kept = list[AnalysisRun]()
         for run in reversed(every):
             successful = run.phase is AnalysisPhase.SUCCESSFUL
             if left[successful]:

@@ -109,7 +109,8 @@ def _belongs(key: Key, gate: Gate) -> bool:
 
 def _open_stages(plan: Plan) -> set[Stage]:
     """The stages whose gates may be asked in this phase."""
-    record, phase = plan.record, plan.record.phase
+    record = plan.record
+    phase = plan.record.phase
     if isinstance(phase, Degraded) and phase.reason not in RECOVERING:
         return set() if phase.reason is Reason.FROZEN else {Stage.ON_ABORT}
     if isinstance(phase, Healthy) or record.current == record.stable:

@@ -35,7 +35,8 @@ def run_phase(plan: Plan) -> None:
 
 def promoting(plan: Plan) -> None:
     """Moves the layers one after the other, each seen to follow before the next; then asks the gates that remain."""
-    current, stable = plan.record.current, plan.record.stable
+    current = plan.record.current
+    stable = plan.record.stable
     assert current is not None  # an attempt is always about a revision
     plan.preparing = True
     track(plan, current, in_turn=True)
@@ -134,14 +135,16 @@ def report_outage(plan: Plan) -> None:
 
 def report_fast_track(plan: Plan) -> None:
     """Says so while a release goes on without its gates and hooks since it goes back to what has served."""
-    phase, waiver = plan.record.phase, plan.record.waived()
+    phase = plan.record.phase
+    waiver = plan.record.waived()
     if waiver is not None and waiver.why.startswith(FAST_TRACK) and not isinstance(phase, Healthy | Degraded):
         _say_too(plan, waiver.why)
 
 
 def report_mistakes(plan: Plan) -> None:
     """Says what an adapter let through that none should: its author looks at the message first."""
-    seen, found = plan.snapshot.workloads, list[str]()
+    seen = plan.snapshot.workloads
+    found = list[str]()
     if isinstance(seen, Unobserved) and seen.unexpected:
         found.append(f"the workloads: {seen.error}")
     for layer in plan.snapshot.layers:
@@ -187,7 +190,8 @@ def degraded(plan: Plan) -> None:
         hold(plan, plan.record.current)
         plan.set_message(f"{phase.why}; frozen, with both revisions kept. abort goes back, promote --full accepts")
         return
-    stable, follows = plan.record.stable, ask_after_abort(plan)
+    stable = plan.record.stable
+    follows = ask_after_abort(plan)
     also = f"; {follows}" if follows else ""
     if stable is None:
         plan.set_message(

@@ -23,7 +23,8 @@ traffic to go back to it."""
 
 def progressing(plan: Plan) -> None:
     """Prepares the current revision, waits until it is available, asks its gates; then traffic may move."""
-    current, stable = plan.record.current, plan.record.stable
+    current = plan.record.current
+    stable = plan.record.stable
     assert current is not None  # an attempt is always about a revision
     waiver = plan.record.waived()
     forced = waiver is not None and waiver.why == "promote-full" and current != stable and not plan.rollout.paused
@@ -39,7 +40,8 @@ def progressing(plan: Plan) -> None:
         return
     if not _passed(plan, Stage.PRE_PREVIEW):
         return  # the revision gets no replicas before that
-    plan.preparing, plan.full_size = True, waiver is not None
+    plan.preparing = True
+    plan.full_size = waiver is not None
     if why := _cannot_start(plan, current):
         fail(plan, Reason.NOT_AVAILABLE, why)
         return
@@ -94,7 +96,8 @@ def _prepare(plan: Plan, current: RevisionId, stable: RevisionId | None, forced:
 def _cannot_start(plan: Plan, current: RevisionId) -> str:
     """Why more tries of a revision that never served are pointless. What has live traffic, or may get it back, is tried
     for ever. What an earlier attempt has left is tried anew, once."""
-    state, record = plan.revisions.get(current), plan.record
+    state = plan.revisions.get(current)
+    record = plan.record
     if state is None or not (state.cannot_start and state.replicas) or state.available:
         return ""
     if current in (record.previous, *record.may_show, *record.proven):
@@ -156,7 +159,8 @@ def _becoming_available(plan: Plan, current: RevisionId) -> None:
 def _continue(plan: Plan, message: str, *, working: bool = True) -> None:
     """Progressing, with its deadline: counted from the last rise of the available replicas, and only while looking. It
     begins anew when replicas are wanted again."""
-    phase, current = plan.record.phase, plan.record.current
+    phase = plan.record.phase
+    current = plan.record.current
     available = plan.available(current)
     in_hand = isinstance(phase, Progressing) or (isinstance(phase, Degraded) and phase.reason in RECOVERING)
     best = phase.best if isinstance(phase, Progressing | Degraded) and in_hand else 0
@@ -164,9 +168,11 @@ def _continue(plan: Plan, message: str, *, working: bool = True) -> None:
     since = phase.since if isinstance(phase, Progressing) else plan.now
     rose = available > best
     if not plan.rollout.replicas:
-        best, at = 0, None
+        best = 0
+        at = None
     elif working and (at is None or rose):
-        best, at = max(best, available), plan.now
+        best = max(best, available)
+        at = plan.now
     if isinstance(phase, Degraded) and phase.reason is Reason.PROGRESS_DEADLINE and not rose:
         if plan.rollout.progress_deadline_abort:  # which was declared since
             fail(plan, Reason.ABORTED, phase.why)

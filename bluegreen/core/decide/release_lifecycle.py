@@ -81,7 +81,8 @@ def follow_template(plan: Plan) -> bool:
 
 
 def _close(plan: Plan, template: RevisionId) -> None:
-    phase, stable = plan.record.phase, plan.record.stable
+    phase = plan.record.phase
+    stable = plan.record.stable
     assert stable is not None  # without a stable revision attempts are not closed, only superseded
     if isinstance(phase, Degraded) and phase.reason is Reason.FROZEN:
         for name, state in plan.layers:
@@ -105,7 +106,8 @@ def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None) -> Non
     if runs := [memory.run.ended(plan.now, "its attempt ended") for memory in plan.record.gates if memory.run]:
         plan.archive_runs(runs)
     record = plan.record
-    attempt, stable = record.attempt + 1, record.stable
+    attempt = record.attempt + 1
+    stable = record.stable
     if waiver is None and stable is None and not _somebody_serves(plan, revision):
         waiver = Waiver(revision, attempt, FIRST_DEPLOYMENT, "", plan.now)
     elif waiver is None and revision != stable and (why := fast_track(plan, revision)):
@@ -162,7 +164,8 @@ def fast_track(plan: Plan, revision: RevisionId) -> str:
     if revision not in record.proven or state is None or record.stable is None:
         return ""
     window = plan.rollout.rollback_window_revisions
-    mine, stable = state.ordinal, _ordinal(plan, record.stable)
+    mine = state.ordinal
+    stable = _ordinal(plan, record.stable)
     if mine > stable and plan.rollout.policy.hooks:
         return ""
     kept = next((one for one in record.retained if one.revision == revision), None)

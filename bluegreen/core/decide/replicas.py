@@ -78,7 +78,8 @@ def _stable_is_whole(plan: Plan) -> bool:
 
 def _entries(plan: Plan) -> list[Retained]:
     """The retained revisions, and everything else that has replicas and no other reason to."""
-    record, strategy = plan.record, plan.rollout.strategy
+    record = plan.record
+    strategy = plan.rollout.strategy
     needed = {record.stable} if plan.given_up else {record.stable, record.current}
     if record.stable is None:  # nothing can take the traffic of whatever has some
         needed |= _with_traffic(plan)
@@ -153,7 +154,8 @@ def ensure_replicas(plan: Plan) -> None:
     """Each revision that has traffic, may get it, or may be needed to roll back has the replicas that are wanted."""
     if plan.workloads is None:
         return
-    record, wanted = plan.record, plan.rollout.replicas
+    record = plan.record
+    wanted = plan.rollout.replicas
     kept = {record.stable, record.previous, *record.may_show} - plan.expired
     if not plan.given_up and plan.preparing:
         kept.add(record.current)
@@ -195,7 +197,8 @@ def _size(plan: Plan, revision: RevisionId) -> int:
 def forget_oldest(plan: Plan) -> None:
     """Beyond revisionHistoryLimit, revisions without replicas leave the history; only while Healthy. Those that never
     served, or were taken back, go first; the oldest of them before the others."""
-    record, limit = plan.record, plan.rollout.revision_history_limit
+    record = plan.record
+    limit = plan.rollout.revision_history_limit
     if plan.workloads is not None:
         plan.record = record = without_forgotten(
             record, {None, *plan.revisions, record.current, plan.workloads.template}

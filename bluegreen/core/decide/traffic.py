@@ -50,7 +50,8 @@ def _live(plan: Plan) -> bool:
 
 
 def _update_may_show(plan: Plan) -> None:
-    states, before = plan.layers, plan.record.may_show
+    states = plan.layers
+    before = plan.record.may_show
     shown = {state.active for _, state in states if state and isinstance(state.active, str)}
     complete = all(state for _, state in states) and not plan.pending_layers()
     if not complete:
@@ -138,7 +139,8 @@ def hold(plan: Plan, frozen: RevisionId) -> None:
 
     These show the frozen revision again if it is whole, since that is a move forward; else the stable one serves.
     """
-    stable, whole = plan.record.stable, plan.available(frozen) >= max(plan.rollout.replicas, 1)
+    stable = plan.record.stable
+    whole = plan.available(frozen) >= max(plan.rollout.replicas, 1)
     for name, state in reversed(plan.layers):
         if state is None:
             continue
@@ -192,7 +194,8 @@ def point_preview(plan: Plan) -> None:
         target = _previewed(plan, state.preview)
         if target is None:
             continue
-        memory, wanted = plan.record.layer(f"{name}/preview"), target if isinstance(target, str) else NO_REVISION
+        memory = plan.record.layer(f"{name}/preview")
+        wanted = target if isinstance(target, str) else NO_REVISION
         if state.preview == target:
             if memory.on != wanted:
                 plan.memorize(evolve(memory, on=wanted, converged_at=plan.now, off_since=None))
@@ -207,7 +210,8 @@ def point_preview(plan: Plan) -> None:
 
 def _previewed(plan: Plan, shown: Shown) -> RevisionId | Nothing | None:
     """What a preview slot should show that shows this now; None: it is left alone."""
-    current, stable = plan.record.current, plan.record.stable
+    current = plan.record.current
+    stable = plan.record.stable
     if current is not None and not plan.given_up:
         if plan.available(current):
             return current
@@ -254,7 +258,8 @@ def _may_go_back(plan: Plan, name: str, state: RouterState, target: RevisionId) 
     serving = _serving(plan, state.active, target)
     if serving and not isinstance(state.active, Everything) and not _patient(plan, memory):
         return False
-    there, wanted = plan.available(target), max(plan.rollout.replicas, 1)
+    there = plan.available(target)
+    wanted = max(plan.rollout.replicas, 1)
     if there >= BACK_AT_ONCE * wanted or not serving:
         return there > 0
     return there > 0 and plan.passed(memory.off_since or plan.now, BACK_AFTER_S)

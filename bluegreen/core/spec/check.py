@@ -19,7 +19,8 @@ if TYPE_CHECKING:
 
 PROMOTION = "promotion"
 """The name of the gate that `promote` opens."""
-PRE_ANALYSIS, POST_ANALYSIS = "prePromotionAnalysis", "postPromotionAnalysis"
+PRE_ANALYSIS = "prePromotionAnalysis"
+POST_ANALYSIS = "postPromotionAnalysis"
 """The names of the gates that measure, and of the fields that declare them."""
 
 COUNT_MAX = 10_000
@@ -82,7 +83,8 @@ def problems(rollout: Rollout) -> list[Problem]:
 
 
 def _name_problems(rollout: Rollout) -> list[Problem]:
-    strategy, found = rollout.strategy, list[Problem]()
+    strategy = rollout.strategy
+    found = list[Problem]()
     at = ("spec", "strategy", "blueGreen")
     if not rollout.name:
         found.append(Problem(("metadata", "name"), "a rollout needs a name"))
@@ -186,7 +188,9 @@ def _limits(metric: Metric) -> Iterator[tuple[tuple[str | int, ...], str, str]]:
 
 
 def _relations(metric: Metric) -> Iterator[tuple[tuple[str | int, ...], str, str]]:
-    count, limit, streak = metric.wanted, metric.failure_limit, metric.consecutive_success_limit
+    count = metric.wanted
+    limit = metric.failure_limit
+    streak = metric.consecutive_success_limit
     if count > COUNT_MAX:
         yield ("count",), f"{count} measurements are too many", f"the most is {COUNT_MAX}"
     if count > 1 and metric.interval_seconds <= 0:
@@ -207,7 +211,9 @@ def _relations(metric: Metric) -> Iterator[tuple[tuple[str | int, ...], str, str
 
 def _beyond_count(metric: Metric, count: int) -> Iterator[tuple[tuple[str | int, ...], str, str]]:
     """What so many measurements cannot come to. Without a count there is one, and limits above it do no harm."""
-    limit, streak, samples = metric.failure_limit, metric.consecutive_success_limit, metric.min_samples
+    limit = metric.failure_limit
+    streak = metric.consecutive_success_limit
+    samples = metric.min_samples
     wanted = max(limit, 0) + streak if metric.count else streak
     if wanted > count:
         message = f"count ({count}) is below failureLimit + consecutiveSuccessLimit ({wanted})"

@@ -33,7 +33,8 @@ class PolicyValue:
 def policy_values(rollout: Rollout) -> dict[str, PolicyValue]:
     """The values by their names in a manifest. A metric's are there if a policy has them, as
     `prePromotionAnalysis/errors.onNoData`."""
-    policy, built_in = rollout.policy, RolloutPolicy()
+    policy = rollout.policy
+    built_in = RolloutPolicy()
     found = dict[str, PolicyValue]()
     for name, attribute in _ATTRIBUTES.items():
         value = getattr(policy, attribute)

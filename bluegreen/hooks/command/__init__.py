@@ -27,7 +27,8 @@ from bluegreen.io.processes import Process, alive, base_environment, session
 
 GRACE_S: Final = 5.0
 """A program that is cancelled has so long to end by itself."""
-LINES, CHARACTERS = 20, 2000
+LINES = 20
+CHARACTERS = 2000
 """So much of the end of its output is told."""
 OUTPUTS_KEPT: Final = 50
 """The output of so many steps is kept, the newest; that they ran, and how they ended, is kept of all."""
@@ -44,7 +45,9 @@ class CommandHooks:
 
     async def start(self, key: Key, hook: Mapping[str, JSON]) -> None:
         """Starts the program, detached. `argv` is what is run, `env` adds to PATH, HOME, LANG and BLUEGREEN_*."""
-        argv, cwd, env = _argv(hook), _cwd(hook), _environment(hook)
+        argv = _argv(hook)
+        cwd = _cwd(hook)
+        env = _environment(hook)
         step = self._step(key)
         self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         step.mkdir(mode=0o700, exist_ok=True)
@@ -66,7 +69,8 @@ class CommandHooks:
 
         Raises `BackendError` when none was started under this key.
         """
-        step, child = self._step(key), self._children.get(key)
+        step = self._step(key)
+        child = self._children.get(key)
         if not step.exists():
             raise BackendError("no step was started under this key")
         if child is not None and not alive(child):
@@ -133,7 +137,8 @@ def _process(mark: Mapping[str, Any]) -> Process:
 
 def _outcome(key: Key, step: Path, mark: Mapping[str, Any], ended: Mapping[str, Any]) -> Outcome:
     times = [datetime.fromtimestamp(float(one["at"]), UTC) for one in (mark, ended)]
-    code, output = ended.get("exitCode"), last_lines(step / runner.OUTPUT, LINES, CHARACTERS)
+    code = ended.get("exitCode")
+    output = last_lines(step / runner.OUTPUT, LINES, CHARACTERS)
     cancelled = (step / runner.CANCELLED).exists()  # whatever it says then: being stopped is no success
     if code == 0 and not cancelled:
         return Outcome(key, times[0], times[1], value={"exitCode": 0, "output": output})

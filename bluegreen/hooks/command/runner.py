@@ -24,7 +24,10 @@ from pathlib import Path
 from typing import Any, Final
 
 JOB: Final = "BLUEGREEN_JOB"
-MARK, END, OUTPUT, CANCELLED = "begun", "ended", "output.log", "cancelled"
+MARK = "begun"
+END = "ended"
+OUTPUT = "output.log"
+CANCELLED = "cancelled"
 LIMIT_BYTES: Final = 1024 * 1024
 """So much of the output is kept, and as much again of what came before it."""
 _DRAIN_S: Final = 1.0
@@ -104,7 +107,8 @@ def _bytes(text: str) -> bytes:
 
 def run(job: dict[str, Any]) -> dict[str, Any]:
     """Runs the program to its end, and says how that was."""
-    folder, argv = Path(job["folder"]), job["argv"]
+    folder = Path(job["folder"])
+    argv = job["argv"]
     try:
         program = subprocess.Popen(
             [_bytes(word) for word in argv],

@@ -134,7 +134,8 @@ def _field_ref(at: Field) -> str:
 
 def _steps(path: str) -> list[str]:
     """The steps of a path such as `metadata.labels['app']`; none if it is no path."""
-    steps, end = list[str](), 0
+    steps = list[str]()
+    end = 0
     for found in _STEP.finditer(path):
         if found.start() != end:
             return []

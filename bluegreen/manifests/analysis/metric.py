@@ -126,7 +126,8 @@ def _fits(at: Field, metric: Metric, said: Mapping[str, MetricSetting]) -> bool:
     """Whether its fields fit together. An error is reported where it can be corrected: here, or in the policy."""
     problems = metric_problems(metric)
     for problem in problems:
-        key, rest = str(problem.path[0]), problem.path[1:]
+        key = str(problem.path[0])
+        rest = problem.path[1:]
         here = said[key].at.descend(rest) if key in said else at.child(key)
         here.error(problem.message, problem.remedy)
     return not problems

@@ -159,7 +159,8 @@ class MetricSetting:
 def settings_for(settings: SettingsBySource, template: str, metric: str) -> dict[str, MetricSetting]:
     """The settings for a metric, by their names. The rollout's own go first, then those of a default; in one policy
     those with the template's name, then those with the metric's."""
-    found, keys = dict[str, MetricSetting](), (EVERY, metric, f"{template}/{metric}")
+    found = dict[str, MetricSetting]()
+    keys = (EVERY, metric, f"{template}/{metric}")
     for source in reversed(PolicySource):
         said = settings.get(source, {})
         passes = any(said[key].fields.get("onNoData") is OnNoData.PASS for key in keys if key in said)
@@ -167,7 +168,8 @@ def settings_for(settings: SettingsBySource, template: str, metric: str) -> dict
             found.pop("minSamples", None)
         for key in keys:
             if key in said:
-                at, fields = said[key].at, said[key].fields
+                at = said[key].at
+                fields = said[key].fields
                 found |= {name: MetricSetting(value, at.child(name), source) for name, value in fields.items()}
     return found
 

@@ -106,7 +106,9 @@ def _checked(asked: ProviderQuery, plugin: Any) -> ProviderQuery:
     if asked.name == _JOB:
         with suppress(Unreadable):
             job(evolve(asked.at, value=_with_samples(asked.at.value)))
-    at, takes_s, gives_list = asked.at, getattr(plugin, "takes_s", None), getattr(plugin, "gives_list", None)
+    at = asked.at
+    takes_s = getattr(plugin, "takes_s", None)
+    gives_list = getattr(plugin, "gives_list", None)
     check = check_of(plugin)
     try:
         for problem in check(at.value) if check else ():

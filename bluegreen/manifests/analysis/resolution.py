@@ -155,7 +155,8 @@ def _given(declared: DeclaredAnalysis, known: Mapping[str, DeclaredArg], rollout
 
 def _report_undeclared(arg: DeclaredArg, known: Mapping[str, DeclaredArg]) -> None:
     """An argument that no template declares is left out, as in Argo; one that is nearly declared was meant to be."""
-    message, here = "no template of this analysis has such an argument", arg.at.child("name")
+    message = "no template of this analysis has such an argument"
+    here = arg.at.child("name")
     if near := nearest(arg.name, known):
         here.error(message, f"did you mean {near}?")
     else:
@@ -196,7 +197,8 @@ def _resolve(
     if len(places) > METRICS_MAX:
         places[METRICS_MAX][1].error(f"more than {METRICS_MAX} metrics in one analysis", "leave some out")
         return ResolvedAnalysis(templates=templates)
-    found, used = list[ResolvedMetric](), set[str]()
+    found = list[ResolvedMetric]()
+    used = set[str]()
     for name, at in places:
         substitution = Substitution(arguments)
         with suppress(Unreadable):

@@ -24,7 +24,8 @@ def _fits(one: ResolvedMetric, metric: Metric) -> bool:
     sources = (metric.success_condition, metric.failure_condition)
     wrong = [key for key, source in zip(CONDITIONS, sources, strict=True) if source and compiled(source).list_fault]
     for key in wrong:
-        here, remedy = one.at.child(key), "write result[0] instead of result"
+        here = one.at.child(key)
+        remedy = "write result[0] instead of result"
         if metric.dry_run:
             here.warn(_MESSAGE, remedy, rule="list-for-value")
         else:

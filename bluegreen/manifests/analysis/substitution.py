@@ -85,7 +85,11 @@ class Substitution:
         return [self._substitute(one, later=later) for one in at.children()] if at.is_list else at.value
 
     def _text(self, at: Field, original: str, *, later: bool) -> str:
-        parts, shown, end, left, guessed = [(0, 0, False)], "", 0, list[str](), set[str]()
+        parts = [(0, 0, False)]
+        shown = ""
+        end = 0
+        left = list[str]()
+        guessed = set[str]()
         try:
             for one in placeholders(original):
                 value = self._value(at, one.name, one.begin, later=later)
@@ -97,7 +101,8 @@ class Substitution:
                     guessed.add(one.name)
                 shown += original[end : one.begin]
                 parts += [(len(shown), one.begin, True), (len(shown) + len(value), one.end, False)]
-                shown, end = shown + value, one.end
+                shown = shown + value
+                end = one.end
         except PlaceholderError as error:
             at.error(str(error), _WRITE, index=error.index)
             return original

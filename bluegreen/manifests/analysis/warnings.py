@@ -24,7 +24,8 @@ def warn_of_analysis(
 ) -> None:
     """Reports the warnings about an analysis without errors."""
     before = declared.at.path[-1] == PRE_ANALYSIS
-    wrong, right = strategy.active_service, strategy.preview_service
+    wrong = strategy.active_service
+    right = strategy.preview_service
     what = "active Service, and not yet the new revision's"
     if not before:
         wrong, right = right, wrong
@@ -103,7 +104,8 @@ def _places_that_name(host: re.Pattern[str], found: ResolvedMetric, declared: De
 def _host_names(service: str, namespace: str) -> re.Pattern[str]:
     """What finds a Service's host names in a text: in a URL, or with `svc`. Elsewhere the same word may be the value of
     a label, a namespace, or part of a path."""
-    short, inside = re.escape(service), rf"{re.escape(service)}\.{re.escape(namespace)}"
+    short = re.escape(service)
+    inside = rf"{re.escape(service)}\.{re.escape(namespace)}"
     whole = rf"{inside}\.svc(?:\.[a-z0-9-]+)*"
     return re.compile(rf"(?:://(?:[^\s/?#@]*@)?(?:{whole}|{inside}|{short})|(?<![\w.-]){whole})(?![\w.-])")
 

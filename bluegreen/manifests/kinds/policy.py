@@ -79,7 +79,8 @@ def policy(at: Field) -> DeclaredPolicy:
         found = fields(spec, {**_FOR, **(DEFAULT if is_default else POLICY)}, elsewhere=elsewhere)
     except Unreadable:
         return DeclaredPolicy(spec, name=name, namespace=namespace)
-    rollout, default_for = found.pop("rolloutRef", ""), found.pop("defaultFor", None)
+    rollout = found.pop("rolloutRef", "")
+    default_for = found.pop("defaultFor", None)
     if is_default and spec.child("rolloutRef").value is not None:
         spec.child("rolloutRef").error("a policy is for one rollout, or the default for many", "leave one of them out")
     elif not is_default:

@@ -51,7 +51,8 @@ def service(at: Field) -> DeclaredService:
 
 def check_service(declared: DeclaredService, pod: PodTemplate, role: Mapping[str, str]) -> None:
     """Checks that the Service selects these pods and their ports. `role`: labels that pods have only behind it."""
-    name, spec = declared.service.name, declared.at.child("spec")
+    name = declared.service.name
+    spec = declared.at.child("spec")
     if spec.child("type").value == "ExternalName":
         spec.child("type").error(f"Service {name} has no pods behind it, so it cannot be switched", "use ClusterIP")
     for key, value in declared.service.selector.items():
@@ -78,7 +79,8 @@ def _port(at: Field) -> ServicePort | None:
     if "port" not in found:
         at.child("port").error("missing: a port is needed here")
         return None
-    target, name = found.get("targetPort", found["port"]), found.get("name", "")
+    target = found.get("targetPort", found["port"])
+    name = found.get("name", "")
     return ServicePort(found["port"], target, name, found.get("protocol", "TCP"))
 
 

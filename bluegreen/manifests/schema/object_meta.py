@@ -64,7 +64,8 @@ def check_selector(at: Field, labels: Mapping[str, str] | None) -> None:
 
 def _expression(at: Field, labels: Mapping[str, str]) -> None:
     found = fields(at, {"key": text, "operator": text, "values": texts})
-    value, values = labels.get(found.get("key", "")), found.get("values", ())
+    value = labels.get(found.get("key", ""))
+    values = found.get("values", ())
     match found.get("operator"):
         case "In":
             holds = value in values

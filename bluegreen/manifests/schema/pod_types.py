@@ -147,7 +147,8 @@ def _report_unknown(at: Field, key: str, within: tuple[_Object, ...]) -> None:
 def _is_misspelt(key: str, known: str) -> bool:
     """Whether one was meant that is known, rather than one that a later version has: those have names like
     `restartPolicyRules` beside `restartPolicy`, too."""
-    key, known = key.lower(), known.lower()
+    key = key.lower()
+    known = known.lower()
     same = sum(block.size for block in SequenceMatcher(None, key, known, autojunk=False).get_matching_blocks())
     return known.startswith(key) or max(len(key), len(known)) - same <= 2
 

@@ -20,7 +20,8 @@ from bluegreen.manifests.syntax.scalars import repr_json
 _INT32_MAX = 2**31 - 1
 _PART = "[a-z0-9]([a-z0-9-]*[a-z0-9])?"
 _NAME = re.compile(rf"{_PART}(\.{_PART})*")
-_NAME_MAX, _HOST_PART_MAX = 253, 63
+_NAME_MAX = 253
+_HOST_PART_MAX = 63
 _PORT_NAME = re.compile("(?=.{0,14}[a-z])[a-z0-9]([a-z0-9-]{0,13}[a-z0-9])?")
 _HEADER = re.compile(r"[A-Za-z0-9!#$%&'*+.^_`|~-]+")
 E = TypeVar("E", bound=StrEnum)

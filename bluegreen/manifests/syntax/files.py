@@ -52,7 +52,8 @@ def from_paths(paths: Iterable[StrPath], problems: ProblemList, namespace: str =
 
     What cannot be read is an error in `problems`.
     """
-    left, seen = FOLDER_BYTES_MAX, set[str]()
+    left = FOLDER_BYTES_MAX
+    seen = set[str]()
     for path in paths:
         for name, found in _files(os.fspath(path), problems):
             if (place := _place(name)) in seen:

@@ -105,7 +105,9 @@ class ParseError(Exception):
     """The text cannot be read beyond this position."""
 
     def __init__(self, mark: Mark, message: str, remedy: str = "") -> None:
-        self.mark, self.message, self.remedy = mark, message, remedy
+        self.mark = mark
+        self.message = message
+        self.remedy = remedy
         super().__init__(message)
 
 
@@ -138,13 +140,15 @@ class _Builder:
         """Takes the next event. Returns the root of a document that it ends, unless that is empty."""
         match event:
             case yaml.DocumentStartEvent():
-                self._root, self._anchors = None, {}
+                self._root = None
+                self._anchors = {}
             case yaml.DocumentEndEvent():
                 return None if _is_empty(self._root) else self._root
             case yaml.AliasEvent():
                 self._place(self._known(str(event.anchor), _mark(event)))
             case yaml.ScalarEvent():
-                quoted, style = bool(event.style) or event.tag == "!", event.style or ""
+                quoted = bool(event.style) or event.tag == "!"
+                style = event.style or ""
                 word = self._shown(event.value, style)
                 self._start(ScalarNode(_mark(event), _tag(event), word, quoted, style), event.anchor)
             case yaml.SequenceStartEvent():
@@ -202,7 +206,8 @@ def _tag(event: yaml.ScalarEvent | yaml.CollectionStartEvent) -> str | None:
 
 
 def _mark(event: yaml.Event) -> Mark:
-    start, end = event.start_mark, event.end_mark
+    start = event.start_mark
+    end = event.end_mark
     assert start is not None, "the parser marks every event"
     assert end is not None, "at both ends"
     is_word = isinstance(event, yaml.ScalarEvent | yaml.AliasEvent) and start.line == end.line

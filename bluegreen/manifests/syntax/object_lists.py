@@ -17,7 +17,8 @@ def items_of(root: MapNode) -> list[Node]:
 
 def typed_items(root: MapNode) -> list[MapNode] | None:
     """The items of a `kind: RolloutList` and the like, which need not name their kind; None if this is no such list."""
-    kind, version = scalar_at(root, "kind"), scalar_at(root, "apiVersion")
+    kind = scalar_at(root, "kind")
+    version = scalar_at(root, "apiVersion")
     if not kind.endswith("List") or not any(
         isinstance(key, ScalarNode) and key.word == "items" for key, _ in root.pairs
     ):

@@ -66,7 +66,8 @@ class ManifestError(SpecError):
         notes: Sequence[ManifestProblem] = (),
     ) -> None:
         super().__init__(problems)
-        self.warnings, self.notes = tuple(warnings), tuple(notes)
+        self.warnings = tuple(warnings)
+        self.notes = tuple(notes)
         self.args = ("\n".join([*map(str, problems), *(["... and more"] if more else [])]),)
 
 
@@ -140,7 +141,9 @@ class ProblemList:
             return
         self._seen.add(seen)
         self._files.setdefault(source.name, len(self._files))
-        line, column, text = mark.line + 1, mark.column + 1, self._masked_line(source, mark.line)
+        line = mark.line + 1
+        column = mark.column + 1
+        text = self._masked_line(source, mark.line)
         place = {"line": line, "column": column, "width": mark.width}
         where.append(ManifestProblem(path, _masked(message), remedy, rule, file=source.name, text=text, **place))
 

@@ -15,8 +15,10 @@ def _spelled(*words: str) -> frozenset[str]:
     return frozenset(form for word in words for form in (word, word.capitalize(), word.upper()))
 
 
-_TRUE, _FALSE = _spelled("true"), _spelled("false")
-_TRUE_11, _FALSE_11 = _TRUE | _spelled("yes", "y", "on"), _FALSE | _spelled("no", "n", "off")
+_TRUE = _spelled("true")
+_FALSE = _spelled("false")
+_TRUE_11 = _TRUE | _spelled("yes", "y", "on")
+_FALSE_11 = _FALSE | _spelled("no", "n", "off")
 
 _OCTAL = re.compile("0[oO]?[0-7]+")
 _INT_12 = re.compile(r"[-+]?[0-9]+|0o[0-7]+|0x[0-9a-fA-F]+")
@@ -37,7 +39,9 @@ class AmbiguousScalar(Exception):
     """
 
     def __init__(self, message: str, remedy: str, discreet: str) -> None:
-        self.message, self.remedy, self.discreet = message, remedy, discreet
+        self.message = message
+        self.remedy = remedy
+        self.discreet = discreet
         super().__init__(message)
 
 
@@ -58,7 +62,8 @@ def scalar_value(word: str) -> JSON:
         if _INT_12.fullmatch(word) or _FLOAT_12.fullmatch(word) or _INT_11.fullmatch(word) or _FLOAT_11.fullmatch(word):
             raise _too_large(word)
         return word
-    old, new = _yaml_11(word), _yaml_12(word)
+    old = _yaml_11(word)
+    new = _yaml_12(word)
     if type(old) is not type(new) or old != new:
         remedy = " or ".join(repr_json(one) for one in (old, new) if not isinstance(one, str))
         raise AmbiguousScalar(

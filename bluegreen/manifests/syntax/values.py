@@ -72,7 +72,8 @@ class Document:
                 )
                 if pair is None:
                     return mark, None
-                mark, node = pair[0].mark, pair[1]
+                mark = pair[0].mark
+                node = pair[1]
             elif isinstance(node, ListNode) and isinstance(part, int) and part < len(node.items):
                 node = node.items[part]
                 mark = first_key(node)
@@ -90,7 +91,8 @@ class DocumentReader:
     """Reads the documents of one source. What aliases multiply is limited for all of them together."""
 
     def __init__(self, source: Source, problems: ProblemList) -> None:
-        self._source, self._problems = source, problems
+        self._source = source
+        self._problems = problems
         self._count = 0
         self._reported: set[Path] = set()
         self.spent = False
@@ -166,7 +168,8 @@ class DocumentReader:
                 first[word] = key.mark
                 value[word] = self._value(child, (*path, word))
             elif id(key) in own:
-                message, again = f"given twice, first in line {first[word].line + 1}", self._value(child, (*path, word))
+                message = f"given twice, first in line {first[word].line + 1}"
+                again = self._value(child, (*path, word))
                 if repr(again) == repr(value[word]):
                     self._problems.warn(
                         self._source, (*path, word), key.mark, message, "keep one of them", rule="given-twice"
@@ -190,7 +193,8 @@ class DocumentReader:
             word = node.word if node.quoted or node.tag == _TEXT_TAG else scalar_value(node.word)
             message = "the name of a field must be a text"
         except AmbiguousScalar as unclear:
-            word, message = None, unclear.message
+            word = None
+            message = unclear.message
         if isinstance(word, str):
             return word
         self._error((*path, node.word), node.mark, message, f'write "{node.word}" in quotes' if node.word else "")
@@ -199,7 +203,8 @@ class DocumentReader:
 
 def _pairs(node: MapNode) -> Iterator[tuple[Node, Node]]:
     """A mapping's own pairs, and after them those that `<<` merges in, the nearer first."""
-    waiting, seen = [node], {id(node)}
+    waiting = [node]
+    seen = {id(node)}
     while waiting:
         merged: list[MapNode] = []
         for key, value in waiting.pop().pairs:
@@ -241,9 +246,11 @@ def text_position(source: Source, node: ScalarNode, index: int) -> Mark | None:
 
 def _visible_characters(source: Source, node: ScalarNode) -> Iterator[tuple[str, int, int, int]]:
     """The source's characters from the node on that are no white space, each with line, column and written width."""
-    line, column = node.mark.line, node.mark.column + (node.style in ("'", '"'))
+    line = node.mark.line
+    column = node.mark.column + (node.style in ("'", '"'))
     if node.style in ("|", ">"):
-        line, column = line + 1, 0
+        line = line + 1
+        column = 0
     while line < len(source.lines):
         text = source.lines[line]
         while column < len(text):
@@ -251,12 +258,14 @@ def _visible_characters(source: Source, node: ScalarNode) -> Iterator[tuple[str,
             if char and not char.isspace():
                 yield char, line, column, width
             column += width
-        line, column = line + 1, 0
+        line = line + 1
+        column = 0
 
 
 def _character_at(text: str, column: int, style: str) -> tuple[str, int]:
     """The character at this column, unescaped (empty if it is none), and its written width."""
-    char, following = text[column], text[column + 1 : column + 2]
+    char = text[column]
+    following = text[column + 1 : column + 2]
     if style == "'" and char == following == "'":
         return char, 2
     if style != '"' or char != "\\":

@@ -144,7 +144,8 @@ def _oauth2(fields: Fields) -> OAuth2:
 
 def _tls(fields: Fields) -> ssl.SSLContext | bool:
     """`ca` is trusted instead of the system's certificates, `caCert` beside them."""
-    insecure, given = fields.flag("insecure"), {key: fields.any_text(key).strip() for key in ("ca", "caCert")}
+    insecure = fields.flag("insecure")
+    given = {key: fields.any_text(key).strip() for key in ("ca", "caCert")}
     if all(given.values()):
         fields.wrong("there is a ca as well", "leave one of them", "caCert")
     for key, pem in given.items():

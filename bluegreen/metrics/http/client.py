@@ -115,7 +115,8 @@ class Http:
 
     async def close(self) -> None:
         """Ends the session and its connections. Closing what was never used is no error."""
-        session, self._session = self._session, None
+        session = self._session
+        self._session = None
         if session is not None:
             await session.close()
 
@@ -145,7 +146,8 @@ class Http:
         return await self._following_redirects(request, access.also("Authorization", f"Bearer {token}"))
 
     async def _following_redirects(self, request: HttpRequest, access: Access) -> Reply:
-        place, at = place_of(request.url), request.url
+        place = place_of(request.url)
+        at = request.url
         for _ in range(_REDIRECTS_MAX + 1):
             reply = await self._with_retry(evolve(request, url=at), access)
             if reply.status not in _MOVED:
@@ -176,13 +178,15 @@ class Http:
     async def _send(self, request: HttpRequest, access: Access) -> Reply:
         if self._session is None:
             self._session = ClientSession(cookie_jar=DummyCookieJar(), timeout=ClientTimeout())
-        url, name = request.url, None
+        url = request.url
+        name = None
         if url.user is not None:
             if "Authorization" not in access.headers:
                 access = access.also("Authorization", basic_of(url.user, url.password or ""))
             url = url.with_user(None)
         if here := self._hosts.get(f"{url.host}:{url.port}"):
-            access, name = access.also("Host", url.authority), url.host
+            access = access.also("Host", url.authority)
+            name = url.host
             host, _, port = here.rpartition(":")
             url = url.with_host(host.strip("[]")).with_port(int(port))
         async with self._session.request(
@@ -236,7 +240,8 @@ class Http:
 
 async def _read_bounded(answer: ClientResponse) -> bytes:
     """The whole body, as long as it keeps within its bound."""
-    parts, size = list[bytes](), 0
+    parts = list[bytes]()
+    size = 0
     async for part in answer.content.iter_any():
         size += len(part)
         if size > BODY_MAX:

@@ -54,11 +54,14 @@ class InfluxDB(HttpProvider):
         }
         if policy := fields.any_text("retentionPolicy"):
             params["rp"] = policy
-        access, username, password = Access.of(fields), fields.any_text("username"), fields.any_text("password")
+        access = Access.of(fields)
+        username = fields.any_text("username")
+        password = fields.any_text("password")
         if username:
             access = access.also("Authorization", basic_of(username.strip(), password.strip()))
         # GET, although the query is then part of the URL: a user who may only read can ask so.
-        url, timeout_s = fields.address("address") / "query", fields.limit_s("timeout", TIMEOUT_S)
+        url = fields.address("address") / "query"
+        timeout_s = fields.limit_s("timeout", TIMEOUT_S)
         fields.refuse_unknown()
         return HttpRequest(url, params=params, timeout_s=timeout_s), access
 
@@ -79,7 +82,8 @@ def _parse_answer(reply: Reply, divisors: Mapping[str, int]) -> NoData | Reading
             if "error" in one:
                 raise _error(one, reply)
         cells = [cell for one in statements for cell in _cells(one, reply.place, divisors)]
-    values, labels = [value for value, _ in cells], [label for _, label in cells]
+    values = [value for value, _ in cells]
+    labels = [label for _, label in cells]
     return Reading(values, labels) if values else NoData([])
 
 

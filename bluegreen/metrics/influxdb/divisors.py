@@ -37,7 +37,10 @@ def with_divisors(query: str) -> tuple[str, Mapping[str, int]]:
     Divisions in a subquery stay as they are, and so does what is no plain list of columns.
     """
     tokens = _columns(query)
-    about, added, column, depth = dict[str, int](), list[str](), 1, 0
+    about = dict[str, int]()
+    added = list[str]()
+    column = 1
+    depth = 0
     for place, token in enumerate(tokens):
         depth += (token.text == "(") - (token.text == ")")
         if token.text == "," and not depth:
@@ -57,9 +60,12 @@ def with_divisors(query: str) -> tuple[str, Mapping[str, int]]:
 
 def _columns(query: str) -> Sequence[_Token]:
     """What stands between SELECT and its FROM."""
-    found, depth, at = list[_Token](), 0, 0
+    found = list[_Token]()
+    depth = 0
+    at = 0
     while len(query) <= _LENGTH_MAX and (one := _TOKEN.match(query, at)):
-        token, at = _Token(one[1], one.start(1), one.end()), one.end()
+        token = _Token(one[1], one.start(1), one.end())
+        at = one.end()
         if not depth and token.text.upper() == "FROM":
             return found[1:] if found and found[0].text.upper() == "SELECT" else ()
         depth += (token.text == "(") - (token.text == ")")
@@ -69,7 +75,8 @@ def _columns(query: str) -> Sequence[_Token]:
 
 def _operand(query: str, tokens: Sequence[_Token], place: int) -> str:
     """The text of what begins at this place: a name or a number, a call, or what is in parentheses."""
-    depth, place = 0, place + (place < len(tokens) and tokens[place].text == "-")
+    depth = 0
+    place = place + (place < len(tokens) and tokens[place].text == "-")
     for end in range(place, len(tokens)):
         text = tokens[end].text
         depth += (text == "(") - (text == ")")

@@ -49,7 +49,8 @@ class LoadGenerator:
         self._due: asyncio.Queue[tuple[float, TargetedRequest] | None] = asyncio.Queue()
         self._idle: list[HttpConnection] = []
         self._busy = 0
-        self._latencies, self._late = Histogram(), Histogram()
+        self._latencies = Histogram()
+        self._late = Histogram()
         self._statuses: Counter[str] = Counter()
         self._errors: Counter[str] = Counter()
         self._succeeded = 0
@@ -57,7 +58,8 @@ class LoadGenerator:
 
     async def run(self) -> JSON:
         """Sends everything, waits for the last answer or its timeout, and gives the result."""
-        loop, tasks = asyncio.get_running_loop(), min(self._schedule.connections, self._schedule.requests)
+        loop = asyncio.get_running_loop()
+        tasks = min(self._schedule.connections, self._schedule.requests)
         try:
             async with asyncio.TaskGroup() as group:
                 for _ in range(tasks):
@@ -74,7 +76,8 @@ class LoadGenerator:
 
     async def _pace(self, loop: asyncio.AbstractEventLoop) -> None:
         """Hands each request over at the moment it is due."""
-        schedule, choice = self._schedule, random.Random(self._schedule.seed)
+        schedule = self._schedule
+        choice = random.Random(self._schedule.seed)
         weights = list(accumulate(schedule.weights))
         for number in range(schedule.requests):
             targets = choice.choices(schedule.targets, cum_weights=weights)[0]
@@ -128,7 +131,8 @@ class LoadGenerator:
         return None
 
     def _result(self) -> JSON:
-        count, latencies = self._schedule.requests, self._latencies
+        count = self._schedule.requests
+        latencies = self._latencies
         took_s = max(self._ended - self._began, self._schedule.duration_s)
         return {
             "count": count,

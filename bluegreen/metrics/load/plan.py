@@ -65,7 +65,8 @@ def plan_of(fields: Fields) -> LoadPlan:
     duration_s = fields.seconds("duration", 10, least=0.1, most=DURATION_MAX_S)
     if rate * duration_s > REQUESTS_MAX:
         fields.wrong(f"rate times duration is more than {REQUESTS_MAX} requests", "lower one of them", "rate")
-    service, revision = fields.text("service"), fields.text("revision")
+    service = fields.text("service")
+    revision = fields.text("revision")
     if service and not _SERVICE.fullmatch(service):
         fields.wrong("it is no name of a Service", "write the name of one of the rollout's Services", "service")
     if "service" in fields and "revision" in fields:

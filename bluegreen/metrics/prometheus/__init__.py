@@ -67,7 +67,8 @@ class Prometheus(HttpProvider):
         Raises `BackendError`, also where only some of the stores answered, and `PermanentBackendError`.
         """
         asked = parse_query("prometheus", query, self.read_query)
-        form, path = {"query": asked.query}, "query"
+        form = {"query": asked.query}
+        path = "query"
         if asked.range is not None:
             form |= _range_params(asked.range, time.time())
             path = "query_range"
@@ -165,7 +166,8 @@ def _parse_result(kind: Any, result: Any, reply: Reply) -> NoData | Reading:
         raise PermanentBackendError(f"the query gives {reply.place}'s type {said}", remedy="ask for numbers")
     if not isinstance(result, list):
         raise TypeError("a list of series is due")
-    values, labels = list[float](), list[JSON]()
+    values = list[float]()
+    labels = list[JSON]()
     for series in result:
         if "histogram" in series or "histograms" in series:
             raise PermanentBackendError(
@@ -178,7 +180,8 @@ def _parse_result(kind: Any, result: Any, reply: Reply) -> NoData | Reading:
 
 
 def _range_params(asked: _Range, now: float) -> dict[str, str]:
-    start, end = moment(asked.start, now), moment(asked.end, now)
+    start = moment(asked.start, now)
+    end = moment(asked.end, now)
     if start > end:
         raise PermanentBackendError("the range of the query ends before it starts", remedy="exchange start and end")
     return {"start": f"{start:.3f}", "end": f"{end:.3f}", "step": f"{duration(asked.step):.3f}"}

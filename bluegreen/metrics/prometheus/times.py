@@ -92,7 +92,8 @@ def _sum(words: Iterator[re.Match[str]], now: float, *, inside: bool = False) ->
             return total
         if word["sign"] not in ("+", "-"):
             raise ValueError("a sign is due")
-        other, minus = _term(next(words, None), words, now), word["sign"] == "-"
+        other = _term(next(words, None), words, now)
+        minus = word["sign"] == "-"
         if other.is_moment and (minus or total.is_moment):
             raise ValueError("points in time cannot be added")
         seconds = total.seconds - other.seconds if minus else total.seconds + other.seconds

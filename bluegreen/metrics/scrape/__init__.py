@@ -84,7 +84,8 @@ class Scrape:
     async def close(self) -> None:
         """Closes the connections."""
         if self._session is not None:
-            session, self._session = self._session, None
+            session = self._session
+            self._session = None
             await session.close()
 
     @staticmethod

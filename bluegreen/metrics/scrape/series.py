@@ -156,7 +156,8 @@ def histogram_quantile(quantile: float, buckets: Mapping[float, float]) -> float
     bounds = sorted(buckets)
     if len(bounds) < 2 or bounds[-1] != math.inf:
         return math.nan
-    counts, highest = list[float](), 0.0
+    counts = list[float]()
+    highest = 0.0
     for bound in bounds:
         highest = max(highest, buckets[bound])  # readings of several replicas need not be of one moment
         counts.append(highest)

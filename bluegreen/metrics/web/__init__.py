@@ -44,9 +44,12 @@ class Web(HttpProvider):
     @staticmethod
     def read_query(fields: Fields) -> tuple[HttpRequest, Access, str]:
         """The request, what goes with it, and the JSONPath of the value."""
-        url, method = fields.address("url"), fields.choice("method", "GET", METHODS)
-        body, timeout_s = _body(fields, method), fields.limit_s("timeoutSeconds", TIMEOUT_S)
-        path, access = _path(fields), Access.of(fields)
+        url = fields.address("url")
+        method = fields.choice("method", "GET", METHODS)
+        body = _body(fields, method)
+        timeout_s = fields.limit_s("timeoutSeconds", TIMEOUT_S)
+        path = _path(fields)
+        access = Access.of(fields)
         if "jsonBody" in fields and "Content-Type" not in access.headers:
             access = access.also("Content-Type", "application/json")
         fields.refuse_unknown()
@@ -56,7 +59,8 @@ class Web(HttpProvider):
 
 def _body(fields: Fields, method: str) -> bytes:
     """What is sent. An empty text is as good as none."""
-    text, structure = fields.any_text("body"), fields.json("jsonBody")
+    text = fields.any_text("body")
+    structure = fields.json("jsonBody")
     given = [key for key, one in (("body", text), ("jsonBody", structure)) if one is not None and one != ""]
     if structure is not None and not isinstance(structure, Mapping | list):
         fields.wrong("a mapping or a list is needed", "", "jsonBody")
@@ -68,7 +72,8 @@ def _body(fields: Fields, method: str) -> bytes:
 
 
 def _path(fields: Fields) -> str:
-    path, remedy = fields.json("jsonPath") or "", "write {$.data.ok}, for instance"
+    path = fields.json("jsonPath") or ""
+    remedy = "write {$.data.ok}, for instance"
     if not isinstance(path, str):
         fields.wrong("a text is needed", remedy, "jsonPath")
         return ""

@@ -122,7 +122,9 @@ def _queries(template: str) -> Iterator[str]:
 
 def _paths(bases: Sequence[str], words: str) -> list[str]:
     """Each of these paths, continued by these words."""
-    paths, at, deep = list(bases), 0, ""
+    paths = list(bases)
+    at = 0
+    deep = ""
     while at < len(words):
         step = _STEP.match(words, at)
         if step is None or (step["key"] and at and not deep and words[at] != "."):

@@ -258,7 +258,8 @@ def _logged() -> Generator[list[str]]:
         def emit(self, record: logging.LogRecord) -> None:
             lines.append(formatter.format(record))
 
-    keeping, root = Keeping(), logging.getLogger()
+    keeping = Keeping()
+    root = logging.getLogger()
     root.addHandler(keeping)
     try:
         yield lines

@@ -69,12 +69,14 @@ async def cancelled_everywhere(calls: Calls, begin: Begin, what: str) -> AsyncGe
     """
     await calls.done(await begin(), what)
     await asyncio.sleep(0.05)
-    before, count = Baseline.now(), 0
+    before = Baseline.now()
+    count = 0
     while True:
         number = 1
         while number <= AWAITS_MAX and await cancelled_at(await begin(), number, calls.limit_s, what):
             yield f"{what}, cancelled at await {number}"
-            number, count = number + 1, count + 1
+            number = number + 1
+            count = count + 1
         if number == 1 or count >= CANCELLED_MIN:
             break
     for seconds in MOMENTS_S:

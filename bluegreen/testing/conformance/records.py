@@ -221,7 +221,8 @@ async def _cancelled_saves_can_be_repeated(on: _RecordsHarness) -> None:
 
 
 async def _changes_are_noticed(on: _RecordsHarness) -> None:
-    writer, numbers = on.stage.another, iter(range(1, 1000))
+    writer = on.stage.another
+    numbers = iter(range(1, 1000))
     if writer is None:
         return  # an adapter need not tell of what it saved itself
     await on.save(0)

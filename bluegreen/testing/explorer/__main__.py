@@ -45,7 +45,8 @@ def main(arguments: list[str] | None = None) -> int:
 def search_all(options: argparse.Namespace) -> list[Explored]:
     """A search for each beginning, the last first: it is the smallest, and what it leaves over the others get."""
     all_found: list[Explored] = []
-    left, begins = options.states, [one for one in reversed(BEGINS) if options.begins in (one, "all")]
+    left = options.states
+    begins = [one for one in reversed(BEGINS) if options.begins in (one, "all")]
     for number, one in enumerate(begins):
         limit = left and -(-left // (len(begins) - number))
         scope = Scope(

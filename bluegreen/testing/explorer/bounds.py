@@ -44,7 +44,8 @@ class Check:
 
 def replace_analyses(rollout: Rollout) -> Rollout:
     """The rollout with a check in the place of each analysis: it is one measurement then, which may say anything."""
-    strategy, found = rollout.strategy, list(rollout.gates)
+    strategy = rollout.strategy
+    found = list(rollout.gates)
     if strategy.pre_promotion_analysis is not None:
         found.append(Check(PRE_ANALYSIS))
     if strategy.post_promotion_analysis is not None:

@@ -39,7 +39,9 @@ class RecordTable:
     """
 
     def __init__(self, scope: Scope) -> None:
-        rollout, strategy, policy = scope.rollout, scope.rollout.strategy, scope.rollout.policy
+        rollout = scope.rollout
+        strategy = scope.rollout.strategy
+        policy = scope.rollout.policy
         self._records: InternTable[Record | None] = InternTable()
         self._known: dict[Record, int] = {}
         self._older: dict[tuple[int, float], int] = {}

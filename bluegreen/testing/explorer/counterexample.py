@@ -94,7 +94,8 @@ class _ScriptWriter:
 
     def add(self, engines: tuple[int, ...], taken: StateTransition) -> None:
         """Adds a line for each thing that is done; `engines` are the engines' states before."""
-        values, who = self._space.engines.values, taken.who
+        values = self._space.engines.values
+        who = taken.who
         changed = [(values[old], values[new]) for old, new in zip(engines, taken.engines, strict=True)]
         others = [(self._names[at], *states) for at, states in enumerate(changed) if at != who]
         for name, before, after in others:

@@ -74,7 +74,8 @@ def _met(space: StateSpace, step: WorldTransition) -> Iterator[str]:
 
 
 def _could_break(decision: Decision, shown: tuple[object, ...]) -> Iterator[str]:
-    record, moved = decision.record, [one for one in decision.actions if isinstance(one, Point)]
+    record = decision.record
+    moved = [one for one in decision.actions if isinstance(one, Point)]
     yield JUDGED[7]
     if moved:
         yield JUDGED[0]

@@ -48,7 +48,8 @@ from bluegreen.testing.explorer.states import (
 )
 from bluegreen.testing.trace import Turn
 
-SEEN, EARLIER = "seen", "earlier"
+SEEN = "seen"
+EARLIER = "earlier"
 """The token that a look shows, and one that it does not."""
 
 

@@ -20,7 +20,8 @@ from bluegreen.testing.explorer.states import (
     WorldTransition,
 )
 
-GIVEN_UP, LATE = "", "{late}"
+GIVEN_UP = ""
+LATE = "{late}"
 """That an engine gives something up needs no line in a script: its next look says so. Later `{late}` is its name."""
 
 
@@ -34,7 +35,8 @@ class EngineTransitions:
 
     def steps(self, world_id: int, engine_id: int) -> tuple[WorldTransition, ...]:
         """All that this engine can do now. `{}` in a label stands for its name."""
-        world, engine = self._space.worlds.values[world_id], self._space.engines.values[engine_id]
+        world = self._space.worlds.values[world_id]
+        engine = self._space.engines.values[engine_id]
         return tuple(self._steps(world, engine))
 
     def _steps(self, world: WorldState, engine: EngineState) -> Iterator[WorldTransition]:
@@ -145,7 +147,8 @@ class EngineTransitions:
     def _landed(
         self, world: WorldState, engine: EngineState | int, action: PendingAction, words: str
     ) -> WorldTransition:
-        scope, part = self._scope, WORKLOADS if action.kind in ("ensure", "retire", "forget") else action.on + 1
+        scope = self._scope
+        part = WORKLOADS if action.kind in ("ensure", "retire", "forget") else action.on + 1
         after = self._applied(world, action)
         if after is None:
             return self._step(words, world, engine)
@@ -159,7 +162,8 @@ class EngineTransitions:
         """The world once it has accepted the action; None when it does not."""
         if action.kind in ("point", "preview", "prepare"):
             return self._applied_to_layer(world, action)
-        known, workloads = world.workloads[action.on], list(world.workloads)
+        known = world.workloads[action.on]
+        workloads = list(world.workloads)
         if action.kind == "ensure":
             if known is None and action.on != world.declared:
                 return None
@@ -180,7 +184,8 @@ class EngineTransitions:
         return self._space.rewritten(changed, self._layers + action.on)
 
     def _applied_to_layer(self, world: WorldState, action: PendingAction) -> WorldState | None:
-        layer, ours = world.layers[action.on], world.ours
+        layer = world.layers[action.on]
+        ours = world.ours
         if action.seen is not None and action.seen != layer._replace(converged=action.seen.converged):
             return None  # a token that is a hash of the content
         if action.kind == "prepare":

@@ -56,7 +56,8 @@ class EnvironmentTransitions:
         for number, replicas in enumerate(world.workloads):
             if replicas is None:
                 continue
-            name, (wanted, available) = self._names[number], replicas
+            name = self._names[number]
+            (wanted, available) = replicas
             if available < wanted:
                 after = _with_replicas(world, number, (wanted, available + 1))
                 yield self._step(f"pods of {name} become ready 1", world, after, WORKLOADS)
@@ -124,7 +125,8 @@ class EnvironmentTransitions:
         for number, replicas in enumerate(world.workloads):
             if replicas is None:
                 continue
-            name, edited = self._names[number], self._space.rewritten(world, first + number)
+            name = self._names[number]
+            edited = self._space.rewritten(world, first + number)
             edited = edited._replace(emptied=world.emptied & ~(1 << number))
             if replicas[0]:
                 after = _with_replicas(edited, number, (0, 0))

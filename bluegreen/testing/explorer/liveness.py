@@ -65,7 +65,8 @@ class LivenessCheck:
     def labels(self, number: int) -> list[str]:
         """The labels of the steps that one engine takes from this world, until they begin to repeat themselves."""
         state = (self._calm(number), self._space.engines.intern(self._space.idle))
-        labels, passed = list[str](), set[tuple[int, int]]()
+        labels = list[str]()
+        passed = set[tuple[int, int]]()
         while state not in passed and (step := self._next(*state)) is not None:
             passed.add(state)
             labels.append(step.label)

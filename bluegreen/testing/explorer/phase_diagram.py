@@ -12,7 +12,8 @@ from bluegreen.testing.explorer.bounds import FAULTS, Scope
 from bluegreen.testing.explorer.coverage import PHASES, PhaseChange
 from bluegreen.testing.explorer.search import Search
 
-BEGIN, END = "<!-- the phase diagram, generated: begin -->", "<!-- the phase diagram, generated: end -->"
+BEGIN = "<!-- the phase diagram, generated: begin -->"
+END = "<!-- the phase diagram, generated: end -->"
 SCENES: Final[Mapping[str, tuple[Mapping[str, Any], Mapping[str, Any]]]] = {
     "nothing there yet": ({}, {"templates": (), "commands": ("abort",)}),
     "aborted and retried": ({}, {"commands": ("abort", "retry")}),

@@ -34,7 +34,8 @@ class InvariantChecker:
 
     def check_decision(self, turn: Turn) -> str:
         """The first invariant that the decision breaks by its own look; empty when it breaks none."""
-        truth, landed = truth_as_observed(turn), list[Landed]()
+        truth = truth_as_observed(turn)
+        landed = list[Landed]()
         for action in turn.decision.actions:
             if isinstance(action, Point | Retire | Forget):
                 landed.append(Landed(len(landed), 0.0, turn, action, truth, truth))
@@ -83,7 +84,8 @@ def truth_as_observed(turn: Turn) -> Truth:
 def _known_otherwise(found: Broken, facts: Facts) -> bool:
     """One turn does not show how long a layer has been waiting, nor what was stable earlier: the record tells of it."""
     turn = facts.turns[0]
-    record, sentence = turn.look.record, found.sentence
+    record = turn.look.record
+    sentence = found.sentence
     if record is None:
         return False
     if "it was not stable before" in sentence:
@@ -100,7 +102,8 @@ def check_landing(
 ) -> str:
     """What is broken by this action, accepted by the world as it is just before; empty when nothing is."""
     if action.kind == "point" and world.layers[action.on].active != action.revision:  # else it only ends another write
-        work, name = world.workloads[action.revision], names[action.revision]
+        work = world.workloads[action.revision]
+        name = names[action.revision]
         if world.emptied >> action.revision & 1 and not (work and work[0]):
             return f"invariant 3: an engine pointed layer {layers[action.on]} at {name}, which was scaled down"
         if now is not None and action.attempt not in (0, now.attempt) and now.stable != name:

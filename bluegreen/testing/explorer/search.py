@@ -71,7 +71,10 @@ class Search:
         `progress` is told every so many seconds how far it is.
         """
         began = told_at = time.monotonic()
-        depth, level_ends, done, graph = 0, 1, 0, self._graph
+        depth = 0
+        level_ends = 1
+        done = 0
+        graph = self._graph
         ends_s = math.inf if seconds is None else seconds
         collecting = gc.isenabled()
         gc.disable()  # nothing that is kept here forms a cycle, and there are millions of it
@@ -80,7 +83,8 @@ class Search:
                 self._add(graph.first(), -1)
                 while done < len(self._states) and not graph.harm:
                     if done == level_ends:
-                        depth, level_ends = depth + 1, len(self._states)
+                        depth = depth + 1
+                        level_ends = len(self._states)
                     self._expand(done)
                     done += 1
                     if done & 255:

@@ -115,7 +115,8 @@ class StateSpace:
 
     def changed(self, before: WorldState, after: WorldState, part: int, rewritten: int = 0) -> int:
         """The number of the change that others notice: this part is another now."""
-        old, new = self.part(before, part), self.part(after, part)
+        old = self.part(before, part)
+        new = self.part(after, part)
         if old == new and not rewritten:
             return 0
         return self.changes.intern(Change(part, old, new, rewritten))
@@ -142,7 +143,8 @@ class StateSpace:
 
     def lagging(self, engine: EngineState, number: int) -> list[EngineState]:
         """What may become of the engine's cache by this change: it stays as it is, or catches up until just before."""
-        cache, change = engine.cache, self.changes.values[number]
+        cache = engine.cache
+        change = self.changes.values[number]
         if cache is None or change is None:
             return [engine]
         if change.decided:

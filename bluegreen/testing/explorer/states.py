@@ -10,15 +10,19 @@ from typing import Generic, NamedTuple, TypeAlias, TypeVar
 
 T = TypeVar("T")
 
-NO_REVISION, ALL_REVISIONS, NO_SLOT = -1, -2, -3
+NO_REVISION = -1
+ALL_REVISIONS = -2
+NO_SLOT = -3
 """What a slot may show besides the number of a revision."""
 NOT_NEEDED = -1
 """A layer that needs no preparing; else the bits of the revisions that it is prepared for."""
-FRESH, STALE = 1, 2
+FRESH = 1
+STALE = 2
 """Bits of what is outstanding on an object: writes on its present token, and writes on earlier ones."""
 WORKLOADS = 0
 """The first part of a look; the layers follow."""
-RUNNING, CANCELLED = 0, -1
+RUNNING = 0
+CANCELLED = -1
 """How a measurement or hook stands; from 1 on it is the number of its answer."""
 
 ReplicaCounts: TypeAlias = tuple[int, int] | None
@@ -123,7 +127,8 @@ class Change(NamedTuple):
     decided: bool = False
 
 
-RECORD, TIME = -1, -2
+RECORD = -1
+TIME = -2
 
 
 class WorldTransition(NamedTuple):

@@ -20,9 +20,11 @@ from bluegreen.testing.explorer.liveness import LivenessCheck
 from bluegreen.testing.explorer.state_tables import StateSpace
 from bluegreen.testing.explorer.states import InternTable, WorldState, WorldTransition
 
-WORLD_SHIFT, GROUP_SHIFT = 40, 16
+WORLD_SHIFT = 40
+GROUP_SHIFT = 16
 """A state is three numbers in one: the world's, that of the engines' states, and, lowest, the budget's."""
-GROUP_MASK, BUDGET_MASK = (1 << WORLD_SHIFT - GROUP_SHIFT) - 1, (1 << GROUP_SHIFT) - 1
+GROUP_MASK = (1 << WORLD_SHIFT - GROUP_SHIFT) - 1
+BUDGET_MASK = (1 << GROUP_SHIFT) - 1
 
 
 @frozen
@@ -82,7 +84,9 @@ class StateGraph:
         return found
 
     def _of_environment(self, state: int) -> list[int]:
-        world, group, budget = state >> WORLD_SHIFT, state >> GROUP_SHIFT & GROUP_MASK, state & BUDGET_MASK
+        world = state >> WORLD_SHIFT
+        group = state >> GROUP_SHIFT & GROUP_MASK
+        budget = state & BUDGET_MASK
         found: list[int] = []
         for _, after, _, change, cost, _ in self._by_world.get(world) or self._expand_world(world):
             left = self._pay(budget, cost) if cost else budget
@@ -93,8 +97,11 @@ class StateGraph:
         return found
 
     def _of_engines(self, state: int, found: list[int]) -> None:
-        world, group, budget = state >> WORLD_SHIFT, state >> GROUP_SHIFT & GROUP_MASK, state & BUDGET_MASK
-        engines, twin = self.groups.values[group], -1
+        world = state >> WORLD_SHIFT
+        group = state >> GROUP_SHIFT & GROUP_MASK
+        budget = state & BUDGET_MASK
+        engines = self.groups.values[group]
+        twin = -1
         for place, engine in enumerate(engines):
             if engine == twin:
                 continue  # another engine in the same place
@@ -106,7 +113,8 @@ class StateGraph:
                 if left < 0:
                     continue
                 self.harm = self.harm or harm
-                base, key = after << WORLD_SHIFT | left, (group, place, own, change)
+                base = after << WORLD_SHIFT | left
+                key = (group, place, own, change)
                 for group_after in self._joined.get(key) or self._joined_group(key):
                     found.append(base | group_after << GROUP_SHIFT)
 

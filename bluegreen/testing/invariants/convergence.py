@@ -62,7 +62,8 @@ def _keeps_the_aborted(before: Record | None, moment: Moment) -> Iterator[Broken
 
 def _can_go_home(turn: Turn, home: RevisionId) -> Iterator[tuple[str, RouterState]]:
     """The layers that show something else than they should, could go there at once by rule 1, and were left alone."""
-    record, wanted = turn.decision.record, max(turn.look.rollout.replicas, 1)
+    record = turn.decision.record
+    wanted = max(turn.look.rollout.replicas, 1)
     if not none_cached(turn) or scale_down_pending(record, home) or available(turn, home) < BACK_AT_ONCE * wanted:
         return
     moved = {one.layer for one in traffic_writes(turn) if one.revision == home}
@@ -74,7 +75,8 @@ def _can_go_home(turn: Turn, home: RevisionId) -> Iterator[tuple[str, RouterStat
 
 
 def _says_too_little(turn: Turn, home: RevisionId) -> Iterator[Broken]:
-    record, seen = turn.decision.record, turn.look.snapshot.workloads
+    record = turn.decision.record
+    seen = turn.look.snapshot.workloads
     superseded = record.request is not None or (isinstance(seen, Observed) and seen.value.template != record.current)
     message = record.phase.message
     held = [
@@ -94,7 +96,8 @@ def _says_too_little(turn: Turn, home: RevisionId) -> Iterator[Broken]:
 def all_layers_agree(facts: Facts) -> Iterator[Broken]:
     """Healthy is said only of layers seen to agree; whoever strays is brought back; in the end all agree."""
     for turn in facts.turns:
-        before, record = turn.look.record, turn.decision.record
+        before = turn.look.record
+        record = turn.decision.record
         if not isinstance(record.phase, Healthy) or record.stable is None:
             continue
         if before is None or not isinstance(before.phase, Healthy) or before.phase.revision != record.phase.revision:
@@ -148,7 +151,8 @@ def it_finishes(facts: Facts) -> Iterator[Broken]:
 
 def _not_at_rest(turn: Turn, truth: Truth, record: Record) -> str:
     """Why this is no end; empty when it is one."""
-    replicas, phase = turn.look.rollout.replicas, record.phase
+    replicas = turn.look.rollout.replicas
+    phase = record.phase
     frozen = isinstance(phase, Degraded) and phase.reason is Reason.FROZEN  # as declared: it stops where it is
     for name, layer in () if frozen else truth.layers.items():
         if not (isinstance(layer.active, str) and truth.available(layer.active)) and truth.available(record.stable):

@@ -24,7 +24,8 @@ def deciding_again_is_the_same(facts: Facts) -> Iterator[Broken]:
     """
     settled: Turn | None = None
     for turn in facts.turns:
-        look, decision = turn.look, turn.decision
+        look = turn.look
+        decision = turn.decision
         if decision.wake_at is not None and decision.wake_at < look.at:
             yield Broken(turn.number, f"{turn.who} asks to be woken in the past, at {decision.wake_at}")
         at_rest = not decision.actions and same_record(look.record, decision.record)
@@ -42,7 +43,8 @@ def deciding_again_is_the_same(facts: Facts) -> Iterator[Broken]:
 
 def _as_before(earlier: Turn, turn: Turn) -> bool:
     """Nothing is different from the earlier turn but that time has passed: what was found of it holds for this one."""
-    before, now = earlier.look.snapshot, turn.look.snapshot
+    before = earlier.look.snapshot
+    now = turn.look.snapshot
     return (
         turn.look.record is earlier.look.record
         and turn.look.rollout is earlier.look.rollout
@@ -60,7 +62,8 @@ def _undated(seen: Observed[Any] | Unobserved) -> object:
 def _stays(turn: Turn) -> Iterator[Broken]:
     """Time alone changes nothing before `wake_at`: neither half way there nor just before. But gates that must hold may
     close at any moment, which only they know."""
-    look, wake_at = turn.look, turn.decision.wake_at
+    look = turn.look
+    wake_at = turn.decision.wake_at
     if any(getattr(gate, "must_hold", False) for gate in look.rollout.gates):
         return
     until = wake_at if wake_at is not None else look.at + LONG

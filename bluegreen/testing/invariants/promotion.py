@@ -22,8 +22,10 @@ def every_gate_said_yes(facts: Facts) -> Iterator[Broken]:
         action = landed.action
         if not isinstance(action, Point) or not is_active_point(action):
             continue
-        turn, revision = landed.turn, action.revision
-        record, state = turn.decision.record, turn.layers.get(action.layer)
+        turn = landed.turn
+        revision = action.revision
+        record = turn.decision.record
+        state = turn.layers.get(action.layer)
         if (
             isinstance(revision, Nothing)
             or revision == record.stable
@@ -58,7 +60,9 @@ def _unanswered(rollout: Rollout, record: Record, revision: RevisionId | Nothing
 
 def _said_yes_for_nothing(turn: Turn) -> Iterator[Broken]:
     """Every yes that this turn took down is the gate's own, on what was approved and measured in this attempt."""
-    before, record, rollout = turn.look.record, turn.decision.record, turn.look.rollout
+    before = turn.look.record
+    record = turn.decision.record
+    rollout = turn.look.rollout
     if record is before or not any(one.answer == "yes" for one in record.gates):
         return
     known = {(one.gate, one.attempt) for one in before.gates if one.answer == "yes"} if before else set()
@@ -66,7 +70,8 @@ def _said_yes_for_nothing(turn: Turn) -> Iterator[Broken]:
     for memory in record.gates:
         if memory.answer != "yes" or (memory.gate, memory.attempt) in known or memory.gate not in gates:
             continue
-        gate, mine = gates[memory.gate], (memory.revision, memory.attempt)
+        gate = gates[memory.gate]
+        mine = (memory.revision, memory.attempt)
         approvals = [one for one in record.approvals if (one.gate, one.revision, one.attempt) == (gate.name, *mine)]
         outcomes = tuple(one for one in record.outcomes if (one.key.revision, one.key.attempt) == mine)
         release = Release(
@@ -88,7 +93,8 @@ def _said_yes_for_nothing(turn: Turn) -> Iterator[Broken]:
 
 
 def _made_stable(turn: Turn) -> Iterator[Broken]:
-    before, after = turn.look.record, turn.decision.record
+    before = turn.look.record
+    after = turn.decision.record
     if before is None or after.stable in (before.stable, None) or not isinstance(after.phase, Healthy):
         return
     revision = after.phase.revision
@@ -100,12 +106,14 @@ def _waived(facts: Facts) -> Iterator[Broken]:
     """A first deployment has nothing to fall back on; the fast track is for what was stable and never taken back."""
     proven: set[RevisionId] = set()
     for turn in facts.turns:
-        before, record = turn.look.record, turn.decision.record
+        before = turn.look.record
+        record = turn.decision.record
         if has_failed(record) and record.phase.revision is not None:
             proven.discard(record.phase.revision)
         if isinstance(record.phase, Healthy):
             proven.add(record.phase.revision)
-        waiver, known = record.waived(), before.waived() if before else None
+        waiver = record.waived()
+        known = before.waived() if before else None
         if waiver is None or (known and (known.attempt, known.why) == (waiver.attempt, waiver.why)):
             continue
         what = f"{turn.who} asks no gate about {waiver.revision} in attempt {waiver.attempt} ({waiver.why})"

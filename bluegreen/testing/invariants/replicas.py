@@ -27,7 +27,8 @@ def what_is_needed_keeps_running(facts: Facts) -> Iterator[Broken]:
     """Every accepted scale-down, by its look and by the truth; what was lost to others is restored."""
     emptied: dict[RevisionId, int] = {}  # by us: revision -> the moment
     for landed in facts.landed:
-        action, truth = landed.action, landed.after
+        action = landed.action
+        truth = landed.after
         if isinstance(action, Retire | Forget):
             yield from _scaled_down(facts, landed)
             emptied[action.revision] = landed.number
@@ -44,7 +45,8 @@ def what_is_needed_keeps_running(facts: Facts) -> Iterator[Broken]:
 
 def _scaled_down(facts: Facts, landed: Landed) -> Iterator[Broken]:
     assert isinstance(landed.action, Retire | Forget)  # asked for nothing else
-    turn, revision = landed.turn, landed.action.revision
+    turn = landed.turn
+    revision = landed.action.revision
     wanted = turn.look.rollout.replicas
     if isinstance(landed.action, Retire) and landed.action.replicas >= wanted:
         return  # only what was too much
@@ -102,7 +104,8 @@ def _too_early(facts: Facts, landed: Landed) -> Iterator[Broken]:
 
 
 def _not_restored(turn: Turn) -> Iterator[Broken]:
-    record, revisions = turn.decision.record, turn.revisions
+    record = turn.decision.record
+    revisions = turn.revisions
     if revisions is None or not record.adopted or not none_cached(turn):
         return
     wanted = turn.look.rollout.replicas

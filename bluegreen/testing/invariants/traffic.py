@@ -31,8 +31,10 @@ def only_the_available_gets_traffic(facts: Facts) -> Iterator[Broken]:
         action = landed.action
         if not isinstance(action, Point) or not is_active_point(action):
             continue
-        turn, revision = landed.turn, action.revision
-        state, what = turn.layers.get(action.layer), f"{turn.who} pointed layer {action.layer} at {revision}"
+        turn = landed.turn
+        revision = action.revision
+        state = turn.layers.get(action.layer)
+        what = f"{turn.who} pointed layer {action.layer} at {revision}"
         fence = state is not None and state.active == revision
         if state is None or (turn.revisions is None and not fence):
             unseen = f"layer {action.layer}" if state is None else "the workloads"
@@ -43,7 +45,8 @@ def only_the_available_gets_traffic(facts: Facts) -> Iterator[Broken]:
 
 def _too_little(facts: Facts, turn: Turn, state: RouterState, action: Point) -> str:
     """Why the revision is not available enough for this write; empty when it is."""
-    revision, wanted = action.revision, turn.look.rollout.replicas
+    revision = action.revision
+    wanted = turn.look.rollout.replicas
     there = available(turn, revision)
     seen = f"of which it had seen {there} of {wanted} replicas available"
     if there < 1:
@@ -62,7 +65,8 @@ def _off_for_s(facts: Facts, turn: Turn, layer: str, revision: RevisionId) -> fl
     """Seconds since the revision has had to have this layer back: by the world's clock or the engine's own."""
     first = turn
     for earlier in reversed([one for one in facts.turns if one.number < turn.number]):
-        record, state = earlier.decision.record, earlier.layers.get(layer)
+        record = earlier.decision.record
+        state = earlier.layers.get(layer)
         if record.stable != revision or isinstance(record.phase, Promoting):
             break
         if state is not None and state.active == revision and state.converged:

@@ -100,7 +100,9 @@ class CallScheduler:
         self.pending: list[PendingCall] = []
         self.stepped = stepped
         self.stall_before = ""
-        self._who, self._transcript, self._proxy = who, transcript, proxy
+        self._who = who
+        self._transcript = transcript
+        self._proxy = proxy
         proxy.scheduler = self.call
 
     async def call(self, name: str, do: Do) -> Any:
@@ -111,7 +113,8 @@ class CallScheduler:
         words = self._transcript.translate(_call_text(name, action))
         if self.stall_before and self.stall_before in name:
             self._note(f"stalls before it can {words}")
-            self.stepped, self.stall_before = True, ""
+            self.stepped = True
+            self.stall_before = ""
         if not self.stepped or name.startswith(("hooks poll", "hooks cancel")):
             return await do()
         if name.endswith(" changed"):  # it notices nothing by itself
@@ -150,12 +153,14 @@ class CallScheduler:
     async def time_out(self) -> None:
         """The engine stops waiting for its writes; they may land later."""
         for one in [one for one in self.pending if one.awaited and one.action is not None]:
-            one.unanswered, one.awaited = True, False
+            one.unanswered = True
+            one.awaited = False
             one.permit.set()
         await settle()
 
     async def release(self) -> None:
         """Makes the calls that wait, in the order in which they came; from now on none waits."""
-        self.stepped, self.stall_before = False, ""
+        self.stepped = False
+        self.stall_before = ""
         while self.pending:
             await self.permit(self.pending[0])

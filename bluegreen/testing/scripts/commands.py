@@ -42,7 +42,8 @@ async def _undo(run: ScriptRuntime, build: str = "") -> None:
     """A person applies what was declared before, or an earlier build that still exists."""
 
     async def undone() -> None:
-        record, now = run.world.record, run.world.stored.rollout or run.rollout
+        record = run.world.record
+        now = run.world.stored.rollout or run.rollout
         if record is None:
             raise IllegalCommand("nothing is recorded yet")
         seen = await run.backend().workloads.observe(now)
@@ -86,7 +87,8 @@ def _start_up(run: ScriptRuntime, build: str, duration: float = NEVER) -> None:
 
 def _pods_ready(run: ScriptRuntime, build: str, count: int | None = None) -> None:
     """Some pods of a build, or all, are ready now."""
-    pods, now_s = run.pods(build), run.world.time()
+    pods = run.pods(build)
+    now_s = run.world.time()
     waiting = [one for one in pods.replicas if not one.ready(now_s)]
     for one in waiting[:count]:
         one.ready_at = now_s

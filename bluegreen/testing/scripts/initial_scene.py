@@ -63,7 +63,8 @@ def scene(script: Script) -> Scene:
 
 
 def _set(made: Scene, setting: ScriptSetting, script: Script) -> Scene:
-    rollout, value = made.rollout, setting.value
+    rollout = made.rollout
+    value = setting.value
     match setting.key:
         case "file":
             return evolve(made, rollout=load_path(script.path.parent / value))

@@ -44,14 +44,16 @@ class Transcript(Trace):
 
     def begin_at(self, seconds: float) -> None:
         """Prints changes from this moment of the world's clock on, which is 0:00 in the script."""
-        self._base_s, self._known = seconds, {}
+        self._base_s = seconds
+        self._known = {}
         self._changes()
         self._lines.clear()
 
     def take(self) -> list[str]:
         """The lines since the last time."""
         self.update()
-        lines, self._lines = self._lines, []
+        lines = self._lines
+        self._lines = []
         return lines
 
     def write(self, words: str) -> None:
@@ -120,7 +122,9 @@ class Transcript(Trace):
     # The world.
 
     def _changes(self) -> list[str]:
-        record, world, lines = self.world.record, self.world, list[str]()
+        record = self.world.record
+        world = self.world
+        lines = list[str]()
         self._measurements(record, lines)
         self._gates(record, lines)
         if self._new("phase", phase := _phase_text(record.phase if record else None)):

@@ -50,7 +50,8 @@ class EngineProcess:
         self._trace = trace
         self._killed = False
         self._action: Action | None = None
-        backend, clock = with_faults(backend, self.proxy), simulated_clock(clock_s, trace.begins_at or START)
+        backend = with_faults(backend, self.proxy)
+        clock = simulated_clock(clock_s, trace.begins_at or START)
         observer = trace.observer(who)
         self.proxy.current_action = lambda: self._action
         self.proxy.on_late_action = lambda action: observer(Acted(action))

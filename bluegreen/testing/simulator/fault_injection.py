@@ -105,7 +105,8 @@ class FaultInjector:
             case Lose():
                 process.proxy.lost_replies.append((one.call, one.times))
             case StaleLooks():
-                process.looker.stale_looks, process.looker.age = one.looks, one.age
+                process.looker.stale_looks = one.looks
+                process.looker.age = one.age
                 self._harness.trace.note(f"sees what was so {one.age} looks ago, {one.looks} times", one.who)
             case RepeatedOutcomes():
                 process.looker.repeats = one.looks
@@ -125,7 +126,8 @@ class FaultInjector:
         return revision if revision in self._harness.world.revisions else None
 
     def _inject_into_pods(self, revision: RevisionId, one: PodsFail | ScaleElsewhere | DeleteElsewhere) -> None:
-        world, outsider = self._harness.world, self._harness.outsider
+        world = self._harness.world
+        outsider = self._harness.outsider
         match one:
             case PodsFail(_, build, count, for_s):
                 if world.revisions[revision].ready_after_s < NEVER:  # a bad build does not get better by failing
@@ -137,7 +139,8 @@ class FaultInjector:
                 outsider(f"deletes {build}", lambda: world.delete_elsewhere(revision))
 
     def _inject_into_layer(self, one: Slow | PointElsewhere) -> None:
-        harness, world = self._harness, self._harness.world
+        harness = self._harness
+        world = self._harness.world
         names = list(world.layers)
         layer = one.layer if one.layer in names else {"first": names[0], "last": names[-1]}.get(one.layer)
         if layer is None:

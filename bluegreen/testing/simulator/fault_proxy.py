@@ -92,7 +92,8 @@ class FaultProxy:
         for stall in [one for one in self.stalls if one[0] in name][:1]:
             self.stalls.remove(stall)
             self.note(f"stalls before {name} for {stall[1]:g} s")
-            action, stalled = self.current_action(), asyncio.create_task(self._released_after(stall[1]))
+            action = self.current_action()
+            stalled = asyncio.create_task(self._released_after(stall[1]))
             try:
                 await asyncio.shield(stalled)
             except asyncio.CancelledError:
@@ -165,7 +166,9 @@ class PortProxy:
     """Any port, with its methods behind the proxy; what is no method, such as a router's name, is the port's own."""
 
     def __init__(self, port: Any, proxy: FaultProxy, name: str) -> None:
-        self.port, self._proxy, self._name = port, proxy, name
+        self.port = port
+        self._proxy = proxy
+        self._name = name
 
     def __getattr__(self, name: str) -> Any:
         found = getattr(self.port, name)

@@ -144,7 +144,8 @@ def _with(result: JSON, path: Path, value: JSON) -> JSON:
     """The result with this value at this place."""
     if not path:
         return value
-    first, rest = path[0], path[1:]
+    first = path[0]
+    rest = path[1:]
     if isinstance(first, int):
         items = list(result) if isinstance(result, list) else []
         items += [None] * (first + 1 - len(items))
@@ -159,7 +160,8 @@ def _between(good: JSON, bad: JSON, share: float) -> JSON:
         return {key: _between(good[key], bad[key], share) for key in good}
     if isinstance(good, list) and isinstance(bad, list) and len(good) == len(bad):
         return [_between(one, other, share) for one, other in zip(good, bad, strict=True)]
-    low, high = _number(good), _number(bad)
+    low = _number(good)
+    high = _number(bad)
     if low is not None and high is not None:
         return low + (high - low) * share
     return good if share < 0.5 else bad

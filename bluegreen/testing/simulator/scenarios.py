@@ -88,7 +88,8 @@ def _random(it: ScenarioDraft) -> ScenarioDraft:
     it = SCENARIOS[kind][1](it, float(random.choice([1, 10, 30, 120, 600])))
     calls = ["point", "prepare", "observe", "save", "ensure", "retire"]
     for _ in range(random.randint(0, 4)):
-        at_s, call = it.moment_s(), random.choice(calls)
+        at_s = it.moment_s()
+        call = random.choice(calls)
         happenings: list[Happening] = [
             Crash(at_s, before=call),
             Crash(at_s, after=call),

@@ -75,7 +75,8 @@ class SimulatedProviders:
         """When each build that was to turn bad had done so: its metrics were as bad as can be, or its replicas died."""
         found = dict[RevisionId, float]()
         for revision, build in self.like.builds.items():
-            available_s, live_s = self._available_at.get(revision, NEVER), self._live_at.get(revision, NEVER)
+            available_s = self._available_at.get(revision, NEVER)
+            live_s = self._live_at.get(revision, NEVER)
             before_s = build.metrics.bad_from_s
             after_s = build.live_metrics.bad_from_s if build.live_metrics else None
             since = [available_s + build.dies_after_s]
@@ -94,7 +95,8 @@ class SimulatedProviders:
         metric = next(one for one in self.rollout.strategy.metrics if one.name == query["metric"])
         await asyncio.sleep(self.like.measures.get(metric.name, self.like.measure_s))
         samples = self.like.samples.get(metric.name) or sample_results_of(metric)
-        record, revision = self.world.record, query.get("revision")
+        record = self.world.record
+        revision = query.get("revision")
         is_stable = metric.both and record is not None and revision == record.stable
         set_result = self.metric_results.get(metric.name, _NOT_SET)
         if set_result is not _NOT_SET and not isinstance(set_result, Silence) and not is_stable:

@@ -50,7 +50,8 @@ def simulate(
 
 def long_enough_s(rollout: Rollout) -> float:
     """Seconds in which any release of this rollout has an end when nothing goes wrong: its deadlines and delays."""
-    strategy, policy = rollout.strategy, rollout.policy
+    strategy = rollout.strategy
+    policy = rollout.policy
     measuring_s = sum(_analysis_s(one) for one in strategy.analyses)
     deadlines_s = rollout.progress_deadline_seconds + policy.layer_deadline_seconds * (1 + len(policy.routers))
     hooks_s = sum(one.deadline_seconds for one in policy.hooks)
@@ -71,7 +72,9 @@ class _Simulation:
     """One simulation; lives as long as its loop."""
 
     def __init__(self, rollout: Rollout, like: SimulatedWorld, faults: Faults) -> None:
-        self.rollout, self.like, self.faults = rollout, like, faults
+        self.rollout = rollout
+        self.like = like
+        self.faults = faults
         world = World(rollout)
         self.providers = SimulatedProviders(rollout, like, world)
         trace = Trace(world, begins_at=like.begins_at)
@@ -84,7 +87,8 @@ class _Simulation:
             world.set_gives_up_after(revision, build.gives_up_after_s)
         for name, behaviour in like.layers.items():
             layer = world.layers[name]
-            layer.converge_after_s, layer.drains_after_s = behaviour.converge_after_s, behaviour.drains_after_s
+            layer.converge_after_s = behaviour.converge_after_s
+            layer.drains_after_s = behaviour.drains_after_s
             layer.probed = behaviour.probed
 
     async def run(self, for_s: float | None) -> Trace:
@@ -144,7 +148,8 @@ class _Approver:
 
     def on_record(self, record: Record | None) -> None:
         """Has to be called whenever the record may be another one."""
-        before, self._waits = self._waits, _waiting_gate(record)
+        before = self._waits
+        self._waits = _waiting_gate(record)
         if self._waits is not None and self._waits != before and self.after_s is not None:
             task = asyncio.get_running_loop().create_task(self._approve(self._waits, self.after_s))
             self._tasks.add(task)

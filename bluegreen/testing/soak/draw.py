@@ -55,7 +55,8 @@ def draw_scenario(seed: int) -> SoakScenario:
     """The scenario of this seed: a rollout with any of the fields that decide, a world, and up to a dozen faults."""
     rng = Random(seed)
     rollout = _rollout(rng)
-    world, faults = _world(rng, rollout), _faults(rng, rollout)
+    world = _world(rng, rollout)
+    faults = _faults(rng, rollout)
     return SoakScenario(rollout, world, faults, _once_in(rng, 3), rng.choice(POLLS_S))
 
 
@@ -75,7 +76,8 @@ def _seconds(rng: Random, most_s: int) -> float:
 
 
 def _rollout(rng: Random) -> Rollout:
-    strategy, own = _fields(rng, space.BLUE_GREEN), _fields(rng, space.ROLLOUT)
+    strategy = _fields(rng, space.BLUE_GREEN)
+    own = _fields(rng, space.ROLLOUT)
     for name in ("pre_promotion_analysis", "post_promotion_analysis"):
         strategy[name] = _analysis(rng) if _once_in(rng, 3) else None
     own["revision_history_limit"] = max(own["revision_history_limit"], strategy["scale_down_delay_revision_limit"] or 0)
@@ -83,7 +85,8 @@ def _rollout(rng: Random) -> Rollout:
 
 
 def _policy(rng: Random) -> RolloutPolicy:
-    points, run = rng.sample(list(HookPoint), rng.choice((0, 0, 0, 1, 2))), {"argv": ["migrate"]}
+    points = rng.sample(list(HookPoint), rng.choice((0, 0, 0, 1, 2)))
+    run = {"argv": ["migrate"]}
     hooks = tuple(Hook("migrate", one, "command", run, **_fields(rng, space.hook(one))) for one in points)
     return RolloutPolicy(LAYERS[: rng.choice((1, 2, 2, 3))], hooks=hooks, **_fields(rng, space.POLICY))
 
@@ -103,10 +106,12 @@ def _analysis(rng: Random) -> Analysis:
 def _metric(rng: Random, name: str) -> Metric:
     count = rng.choice((None, 1, 2, 3, 5))
     streak = rng.choice((0, 0, 0, min(count or 1, 2)))
-    both, comparison = _once_in(rng, 3), None
+    both = _once_in(rng, 3)
+    comparison = None
     success, failure = rng.choice(_OF_BOTH if both else _OF_ONE)
     if both and _once_in(rng, 2):
-        success, failure = "", ""
+        success = ""
+        failure = ""
         comparison = Comparison(rng.choice(tuple(Direction)), rng.choice((0.25, 0.0)), rng.choice((0.98, 0.5)))
     return Metric(
         name,
@@ -125,7 +130,8 @@ def _metric(rng: Random, name: str) -> Metric:
 
 
 def _world(rng: Random, rollout: Rollout) -> SimulatedWorld:
-    at_s, releases = 0.0, list[ScheduledRelease]()
+    at_s = 0.0
+    releases = list[ScheduledRelease]()
     for name in ("next", "later", "latest")[: rng.choice((1, 1, 2, 2, 3))]:
         releases.append(ScheduledRelease(_build(rng, name), round(at_s, 1)))
         at_s += rng.choice((0.0, 1.0, 5.0, 30.0, 120.0, 600.0)) + _seconds(rng, 30)
@@ -145,7 +151,8 @@ def _world(rng: Random, rollout: Rollout) -> SimulatedWorld:
 
 
 def _build(rng: Random, name: str) -> Build:
-    at_s, long_s = _seconds(rng, 60), 10 + _seconds(rng, 50)
+    at_s = _seconds(rng, 60)
+    long_s = 10 + _seconds(rng, 50)
     bad: tuple[dict[str, Any], ...] = (
         {"ready_after_s": NEVER},
         {"ready_after_s": NEVER, "gives_up_after_s": 1 + at_s},
@@ -162,7 +169,9 @@ def _build(rng: Random, name: str) -> Build:
 
 
 def _series(rng: Random) -> Series:
-    at_s, long_s, says = _seconds(rng, 60), 10 + _seconds(rng, 50), rng.choice((BAD, BAD, BAD, 0.5, *Silence))
+    at_s = _seconds(rng, 60)
+    long_s = 10 + _seconds(rng, 50)
+    says = rng.choice((BAD, BAD, BAD, 0.5, *Silence))
     return rng.choice(
         (steady(says), step(at_s, says), ramp(at_s, long_s), spike(at_s, long_s, says), flapping(2 * long_s, says))
     )
@@ -177,7 +186,8 @@ def _faults(rng: Random, rollout: Rollout) -> Faults:
         twins_clocks_s=(0.0, -0.5, 0.5),
     )
     names = rng.choice((_ALL_FAULTS, _ALL_FAULTS, _ENGINE_FAULTS, _WORLD_FAULTS, ("commands",)))
-    at_s, found = _seconds(rng, 20), list[Happening]()
+    at_s = _seconds(rng, 20)
+    found = list[Happening]()
     for _ in range(rng.choice((0, 1, 2, 4, 8, 12))):
         kind, fields = rng.choice(known[rng.choice(names)])
         found.append(kind(round(at_s, 1), **_fields(rng, fields)))

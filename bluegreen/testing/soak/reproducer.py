@@ -40,7 +40,8 @@ def _arguments(value: Any) -> list[str]:
     for one in attrs.fields(type(value)):
         if not one.init:
             continue
-        now, default = getattr(value, one.name), one.default
+        now = getattr(value, one.name)
+        default = one.default
         if isinstance(default, attrs.Factory):  # type: ignore[arg-type]  # a class as far as anybody can tell
             default = default.factory()
         if now == default:

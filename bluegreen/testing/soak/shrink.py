@@ -20,18 +20,22 @@ def shrink(scenario: SoakScenario, found: SoakFailure) -> tuple[SoakScenario, So
 
     Greedy: one thing is left out at a time, for as long as something can be.
     """
-    candidates, tries = _smaller(scenario), 0
+    candidates = _smaller(scenario)
+    tries = 0
     while (less := next(candidates, None)) is not None and tries < TRIES_MAX:
         tries += 1
         broken = play_and_check(less)[1]
         if broken is not None and broken.invariant == found.invariant:
-            scenario, found, candidates = less, broken, _smaller(less)
+            scenario = less
+            found = broken
+            candidates = _smaller(less)
     return scenario, found
 
 
 def _smaller(scenario: SoakScenario) -> Iterator[SoakScenario]:
     """Every scenario with one thing less in it."""
-    rollout, world = scenario.rollout, scenario.world
+    rollout = scenario.rollout
+    world = scenario.world
     happenings = scenario.faults.happenings
     for at in reversed(range(len(happenings))):
         yield evolve(scenario, faults=Faults(happenings[:at] + happenings[at + 1 :]))

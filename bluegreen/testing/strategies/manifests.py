@@ -23,7 +23,8 @@ from bluegreen.core.spec import (
 )
 from bluegreen.testing.strategies.rollouts import rollouts
 
-_ARGO, _OWN = "argoproj.io/v1alpha1", "bluegreen.dev/v1alpha1"
+_ARGO = "argoproj.io/v1alpha1"
+_OWN = "bluegreen.dev/v1alpha1"
 _EXTRAS = ("on_no_data", "min_samples", "timeout_seconds", "error_backoff_seconds", "error_total_seconds")
 _TIMES = ("interval_seconds", "initial_delay_seconds")
 

@@ -46,7 +46,9 @@ def _whole(
     policy: st.SearchStrategy[RolloutPolicy],
     pins: Pins,
 ) -> Rollout:
-    strategy, said, known = draw(blue_green), draw(policy), draw(own)
+    strategy = draw(blue_green)
+    said = draw(policy)
+    known = draw(own)
     if "services" not in pins and draw(st.booleans()):
         known["services"] = _services(strategy)
     _fit(known, strategy, pins)

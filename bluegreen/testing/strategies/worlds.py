@@ -43,7 +43,8 @@ def series(within_s: float = 60.0) -> st.SearchStrategy[Series]:
 
     Steps, ramps and spikes begin within so many seconds.
     """
-    at_s, long_s = seconds(within_s), seconds(max(within_s, 10.0), 10.0)
+    at_s = seconds(within_s)
+    long_s = seconds(max(within_s, 10.0), 10.0)
     says: st.SearchStrategy[Any] = first(BAD, 0.5, *Silence)
     return st.one_of(
         st.builds(steady, first(0.0, BAD, 0.5, *Silence)),
@@ -168,7 +169,8 @@ _ANY_HOUR = seconds(3600.0)
 def _build(
     name: str, bad: bool | None, index: int, kinds: Collection[str], within_s: float
 ) -> st.SearchStrategy[Build]:
-    good, ill = good_builds(name), bad_builds(name, kinds=kinds, within_s=within_s)
+    good = good_builds(name)
+    ill = bad_builds(name, kinds=kinds, within_s=within_s)
     if bad is False:
         return good
     return ill if bad and not index else good | ill

@@ -47,7 +47,8 @@ def downtime(moments: Sequence[Moment]) -> timedelta:
 
 def weakest(moments: Sequence[Moment]) -> int:
     """The fewest replicas that were available behind what a layer showed, from when it first served on."""
-    served, fewest = set[str](), list[int]()
+    served = set[str]()
+    fewest = list[int]()
     for moment in moments:
         truth = moment.truth
         for name in truth.layers:
@@ -65,7 +66,8 @@ def promotions(moments: Sequence[Moment]) -> list[Promotion]:
     """Every time that the record became Healthy with another revision, or in another attempt."""
     found: list[Promotion] = []
     for before, moment in pairwise(moments):
-        record, known = moment.truth.record, before.truth.record
+        record = moment.truth.record
+        known = before.truth.record
         if record is known or record is None or not isinstance(record.phase, Healthy):
             continue
         if known and isinstance(known.phase, Healthy) and known.attempt == record.attempt:

@@ -93,7 +93,8 @@ class Trace:
             if isinstance(moment.event, SnapshotTaken):
                 looks[moment.who] = moment.event
             elif isinstance(moment.event, Decided):
-                look, decision = looks[moment.who], moment.event.decision
+                look = looks[moment.who]
+                decision = moment.event.decision
                 found.append(Turn(moment.number, moment.at_s, moment.who, look, decision))
         return found
 
@@ -106,7 +107,8 @@ class Trace:
         for before, moment in zip(self.moments, self.moments[1:], strict=False):
             if not isinstance(moment.event, Acted):
                 continue
-            action, mine = moment.event.action, turns[moment.who]
+            action = moment.event.action
+            mine = turns[moment.who]
             began = bisect_left(mine, moment.number, key=lambda one: one.number)
             turn = next(one for one in reversed(mine[:began]) if action in one.decision.actions)
             found.append(Landed(moment.number, moment.at_s, turn, action, before.truth, moment.truth))

@@ -51,7 +51,8 @@ def timeline_rows(moments: Sequence[Moment], names: Mapping[RevisionId, str]) ->
     last: Row | None = None
     for moment in moments:
         at = timedelta(seconds=moment.at_s - moments[0].at_s)
-        row, state = _row(moment, at, names), _row(moment, at, names, noted=False)
+        row = _row(moment, at, names)
+        state = _row(moment, at, names, noted=False)
         if row.who or last is None or evolve(state, at=last.at) != last:
             yield row
         last = state
@@ -94,7 +95,8 @@ def with_names(text: str, names: Mapping[RevisionId, str]) -> str:
 
 
 def _row(moment: Moment, at: timedelta, names: Mapping[RevisionId, str], *, noted: bool = True) -> Row:
-    truth, record = moment.truth, moment.truth.record
+    truth = moment.truth
+    record = moment.truth.record
     note = moment.event if noted and isinstance(moment.event, str) and moment.who not in _SIMULATION else ""
     return Row(
         at=at,

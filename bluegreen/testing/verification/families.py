@@ -124,7 +124,9 @@ class SecondFamily(_Family):
         yield from self._dying()
 
     def _aborts(self) -> Iterator[Scenario]:
-        live_s, healthy_s, retired_s = self.live_s, self.good.healthy_at_s, self.good.retired_at_s
+        live_s = self.live_s
+        healthy_s = self.good.healthy_at_s
+        retired_s = self.good.retired_at_s
         moments = [("moving", live_s + 0.5)]
         if healthy_s is not None and healthy_s > live_s + 4:
             moments.append(("checked", (live_s + healthy_s) / 2))
@@ -138,9 +140,12 @@ class SecondFamily(_Family):
 
     def _aborts_with_faults(self) -> Iterator[Scenario]:
         """The same, when something else goes wrong just before. While it is checked, or as soon as it is live."""
-        live_s, healthy_s, assumed = self.live_s, self.good.healthy_at_s, self.assumptions
+        live_s = self.live_s
+        healthy_s = self.good.healthy_at_s
+        assumed = self.assumptions
         at_s = (live_s + healthy_s) / 2 if healthy_s is not None and healthy_s > live_s + 4 else live_s + 0.5
-        before_s, away = at_s - 0.1, f"out of reach for {span(assumed.away_s)} just before"
+        before_s = at_s - 0.1
+        away = f"out of reach for {span(assumed.away_s)} just before"
         faults: list[tuple[str, str, Happening]] = [
             (
                 f"{one.name}-away",
@@ -188,7 +193,8 @@ class SecondFamily(_Family):
         return began[0] + max(takes_s) + 1.0
 
     def _crashes(self) -> Iterator[Scenario]:
-        back_s, before_s = self.assumptions.restart_s, max(self.live_s - 1.5, 0.0)
+        back_s = self.assumptions.restart_s
+        before_s = max(self.live_s - 1.5, 0.0)
         crashes = [
             ("while-it-is-prepared", Crash(self.assumptions.ready_s / 2, back_after_s=back_s)),
             ("before-traffic-moves", Crash(before_s, before="point", back_after_s=back_s)),
@@ -202,7 +208,8 @@ class SecondFamily(_Family):
             yield Scenario(f"crash-{name}", story, self.build(), (crash,))
 
     def _out_of_reach(self) -> Iterator[Scenario]:
-        before_s, away_s = max(self.live_s - 1.5, 0.0), self.assumptions.away_s
+        before_s = max(self.live_s - 1.5, 0.0)
+        away_s = self.assumptions.away_s
         layers = [one.name for one in self.rollout.policy.routers]
         away = f"out of reach for {span(away_s)} when traffic moves"
         faults: list[tuple[str, str, Happening]] = [
@@ -223,8 +230,11 @@ class SecondFamily(_Family):
         """The build is bad when it is live, and something else goes wrong just when that shows."""
         if not self.rollout.strategy.post_promotion_analysis:
             return
-        assumed, layer = self.assumptions, self.rollout.policy.routers[0].name
-        restart_s, away_s, at_s = assumed.restart_s, assumed.away_s, self.live_s + assumed.detect_s
+        assumed = self.assumptions
+        layer = self.rollout.policy.routers[0].name
+        restart_s = assumed.restart_s
+        away_s = assumed.away_s
+        at_s = self.live_s + assumed.detect_s
         away = f"out of reach for {span(away_s)} then"
         fails = PodsFail(at_s, "stable", self.rollout.replicas, away_s)
         for name, story, fault in (
@@ -238,7 +248,8 @@ class SecondFamily(_Family):
 
     def _dying(self) -> Iterator[Scenario]:
         """All replicas of the build fail: while it is checked, in the rollback window, after it."""
-        healthy_s, retired_s = self.good.healthy_at_s, self.good.retired_at_s
+        healthy_s = self.good.healthy_at_s
+        retired_s = self.good.retired_at_s
         moments = [("when-live", self.live_s + 5)]
         if healthy_s is not None:
             retained_s = math.inf if retired_s is None else retired_s - healthy_s

@@ -45,8 +45,10 @@ class Scenario:
 
     def seen(self, rollout: Rollout, assumptions: Assumptions) -> ReleaseOutcome:
         """What it comes to."""
-        world, trace = self.world(rollout, assumptions), self.play(rollout, assumptions)
-        stable, released = world.revision(world.stable), world.revision(self.build)
+        world = self.world(rollout, assumptions)
+        trace = self.play(rollout, assumptions)
+        stable = world.revision(world.stable)
+        released = world.revision(self.build)
         return outcome_of(trace, stable, released, all_invariants=self.finishes)
 
     def world(self, rollout: Rollout, assumptions: Assumptions) -> SimulatedWorld:
@@ -165,7 +167,8 @@ def outcome_of(
 
 
 def _longest_split_s(trace: Trace) -> float:
-    longest, since_s = 0.0, None
+    longest = 0.0
+    since_s = None
     for moment in trace.since_release:
         if len({one.active for one in moment.truth.layers.values()}) <= 1:
             since_s = None

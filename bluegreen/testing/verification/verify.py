@@ -37,7 +37,8 @@ def verify(
     The same rollout and assumptions give the same answers. Raises `ValueError` when the declared template itself does
     not become Healthy in a simulation. A rollout that wants no replicas is answered from its declaration alone.
     """
-    began_s, assumed = time.monotonic(), fitting(rollout, assumptions or Assumptions())
+    began_s = time.monotonic()
+    assumed = fitting(rollout, assumptions or Assumptions())
     if not rollout.replicas:
         return Report(rollout.name, assumed, (with_no_replicas(),), 0, time.monotonic() - began_s)
     with _executor(rollout, processes) as executor:
@@ -92,8 +93,10 @@ class _Simulations:
     def __init__(
         self, rollout: Rollout, assumptions: Assumptions, executor: Executor | None, progress: Progress
     ) -> None:
-        self._rollout, self._assumptions = rollout, assumptions
-        self._executor, self._progress = executor, progress
+        self._rollout = rollout
+        self._assumptions = assumptions
+        self._executor = executor
+        self._progress = progress
         self._results: dict[str, ScenarioResult] = {}
 
     def run(self) -> Evidence:
@@ -111,7 +114,8 @@ class _Simulations:
         before = [after_s for after_s, _ in noticed(evidence) if not late or after_s < min(late)]
         if not before or not late or min(late) - max(before) <= 2:
             return []
-        low, high = max(before), min(late)
+        low = max(before)
+        high = min(late)
         inner = (round(low + (high - low) * part / (_BETWEEN + 1)) for part in range(1, _BETWEEN + 1))
         moments = sorted({float(one) for one in inner if low < one < high})
         return [FirstFamily(self._rollout, self._assumptions).bad_live(one) for one in moments]

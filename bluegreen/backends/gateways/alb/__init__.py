@@ -60,10 +60,12 @@ class Alb:
 
     async def observe(self) -> RouterState:
         self._elb.throttle.check()
-        rules, groups = await self._listener.read(), await self._groups.look()
+        rules = await self._listener.read()
+        groups = await self._groups.look()
         ledger = _ledger(rules)
         prepared = {ledger[one.name]: one for one in groups if one.name in ledger}
-        live, first = _group(rules.at(Position.ACTIVE), groups), ahead(rules, self._options.active)
+        live = _group(rules.at(Position.ACTIVE), groups)
+        first = ahead(rules, self._options.active)
         notes = [f"{_words(first)} comes before ours, and takes its requests"] if first else []
         return RouterState(
             active=self._shown(rules, Slot.ACTIVE, groups),
@@ -81,8 +83,10 @@ class Alb:
     async def prepare(self, targets: Collection[Target]) -> None:
         self._elb.throttle.check()
         wanted = {one.revision: one.addresses for one in targets}
-        rules, groups = await self._listener.read(), await self._groups.look()
-        before, shown = _ledger(rules), {self._shown(rules, slot, groups) for slot in Slot}
+        rules = await self._listener.read()
+        groups = await self._groups.look()
+        before = _ledger(rules)
+        shown = {self._shown(rules, slot, groups) for slot in Slot}
         ledger = assign(before, wanted, shown, {one.name: one.states for one in groups})
         if rules.owned(Position.LEDGER) is None:
             _refuse_used(groups, {one for each in targets for one in each.addresses})
@@ -96,7 +100,8 @@ class Alb:
         require_all(ledger, wanted, "target group", "targetGroups")
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
-        rules, position = await self._listener.read(), _POSITIONS[slot]
+        rules = await self._listener.read()
+        position = _POSITIONS[slot]
         if _version(rules, slot) != if_version:
             raise Conflict("the listener's rule changed since it was read")
         conditions = self._options.active if slot is Slot.ACTIVE else self._options.preview

@@ -34,7 +34,8 @@ class ElbClient:
     """One connection to the API, made when it is first used. Credentials are looked for anew after a refusal."""
 
     def __init__(self, options: AlbOptions, secrets: Secrets | None) -> None:
-        self._options, self._secrets = options, secrets
+        self._options = options
+        self._secrets = secrets
         self.throttle = Throttle("AWS")
         self._open = AsyncExitStack()
         self._client: Any = None

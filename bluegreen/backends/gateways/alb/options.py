@@ -75,7 +75,8 @@ def read(given: Mapping[str, JSON]) -> AlbOptions:
         message = f"an ALB takes {VALUES_MAX} hosts, paths and headers in one rule, and these are more"
         options.wrong("hosts", message, "use wildcards: *.shop.example")
     endpoint = options.url("endpoint", "the address of the API is no URL", default="") or None
-    keys, settle_s = _keys(options), options.settle_s(SETTLE_S)
+    keys = _keys(options)
+    settle_s = options.settle_s(SETTLE_S)
     options.finish()
     return AlbOptions(listener, active, preview, priority, groups, settle_s, endpoint, keys)
 
@@ -91,7 +92,8 @@ def _preview(options: OptionReader, hosts: tuple[str, ...], paths: tuple[str, ..
     own = _values(options, "previewHosts", _HOST, "write previewHosts: [preview.shop.example]")
     header: Conditions = ()
     if options.has("previewHeader"):
-        below, remedy = options.below("previewHeader"), 'write previewHeader: {name: X-Preview, value: "yes"}'
+        below = options.below("previewHeader")
+        remedy = 'write previewHeader: {name: X-Preview, value: "yes"}'
         name = below.text("name", r"[A-Za-z0-9!#$%&'*+.^_`|~-]{1,40}", "the header's name is needed", remedy)
         value = below.text("value", r"[ -~]{1,128}", "the header's value is needed", remedy)
         options.include("previewHeader", below)

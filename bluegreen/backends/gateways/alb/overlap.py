@@ -25,10 +25,12 @@ def overlap(rule: ListenerRule, ours: Conditions) -> Overlap:
     """Regular expressions are not judged: they count as none."""
     if any(config.get("RegexValues") for one in rule.conditions for config in one.values() if isinstance(config, dict)):
         return Overlap.NONE
-    hosts, patterns = values(ours, "host-header"), values(rule.conditions, "host-header")
+    hosts = values(ours, "host-header")
+    patterns = values(rule.conditions, "host-header")
     if hosts and patterns and not any(fnmatchcase(one.lower(), each.lower()) for one in hosts for each in patterns):
         return Overlap.NONE
-    mine, theirs = values(ours, "path-pattern") or ["*"], values(rule.conditions, "path-pattern") or ["*"]
+    mine = values(ours, "path-pattern") or ["*"]
+    theirs = values(rule.conditions, "path-pattern") or ["*"]
     if any(fnmatchcase(one, each) for one in mine for each in theirs):
         whole = {one["Field"] for one in rule.conditions} <= _CONFIG.keys()
         return Overlap.ALL if whole else Overlap.SOME

@@ -100,7 +100,10 @@ class Listener:
     """One listener of an ALB, of which some priorities are ours."""
 
     def __init__(self, elb: ElbClient, arn: str, first: int, owner: str) -> None:
-        self._elb, self._arn, self._first, self._owner = elb, arn, first, owner
+        self._elb = elb
+        self._arn = arn
+        self._first = first
+        self._owner = owner
         self._tags: dict[str, Mapping[str, str]] = {}
         self._checked = False
 
@@ -108,7 +111,8 @@ class Listener:
         """The rules as they are now. A rule's tags are asked for once."""
         if not self._checked:
             await self._refuse_managed()
-        found, marker = list[Mapping[str, Any]](), dict[str, str]()
+        found = list[Mapping[str, Any]]()
+        marker = dict[str, str]()
         while True:
             page = await self._elb.call("describe_rules", ListenerArn=self._arn, **marker)
             found += page["Rules"]

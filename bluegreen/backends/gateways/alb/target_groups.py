@@ -50,7 +50,8 @@ class TargetGroups:
     """The target groups of one rollout, by the names in its manifest."""
 
     def __init__(self, elb: ElbClient, names: Sequence[str]) -> None:
-        self._elb, self._names = elb, names
+        self._elb = elb
+        self._names = names
         self._arns: dict[str, str] = {}
         self._seen: tuple[TargetGroup, ...] = ()
         self._seen_s = float("-inf")
@@ -82,7 +83,8 @@ class TargetGroups:
 
     async def fill(self, group: TargetGroup, addresses: Collection[str]) -> None:
         """The group has these addresses, and no others. New ones come first; those that go finish their requests."""
-        new, gone = sorted(set(addresses) - group.registered), sorted(group.registered - set(addresses))
+        new = sorted(set(addresses) - group.registered)
+        gone = sorted(group.registered - set(addresses))
         for operation, changed in (("register_targets", new), ("deregister_targets", gone)):
             for first in range(0, len(changed), _AT_ONCE):
                 self._seen_s = float("-inf")  # also when it fails or is cancelled
@@ -97,7 +99,8 @@ class TargetGroups:
             raise
         states = dict[str, tuple[str, str]]()
         for one in answer["TargetHealthDescriptions"]:
-            target, health = one["Target"], one["TargetHealth"]
+            target = one["Target"]
+            health = one["TargetHealth"]
             states[join_address(target["Id"], target["Port"])] = (health["State"], health.get("Reason") or "")
         return TargetGroup(name, arn, states)
 

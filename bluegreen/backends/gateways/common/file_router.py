@@ -117,13 +117,16 @@ class FileRouter(ABC):
         await self._api.close()
 
     async def observe(self) -> RouterState:
-        found, now = self._read(), await self.in_force()
-        routes, at_s = found.routes, asyncio.get_running_loop().time()
+        found = self._read()
+        now = await self.in_force()
+        routes = found.routes
+        at_s = asyncio.get_running_loop().time()
         if now.mark != self._followed[0]:
             self._followed = now.mark, at_s
         same = now.mark == routes.mark
         converged = same and at_s - self._followed[1] >= self._settle_s
-        live, busy = routes.slots.get(Slot.ACTIVE), now.busy or frozenset()
+        live = routes.slots.get(Slot.ACTIVE)
+        busy = now.busy or frozenset()
         forgotten = not same and found.age_s > LATE_S  # to prepare again is to write, and to tell, again
         return RouterState(
             active=self._shown(routes, Slot.ACTIVE),
@@ -187,7 +190,8 @@ class FileRouter(ABC):
 
     def _read(self) -> _Found:
         with self._readable(), self._file.open() as file:
-            about, text = os.fstat(file.fileno()), file.read()
+            about = os.fstat(file.fileno())
+            text = file.read()
         try:
             routes = self.parse(text)
         except (ValueError, LookupError, TypeError, AttributeError):

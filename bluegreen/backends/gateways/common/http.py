@@ -45,7 +45,9 @@ class JsonApi:
     """Asks one API, whose paths begin at `base`. `system` is what errors call it."""
 
     def __init__(self, base: str, system: str, timeout_s: float) -> None:
-        self._base, self._system, self._timeout_s = base, system, timeout_s
+        self._base = base
+        self._system = system
+        self._timeout_s = timeout_s
         self._http: ClientSession | None = None
 
     @property
@@ -55,7 +57,8 @@ class JsonApi:
 
     async def close(self) -> None:
         """Ends what is left of its connections."""
-        session, self._http = self._http, None
+        session = self._http
+        self._http = None
         if session is not None:
             await session.close()
 

@@ -89,7 +89,8 @@ class OptionReader:
         found = self._given[key]
         try:
             ref = found["valueFrom"]["secretKeyRef"]
-            name, entry = ref["name"], ref["key"]
+            name = ref["name"]
+            entry = ref["key"]
         except (KeyError, TypeError):
             name = entry = None
         whole = found == {"valueFrom": {"secretKeyRef": {"name": name, "key": entry}}}

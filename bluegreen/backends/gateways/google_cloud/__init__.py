@@ -45,8 +45,10 @@ class GoogleCloud:
 
     async def observe(self) -> RouterState:
         self._compute.throttle.check()
-        url_map, services = await self._map(), await self._services.look()
-        matcher, preview = url_map.matcher(self._options.active), self._options.preview
+        url_map = await self._map()
+        services = await self._services.look()
+        matcher = url_map.matcher(self._options.active)
+        preview = self._options.preview
         having = remembered(matcher)
         active = shown(matcher, having)
         up = {having[one.name]: one.up for one in services if one.name in having}
@@ -70,7 +72,8 @@ class GoogleCloud:
         self._compute.throttle.check()
         await self._compute.finish_changes()
         wanted = {one.revision: one.addresses for one in targets}
-        url_map, there = await self._map(), await self._services.there()
+        url_map = await self._map()
+        there = await self._services.there()
         matcher = url_map.matcher(self._options.active)
         before = remembered(matcher)
         slots = [matcher, *([url_map.matcher(self._options.preview)] if self._options.preview else [])]
@@ -93,7 +96,8 @@ class GoogleCloud:
         name = self._options.active if slot is Slot.ACTIVE else self._options.preview
         if not name:
             raise PermanentBackendError(f"layer {self.name} has no preview", remedy="write previewPathMatcher: NAME")
-        matcher, active = url_map.matcher(name), url_map.matcher(self._options.active)
+        matcher = url_map.matcher(name)
+        active = url_map.matcher(self._options.active)
         having = remembered(active)
         to = revision if isinstance(revision, Nothing) else next((one for one in having if having[one] == revision), "")
         if not to:

@@ -28,7 +28,8 @@ class ComputeClient:
     """Asks for one load balancer. Its credentials are read when a token is needed."""
 
     def __init__(self, options: GoogleCloudOptions, secrets: Secrets | None) -> None:
-        self._options, self._secrets = options, secrets
+        self._options = options
+        self._secrets = secrets
         self._api = JsonApi(f"{options.endpoint}/compute/v1/", "Google Cloud", ANSWER_S)
         self.throttle = Throttle("Google Cloud")
         self._credentials: Any = None
@@ -38,7 +39,8 @@ class ComputeClient:
 
     async def close(self) -> None:
         """Ends what is left of its connections."""
-        unfinished, self._unfinished = self._unfinished, {}
+        unfinished = self._unfinished
+        self._unfinished = {}
         for begun in unfinished:
             begun.cancel()
         await asyncio.gather(*unfinished, return_exceptions=True)

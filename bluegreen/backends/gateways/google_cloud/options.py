@@ -56,7 +56,8 @@ def read(given: Mapping[str, JSON]) -> GoogleCloudOptions:
         "the names of two to ten backend services are needed",
         "make three that nothing else uses, each with a network endpoint group: [shop-1, shop-2, shop-3]",
     )
-    settle_s, key = options.settle_s(SETTLE_S), options.secret("credentials")
+    settle_s = options.settle_s(SETTLE_S)
+    key = options.secret("credentials")
     endpoint = options.url("endpoint", "the address of the API is no URL", default=ENDPOINT)
     options.finish()
     return GoogleCloudOptions(url_map, active, preview, services, settle_s, endpoint, key)

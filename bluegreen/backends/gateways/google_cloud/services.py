@@ -38,7 +38,9 @@ class BackendServices:
     """The backend services of one rollout, by the names in its manifest."""
 
     def __init__(self, compute: ComputeClient, scope: str, names: Sequence[str]) -> None:
-        self._compute, self._scope, self._names = compute, scope, names
+        self._compute = compute
+        self._scope = scope
+        self._names = names
         self._groups: dict[str, str] = {}
         self._seen: tuple[BackendService, ...] = ()
         self._seen_s = float("-inf")
@@ -79,7 +81,8 @@ class BackendServices:
     async def fill(self, name: str, before: Collection[str], addresses: Collection[str]) -> None:
         """The service has these addresses, and no others. New ones come first; those that go finish their requests."""
         group = _path(self._groups[name])
-        new, gone = sorted(set(addresses) - set(before)), sorted(set(before) - set(addresses))
+        new = sorted(set(addresses) - set(before))
+        gone = sorted(set(before) - set(addresses))
         for method, changed in (("attach", new), ("detach", gone)):
             for first in range(0, len(changed), _AT_ONCE):
                 self._seen_s = float("-inf")  # also when it fails or is cancelled
@@ -90,13 +93,15 @@ class BackendServices:
     async def _health(self, name: str) -> BackendService:
         if name not in self._groups:
             await self.check()
-        path, group = f"{self._scope}/backendServices/{name}", self._groups[name]
+        path = f"{self._scope}/backendServices/{name}"
+        group = self._groups[name]
         answer = await self._compute.post(f"{path}/getHealth", {"group": group})
         states = {_address(one): one.get("healthState") == "HEALTHY" for one in answer.get("healthStatus", ())}
         return BackendService(name, path, group, states)
 
     async def _endpoints(self, group: str) -> frozenset[str]:
-        found, token = set[str](), ""
+        found = set[str]()
+        token = ""
         while True:
             page = await self._compute.post(f"{_path(group)}/listNetworkEndpoints{token}")
             found |= {_address(one["networkEndpoint"]) for one in page.get("items", ())}

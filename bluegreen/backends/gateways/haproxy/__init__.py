@@ -49,11 +49,13 @@ class HAProxy:
     async def prepare(self, targets: Collection[Target]) -> None:
         wanted = {one.revision: one.addresses for one in targets}
         async with self._runtime.connected() as haproxy:
-            entry, there = await self._entry(haproxy), await self._pools(haproxy)
+            entry = await self._entry(haproxy)
+            there = await self._pools(haproxy)
             new = _assigned(entry.routes, wanted, there)
             if new != entry.routes:
                 await self._switch.write(haproxy, entry, new)
-            shown, assigned = {new.active, new.preview}, set(new.pools.values())
+            shown = {new.active, new.preview}
+            assigned = set(new.pools.values())
             for revision, name in new.pools.items():
                 if revision in wanted:
                     await pools.fill(haproxy, there[name], wanted[revision], live=name in shown)

@@ -113,7 +113,8 @@ class RoutingMap:
         """Puts other routes in force, if nobody wrote since the entry was seen on this connection; else `Conflict`."""
         if bad := next((one for one in routes.pools if not _REVISION.fullmatch(one)), None):
             raise PermanentBackendError(f"{bad!r} is no name for HAProxy", remedy="use letters, digits, - _ and .")
-        word, mine = str(evolve(routes, nonce=secrets.token_hex(8))), seen.generation + 1
+        word = str(evolve(routes, nonce=secrets.token_hex(8)))
+        mine = seen.generation + 1
         if (await self._generations(haproxy))[1] < mine:
             await haproxy.run(f"prepare map {self._id}")
         await haproxy.change(f"add map @{mine} {self._id} {KEY} {word}")

@@ -78,7 +78,8 @@ class CachedObject:
         label = (metadata.get("labels") or {}).get(indexed) if indexed else None
         part = _without_details(one) if kind == POD else {key: one[key] for key in one if key not in _DATA}
         text = json_text.dumps(part)
-        namespace, version = sys.intern(metadata.get("namespace", "")), metadata.get("resourceVersion", "")
+        namespace = sys.intern(metadata.get("namespace", ""))
+        version = metadata.get("resourceVersion", "")
         return cls(namespace, metadata["name"], label, text, version)
 
 
@@ -91,7 +92,8 @@ def is_newer(version: str, seen: str) -> bool:
 
 def _without_details(pod: Object) -> Object:
     """As much of a pod as says whether it answers, and why it does not."""
-    spec, status = pod.get("spec") or {}, pod.get("status") or {}
+    spec = pod.get("spec") or {}
+    status = pod.get("status") or {}
     containers = {
         group: [{"name": one["name"], "image": one.get("image", "")} for one in spec.get(group) or ()]
         for group in ("initContainers", "containers")

@@ -59,7 +59,9 @@ class Informer:
     """All objects of one kind, of a namespace or of all."""
 
     def __init__(self, kind: Kind, heard: Handler = _ignore, namespace: str = "") -> None:
-        self.kind, self._namespace, self._prefix = kind, namespace, f"{kind.plural}.{kind.group} "
+        self.kind = kind
+        self._namespace = namespace
+        self._prefix = f"{kind.plural}.{kind.group} "
         self.known = asyncio.Event()
         """Set once everything was listed, or is known not to be there to be listed."""
         self.refusal: BackendError | None = None
@@ -111,8 +113,10 @@ class Informer:
     def answered(self, one: Object) -> None:
         """A live answer has shown this object."""
         metadata = one["metadata"]
-        key, version = (metadata.get("namespace", ""), metadata["name"]), metadata["resourceVersion"]
-        there, label = self._objects.get(key[0], {}).get(key[1]), labels_of(one).get(self._label or "", "")
+        key = (metadata.get("namespace", ""), metadata["name"])
+        version = metadata["resourceVersion"]
+        there = self._objects.get(key[0], {}).get(key[1])
+        label = labels_of(one).get(self._label or "", "")
         watched = self.known.is_set() and not self.refusal and (label or self.kind not in SELECTORS)
         if watched and is_newer(version, there.version if there else self.version):
             self._unseen.add(key, version, (self.mark(*key), self._mark(key[0], ""), self._mark(key[0], f"={label}")))
@@ -156,7 +160,8 @@ class Informer:
     def listed(self, found: list[CachedObject], version: str) -> None:
         """Notifies of what differs from what was known. Waiters that have seen something later than that are woken as
         well: it may be gone without a trace."""
-        known, self.refusal = self.version, None
+        known = self.version
+        self.refusal = None
         before = {(one.namespace, one.name): one for one in self.everywhere()}
         for one in found:
             if before.pop((one.namespace, one.name), None) != one:
@@ -240,7 +245,9 @@ class Informers:
     """
 
     def __init__(self, api: Api, namespace: str = "", heard: Handler = _ignore) -> None:
-        self._api, self._namespace, self._heard = api, namespace, heard
+        self._api = api
+        self._namespace = namespace
+        self._heard = heard
         self._informers: dict[tuple[Kind, str], Informer] = {}
         api.on_answer = self._on_answer
         self.in_force: dict[tuple[str, str], tuple[str, object]] = {}

@@ -32,7 +32,8 @@ class Term:
 @lru_cache(maxsize=1024)
 def parse_selector(selector: str) -> tuple[Term, ...]:
     """The conditions of a selector such as `app=shop,!old,color in (blue,green)`. Raises ValueError if it is none."""
-    found, at = list[Term](), 0
+    found = list[Term]()
+    at = 0
     while at < len(selector):
         if not (term := _TERM.match(selector, at)):
             raise ValueError(f"no label selector: {selector!r}")

@@ -13,7 +13,8 @@ from bluegreen.backends.kubernetes.client.errors import NotInstalled
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object
 from bluegreen.errors import BackendError
 
-FIRST_PAUSE_S, LAST_PAUSE_S = 0.1, 10.0
+FIRST_PAUSE_S = 0.1
+LAST_PAUSE_S = 10.0
 """Between two watches, longer after each that did not last."""
 REFUSED_PAUSE_S: Final = 30.0
 """After a refusal that mostly takes a person to change."""
@@ -54,13 +55,17 @@ async def reflect(api: Api, kind: Kind, namespace: str, store: ReflectorStore[T]
     """Lists and watches for ever. After a watch that failed everything is listed anew, and also every half hour, since
     what is missed once would be missing for good."""
     loop = asyncio.get_running_loop()
-    failures, version, listed_at, refused = 0, "", 0.0, False
+    failures = 0
+    version = ""
+    listed_at = 0.0
+    refused = False
     while True:
         began = loop.time()
         try:
             if not version or began - listed_at > RELIST_S:
                 found, version = await api.list(kind, namespace, labels=labels, keep=store.kept)
-                listed_at, refused = loop.time(), False
+                listed_at = loop.time()
+                refused = False
                 store.listed(found, version)
             async with aclosing(api.watch(kind, namespace, version, labels=labels)) as events:
                 async for what, one in events:

@@ -79,7 +79,8 @@ class SharedLists:
             await asyncio.wait(self._tasks)
 
     def _join(self, scope: _ListScope, value: str) -> _Answer:
-        loop, gathering = asyncio.get_running_loop(), self._gatherings[scope]
+        loop = asyncio.get_running_loop()
+        gathering = self._gatherings[scope]
         answer: _Answer = loop.create_future()
         gathering.waiting[answer] = value
         gathering.timer = gathering.timer or loop.call_later(GATHER_S, self._send, scope)
@@ -93,7 +94,8 @@ class SharedLists:
         if gathering.timer:
             gathering.timer.cancel()
         waiting = {answer: value for answer, value in gathering.waiting.items() if not answer.done()}
-        gathering.waiting, gathering.timer = {}, None
+        gathering.waiting = {}
+        gathering.timer = None
         if not waiting:
             return
 

@@ -50,9 +50,11 @@ WATCH_S: Final = 300
 """The server ends a watch after so long."""
 SILENCE_S: Final = 150.0
 """A watch has a bookmark every minute, or every other: one that is silent for so long is broken."""
-PATIENCE_S, TRIES = 2.0, 3
+PATIENCE_S = 2.0
+TRIES = 3
 """A read waits for a server that is busy, if that wants no more time than this, and asks so many times in all."""
-QPS, BURST = 0.0, 0
+QPS = 0.0
+BURST = 0
 """No limit of our own: the server shares its time out by itself, and `FlowControl` heeds what it says."""
 WATCH_TIMEOUT: Final = ClientTimeout(sock_connect=CONNECT_S, sock_read=SILENCE_S)
 if not TYPE_CHECKING:
@@ -92,7 +94,8 @@ class Api:
         self.namespace = namespace
         """The namespace of the kubeconfig's context, or the pod's own."""
         self._credentials = login
-        self._flow, self._limit = FlowControl(), limit
+        self._flow = FlowControl()
+        self._limit = limit
         self._interceptor = interceptor or RequestInterceptor()
 
     async def get(self, kind: Kind, namespace: str, name: str, part: str = "") -> Object:

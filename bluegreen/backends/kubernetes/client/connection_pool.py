@@ -41,11 +41,13 @@ class ConnectionPool:
 
     def __init__(self, server: URL, tls: ssl.SSLContext | None, server_name: str | None) -> None:
         self.place = server, tls, server_name
-        self._prefix, self._host = server.raw_path.rstrip("/"), server.host_port_subcomponent
+        self._prefix = server.raw_path.rstrip("/")
+        self._host = server.host_port_subcomponent
         self._idle = deque[tuple[float, HttpConnection]]()
         """Those that were used last come last, each with the time at which it is closed."""
         self._timer: asyncio.TimerHandle | None = None
-        self._closed, self._left_until_s = False, -inf
+        self._closed = False
+        self._left_until_s = -inf
 
     async def call(self, method: str, target: str, headers: Mapping[str, str], body: bytes | None) -> Response | None:
         """The answer; None where the call is to be made by other means. `target` is path and query, escaped.

@@ -24,7 +24,8 @@ FILE_LASTS_S: Final = 60.0
 """A token file is read again after so long."""
 USED_UP: Final = 0.8
 """Credentials that end are renewed after this part of their life."""
-REST_S, FRUITLESS_REST_S = 2.0, 30.0
+REST_S = 2.0
+FRUITLESS_REST_S = 30.0
 """The shortest time between two renewals, and after a plugin's that changed nothing: it may well open a browser."""
 
 

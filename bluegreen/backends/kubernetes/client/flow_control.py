@@ -19,7 +19,9 @@ from typing import Final
 from bluegreen.backends.kubernetes.client.kinds import LEASE, SERVICE
 from bluegreen.backends.kubernetes.client.request_info import ApiRequest
 
-LEAST, FIRST, MOST = 4, 16, 64
+LEAST = 4
+FIRST = 16
+MOST = 64
 """The bound of calls in flight: the smallest, the one that a connection begins with, and the largest."""
 SLOW_S: Final = 1.0
 """An answer that takes longer says that the server has too much to do. Mostly it takes milliseconds."""
@@ -107,7 +109,8 @@ class FlowControl:
         """At most once in the time that a slow answer takes: calls that were in flight together tell the same."""
         now_s = asyncio.get_running_loop().time()
         if now_s >= self._shrunk_at_s + SLOW_S:
-            self.bound, self._shrunk_at_s = max(self.bound * SHRINKS, LEAST), now_s
+            self.bound = max(self.bound * SHRINKS, LEAST)
+            self._shrunk_at_s = now_s
 
     def _has_room(self, rank: Rank) -> bool:
         paused = rank is not Rank.URGENT and asyncio.get_running_loop().time() < self._paused_until_s

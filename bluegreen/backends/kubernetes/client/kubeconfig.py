@@ -56,7 +56,8 @@ def find_context(context: str | None = None, kubeconfig: str | None = None) -> K
 
 
 def _in_cluster_context() -> KubeContext:
-    host, port = os.environ["KUBERNETES_SERVICE_HOST"], os.environ.get("KUBERNETES_SERVICE_PORT", "443")
+    host = os.environ["KUBERNETES_SERVICE_HOST"]
+    port = os.environ.get("KUBERNETES_SERVICE_PORT", "443")
     server = f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"
     cluster = {"server": server, "certificate-authority": str(ACCOUNT / "ca.crt")}
     user = {"tokenFile": str(ACCOUNT / "token")}

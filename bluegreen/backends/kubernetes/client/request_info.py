@@ -64,7 +64,8 @@ class ApiRequest:
             query["force"] = "true"
         patch = JSON_PATCH if isinstance(self.body, list) else MERGE
         content = {"patch": patch, "apply": APPLY}.get(self.verb, "application/json")
-        method, path = _METHODS.get(self.verb, "GET"), self.kind.path(self.namespace, self.name, self.part)
+        method = _METHODS.get(self.verb, "GET")
+        path = self.kind.path(self.namespace, self.name, self.part)
         return WireRequest(method, path, query, {"Accept": "application/json", "Content-Type": content}, self.body)
 
 

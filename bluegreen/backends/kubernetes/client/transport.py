@@ -85,7 +85,8 @@ class Transport:
 
     @access.setter
     def access(self, access: ClusterAccess) -> None:
-        self._access, self._headers = access, {"User-Agent": "bluegreen", **access.headers}
+        self._access = access
+        self._headers = {"User-Agent": "bluegreen", **access.headers}
         place = URL(access.server, encoded=True), access.tls, access.server_name
         plain = access.proxy is None and is_plain(place[0], self._headers)
         if self._pool and not (plain and self._pool.place == place):
@@ -102,7 +103,8 @@ class Transport:
     async def call(self, request: WireRequest) -> Response:
         """The whole answer, within `TIMEOUT_S`. Raises what aiohttp does, `OSError` and `ValueError`."""
         async with asyncio.timeout(TIMEOUT_S):
-            pool, headers = self._pool, {**request.headers, **self._headers}
+            pool = self._pool
+            headers = {**request.headers, **self._headers}
             found = pool and await pool.call(request.method, _target(request), headers, _body(request))
             return found or await Response.of(await self.send(request, _TIMEOUT))
 
@@ -199,7 +201,8 @@ def _tls(cluster: Mapping[str, Any], user: Mapping[str, Any]) -> ssl.SSLContext:
         context = ssl.create_default_context(cafile=authority)
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # many clusters' own authorities are not strict
     if cluster.get("insecure-skip-tls-verify"):
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
     with _file(user, "client-certificate") as certificate, _file(user, "client-key") as key:
         if certificate:
             context.load_cert_chain(certificate, key)

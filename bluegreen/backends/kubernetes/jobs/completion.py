@@ -22,9 +22,11 @@ STOPPED: Final = "bluegreen.dev/stopped"
 """An annotation that says why a Job was stopped."""
 JOB_NAME: Final = "job-name"
 """The label of a Job's pods. Since Kubernetes 1.27 they have `batch.kubernetes.io/job-name` as well."""
-LOG_LINES, LOG_CHARACTERS = 20, 2000
+LOG_LINES = 20
+LOG_CHARACTERS = 2000
 """So much of the end of its log is reported."""
-IMAGE_S, ROOM_S = 60.0, 300.0
+IMAGE_S = 60.0
+ROOM_S = 300.0
 """So long a registry may be out of order, and a cluster may take to grow, before a Job that waits for it is stopped."""
 _IMAGE: Final = frozenset({"ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName"})
 _CONTAINER: Final = frozenset({"CreateContainerConfigError", "CreateContainerError", "RunContainerError"})
@@ -46,7 +48,9 @@ class JobWatcher:
     """Waits for the Jobs of one namespace, each by its name."""
 
     def __init__(self, api: Api, caches: Informers, namespace: str) -> None:
-        self._api, self._caches, self._namespace = api, caches, namespace
+        self._api = api
+        self._caches = caches
+        self._namespace = namespace
         self._stuck: dict[str, tuple[float, str]] = {}
         """Since when a Job cannot run, and why."""
 
@@ -89,7 +93,8 @@ class JobWatcher:
         return None
 
     async def _wait_for_change(self, job: Object) -> None:
-        name, version = job["metadata"]["name"], job["metadata"]["resourceVersion"]
+        name = job["metadata"]["name"]
+        version = job["metadata"]["resourceVersion"]
         with suppress(TimeoutError):
             async with asyncio.timeout(LOOK_S):
                 try:
@@ -99,8 +104,10 @@ class JobWatcher:
 
     async def _stuck_too_long(self, job: Object) -> str:
         """Why a Job is waited for no longer; empty while it runs, or may yet."""
-        name, now = job["metadata"]["name"], asyncio.get_running_loop().time()
-        why, patience_s = "", 0.0
+        name = job["metadata"]["name"]
+        now = asyncio.get_running_loop().time()
+        why = ""
+        patience_s = 0.0
         if not job["spec"].get("suspend") and not job.get("status", {}).get("ready"):
             why, patience_s = _start_problem(await self._newest_pod(name))
         if not why:
@@ -111,7 +118,8 @@ class JobWatcher:
         return why if now - since >= patience_s else ""
 
     async def _result(self, job: Object) -> JobResult:
-        name, end = job["metadata"]["name"], _end_condition(job)
+        name = job["metadata"]["name"]
+        end = _end_condition(job)
         times = job["status"].get("startTime") or job["metadata"]["creationTimestamp"], end["lastTransitionTime"]
         started_at, finished_at = (datetime.fromisoformat(one) for one in times)
         pod = await self._newest_pod(name)
@@ -167,7 +175,8 @@ def _start_problem(pod: Object | None) -> tuple[str, float]:
         return "no pod was made for it: kubectl describe the Job says why", ROOM_S
     for one in _container_statuses(pod):
         waiting = one.get("state", {}).get("waiting") or {}
-        reason, message = waiting.get("reason", ""), waiting.get("message") or waiting.get("reason")
+        reason = waiting.get("reason", "")
+        message = waiting.get("message") or waiting.get("reason")
         if reason in _IMAGE:
             return f"the image {one['image']} cannot be pulled: {message}", IMAGE_S
         if reason in _CONTAINER:

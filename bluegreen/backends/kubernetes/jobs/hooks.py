@@ -39,7 +39,8 @@ class Jobs:
     """
 
     def __init__(self, api: Api, caches: Informers, rollout: Rollout, journal: Journal | None = None) -> None:
-        self._api, self._rollout = api, rollout
+        self._api = api
+        self._rollout = rollout
         self._watcher = JobWatcher(api, caches, rollout.namespace)
         self._journal = journal or JobJournal(api, rollout.namespace, rollout.name)
 
@@ -144,7 +145,9 @@ class JobJournal:
     there for longer than the Jobs: those are deleted after a while, or by a person."""
 
     def __init__(self, api: Api, namespace: str, rollout: str) -> None:
-        self._api, self._namespace, self._name = api, namespace, f"bluegreen.jobs-{rollout}"
+        self._api = api
+        self._namespace = namespace
+        self._name = f"bluegreen.jobs-{rollout}"
         self._labels = {ROLLOUT_LABEL: rollout}
 
     async def read(self) -> dict[str, str]:

@@ -72,7 +72,8 @@ def job_object(job: Mapping[str, JSON], name: str, about: Mapping[str, str], env
         "app.kubernetes.io/managed-by": "bluegreen",
         **{f"bluegreen.dev/{key}": _label_value(one) for key, one in about.items()},
     }
-    spec, template = job["spec"], job["spec"]["template"]
+    spec = job["spec"]
+    template = job["spec"]["template"]
     pod: dict[str, Any] = {"restartPolicy": "Never", **template["spec"]}
     for group in _GROUPS:
         if group in pod:

@@ -60,13 +60,16 @@ class JobMetric(_JobQueries):
     """
 
     def __init__(self, api: Api, caches: Informers, rollout: Rollout, find_run: FindRun | None = None) -> None:
-        self._api, self._rollout, self._find_run = api, rollout, find_run
+        self._api = api
+        self._rollout = rollout
+        self._find_run = find_run
         self._watcher = JobWatcher(api, caches, rollout.namespace)
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON:
         """Raises `PermanentBackendError` for what is no Job."""
         check_job(query)
-        rollout, name = self._rollout, f"{name_part(self._rollout.name, 40)}-measure-{token_hex(6)}"
+        rollout = self._rollout
+        name = f"{name_part(self._rollout.name, 40)}-measure-{token_hex(6)}"
         env = {"BLUEGREEN_ROLLOUT": rollout.name, "BLUEGREEN_NAMESPACE": rollout.namespace}
         times = {"activeDeadlineSeconds": DEADLINE_S, "ttlSecondsAfterFinished": TTL_MIN_S}
         timed = {**query, "spec": {**times, **query["spec"]}}
@@ -113,7 +116,8 @@ def _deadline_s(query: Mapping[str, JSON]) -> float:
 
 def _owned_by(run: Object, query: Mapping[str, JSON]) -> dict[str, Any]:
     """The metadata by which Argo's clients know whose Job it is."""
-    metadata, metrics = run["metadata"], run["spec"].get("metrics") or ()
+    metadata = run["metadata"]
+    metrics = run["spec"].get("metrics") or ()
     metric = next((one["name"] for one in metrics if (one.get("provider") or {}).get("job") == query), None)
     notes = {"name": metadata["name"], "namespace": metadata["namespace"], "metric-name": metric}
     owner = owner_reference({"apiVersion": ANALYSIS_RUN.version, "kind": ANALYSIS_RUN.name, "metadata": metadata})

@@ -51,7 +51,8 @@ def problems_of(rollout: Rollout) -> list[Problem]:
 def _make_all(
     rollout: Rollout, ours: Mapping[str, Callable[[RouterContext], Any]], secrets: Secrets | None
 ) -> tuple[list[Any], list[Problem]]:
-    found, problems = list[Any](), list[Problem]()
+    found = list[Any]()
+    problems = list[Problem]()
     for index, spec in enumerate(rollout.policy.routers):
         try:
             make = ours.get(spec.kind) or _plugin(spec.kind, rollout)

@@ -149,9 +149,12 @@ class IngressWeightsRouter:
     """
 
     def __init__(self, api: Api, caches: Informers, layer: RouterContext) -> None:
-        self._options, self._layer = read(layer), layer
+        self._options = read(layer)
+        self._layer = layer
         self.name = layer.name
-        self._api, self._caches, self._namespace = api, caches, layer.rollout.namespace
+        self._api = api
+        self._caches = caches
+        self._namespace = layer.rollout.namespace
         self._services = RevisionServices(api, self._namespace, self._options.root_service, layer.rollout.name)
         self._asked: dict[RevisionId, tuple[str, ...]] = {}
         self._seen = LastLook("0")
@@ -164,7 +167,8 @@ class IngressWeightsRouter:
                 self._seen.look(seen)
         shown = {slot: self._shown(slot, one) for slot, one in there.items()}
         revisions = await self._services.revisions() - {NO_REVISION}
-        active, notes = shown[Slot.ACTIVE], [_refusal(one) for one in there.values()]
+        active = shown[Slot.ACTIVE]
+        notes = [_refusal(one) for one in there.values()]
         if isinstance(active, str) and active not in revisions:
             notes.append(f"revision {active} cannot be reached until it is prepared anew")
         apart = (
@@ -190,7 +194,8 @@ class IngressWeightsRouter:
         self._asked.update((target.revision, target.addresses) for target in targets)
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
-        at, name = self._options.fields[slot], NO_REVISION if isinstance(revision, Nothing) else revision
+        at = self._options.fields[slot]
+        name = NO_REVISION if isinstance(revision, Nothing) else revision
         found, _ = await self._find(slot)
         if _version(found) != if_version:
             raise Conflict(f"{self._where(at)} changed since it was read")
@@ -209,7 +214,8 @@ class IngressWeightsRouter:
         await self._api.patch(at.kind, self._namespace, at.name, steps)
 
     async def changed(self) -> None:
-        seen, fields = self._seen.wait(), self._options.fields.values()
+        seen = self._seen.wait()
+        fields = self._options.fields.values()
         newer = (self._caches.newer(one.kind, self._namespace, seen, name=one.name) for one in fields)
         await first_of(*newer, self._services.changed(self._caches, seen))
 
@@ -227,7 +233,8 @@ class IngressWeightsRouter:
         return found[0], version
 
     def _shown(self, slot: Slot, found: Object) -> Shown:
-        root, name = self._options.root_service, _name_in(self._options.fields[slot].text(found))
+        root = self._options.root_service
+        name = _name_in(self._options.fields[slot].text(found))
         if name == root:
             return EVERYTHING
         revision = name.removeprefix(f"{root}-")

@@ -25,7 +25,10 @@ class RevisionServices:
     """The Services `ROOT-REVISION`. Each has the ports of the Service `root`, and of its pods those of one revision."""
 
     def __init__(self, api: Api, namespace: str, root: str, rollout: str) -> None:
-        self._api, self._namespace, self._root, self._rollout = api, namespace, root, rollout
+        self._api = api
+        self._namespace = namespace
+        self._root = root
+        self._rollout = rollout
 
     async def revisions(self) -> frozenset[RevisionId]:
         """Those that have a Service, read live."""
@@ -68,7 +71,8 @@ class RevisionServices:
         labels = {ROLLOUT_LABEL: self._rollout, HASH_LABEL: revision}
         selector = {**(root["spec"].get("selector") or {}), HASH_LABEL: revision}
         ports = [{key: one for key, one in port.items() if key != "nodePort"} for port in root["spec"]["ports"]]
-        name, notes = f"{self._root}-{revision}", {MANAGED_BY: self._rollout}
+        name = f"{self._root}-{revision}"
+        notes = {MANAGED_BY: self._rollout}
         return {
             "metadata": {"name": name, "labels": labels, "annotations": notes},
             "spec": {"selector": selector, "ports": ports},

@@ -65,9 +65,11 @@ class ServiceRouter:
 
     async def _look(self) -> RouterState:
         service, preview = await self._both()
-        shows, version = selected_revision(service, self._rollout), service["metadata"]["resourceVersion"]
+        shows = selected_revision(service, self._rollout)
+        version = service["metadata"]["resourceVersion"]
         # Once in force it stays so, whatever its pods do.
-        key, in_force = (self._rollout.namespace, self._services[Slot.ACTIVE]), self._caches.in_force
+        key = (self._rollout.namespace, self._services[Slot.ACTIVE])
+        in_force = self._caches.in_force
         known, showed = in_force.get(key, ("", shows))
         problem = "" if version == known else await self._convergence_problem(shows)
         # A cache that has had another revision in force has followed the switch. Else it may not have left this one.
@@ -101,7 +103,8 @@ class ServiceRouter:
         await self._api.patch(SERVICE, self._rollout.namespace, name, body)
 
     async def changed(self) -> None:
-        newer, namespace = self._caches.newer, self._rollout.namespace
+        newer = self._caches.newer
+        namespace = self._rollout.namespace
         versions, slices = self._seen.wait()
         waits = [newer(SERVICE, namespace, version, name=name) for name, version in versions.items()]
         if slices:
@@ -110,7 +113,8 @@ class ServiceRouter:
         await first_of(*waits)
 
     async def _get(self, slot: Slot) -> Object:
-        namespace, name = self._rollout.namespace, self._services[slot]
+        namespace = self._rollout.namespace
+        name = self._services[slot]
         try:
             service = await self._api.get(SERVICE, namespace, name)
         except NotFound as error:
@@ -127,9 +131,11 @@ class ServiceRouter:
         self._slices = ""
         if not isinstance(shows, str):
             return ""
-        namespace, name = self._rollout.namespace, self._services[Slot.ACTIVE]
+        namespace = self._rollout.namespace
+        name = self._services[Slot.ACTIVE]
         slices, version = await self._caches.lists.labelled(self._api, ENDPOINT_SLICE, namespace, SERVICE_LABEL, name)
-        labels, wanted = f"{HASH_LABEL}={shows}", self._rollout.replicas > 0
+        labels = f"{HASH_LABEL}={shows}"
+        wanted = self._rollout.replicas > 0
         known = self._caches.synced(POD, namespace) if self._api.live else None
         # The pods only say which revision an address is of, and that stays: a cache can lack one, but not be wrong.
         if known and not endpoint_problem(slices, list(known.select(namespace, parse_selector(labels))), wanted=wanted):

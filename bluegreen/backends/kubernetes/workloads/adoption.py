@@ -62,7 +62,8 @@ async def adopt_replicasets(
         if manager["kind"] == "Deployment" and manager["name"] != ref and one["spec"].get("replicas"):
             raise _managed_error(rollout, manager["name"])
     free = [one for one in found if _is_adoptable(_controller_of(one), rollout) and one["metadata"]["name"] != ref]
-    last, taken = max((one.ordinal for one in known), default=0), {one.id for one in known}
+    last = max((one.ordinal for one in known), default=0)
+    taken = {one.id for one in known}
     for one in sorted(free, key=lambda one: (one["metadata"]["creationTimestamp"], one["metadata"]["name"])):
         revision = revision_of(one) or revision_name(template_hash(declared_template_text(one)), taken)
         taken.add(revision)
@@ -106,7 +107,9 @@ async def _selected(api: Api, rollout: Rollout) -> tuple[Mapping[str, str], bool
 async def _adopt(
     api: Api, body: Object, revision: RevisionId, ordinal: str, rollout: str, owner: Object | None
 ) -> None:
-    namespace, name, text = body["metadata"]["namespace"], body["metadata"]["name"], declared_template_text(body)
+    namespace = body["metadata"]["namespace"]
+    name = body["metadata"]["name"]
+    text = declared_template_text(body)
     if HASH_LABEL not in labels_of(body["spec"]["template"]):
         template = {"metadata": {"labels": {HASH_LABEL: revision}}}
         body = await api.patch(REPLICA_SET, namespace, name, {"spec": {"template": template}})

@@ -58,7 +58,8 @@ def _has_labelled_pods(replica_set: Object) -> bool:
 
 
 async def _wait_until(api: Api, replica_set: Object, holds: Callable[[Object], bool]) -> Object:
-    name, namespace = replica_set["metadata"]["name"], replica_set["metadata"]["namespace"]
+    name = replica_set["metadata"]["name"]
+    namespace = replica_set["metadata"]["namespace"]
     try:
         async with asyncio.timeout(SEEN_S):
             while not holds(replica_set):
@@ -109,7 +110,8 @@ async def sync_ephemeral_metadata(
     by_revision = await ephemeral_metadata(api, rollout, declared, first=not others)
     wrote = False
     for one in found:
-        wanted, had = by_revision.get(one.id, _NOTHING), ephemeral_metadata_in(one.body)
+        wanted = by_revision.get(one.id, _NOTHING)
+        had = ephemeral_metadata_in(one.body)
         if wanted == had and not (thorough and wanted and one.replicas):
             continue
         body = one.body if wanted == had else await _patch_template(api, one, had, wanted)

@@ -92,7 +92,8 @@ def ready_since(pod: Object) -> str:
 
 def _unready_reason(pod: Object) -> str:
     """Why a pod is not ready; empty while it is only on its way."""
-    scheduled, status = _condition(pod, "PodScheduled"), pod.get("status", {})
+    scheduled = _condition(pod, "PodScheduled")
+    status = pod.get("status", {})
     if scheduled.get("status") == "False":
         return f"no node takes it: {_shorten(scheduled.get('message') or scheduled.get('reason') or '')}"
     if status.get("phase") == "Failed":
@@ -100,7 +101,8 @@ def _unready_reason(pod: Object) -> str:
     images = {
         one["name"]: one["image"] for kind in ("initContainers", "containers") for one in pod["spec"].get(kind, ())
     }
-    starting, running = status.get("initContainerStatuses") or (), status.get("containerStatuses") or ()
+    starting = status.get("initContainerStatuses") or ()
+    running = status.get("containerStatuses") or ()
     found = (_container_problem(one, images.get(one["name"], "")) for one in (*starting, *running))
     unready = (f"container {one['name']} runs, and is not ready" for one in running if _runs(one) and not one["ready"])
     return next(filter(None, (*found, *unready)), "")
@@ -111,7 +113,8 @@ def _runs(container: Mapping[str, Any]) -> bool:
 
 
 def _container_problem(container: Mapping[str, Any], image: str) -> str:
-    name, state = container["name"], container.get("state") or {}
+    name = container["name"]
+    state = container.get("state") or {}
     waiting = state.get("waiting") or {}
     reason = waiting.get("reason", "")
     ended = state.get("terminated") or (container.get("lastState") or {}).get("terminated") or {}

@@ -22,14 +22,18 @@ class ReplicaSetSync:
     """
 
     def __init__(self, api: Api, caches: Informers, workload_ref: ReferencedWorkload, owner: Object | None) -> None:
-        self._api, self._caches, self._workload_ref, self._owner = api, caches, workload_ref, owner
+        self._api = api
+        self._caches = caches
+        self._workload_ref = workload_ref
+        self._owner = owner
         self._known: set[RevisionId] | None = None
         self.trouble = ""
 
     async def sync(self, rollout: Rollout, found: Sequence[ReplicaSetRevision], declared: RevisionId) -> bool:
         """Whether anything was written, so that another look is due. Raises what `adopt_replicasets` does."""
         own = [one for one in found if not one.referenced]
-        now, first = {one.id for one in own}, self._known is None
+        now = {one.id for one in own}
+        first = self._known is None
         wrote = False
         gone = self._known is None or self._known - now  # what is gone may only have lost its label
         if gone and (not own or may_find_any(self._caches, rollout)):

@@ -51,7 +51,8 @@ async def create_replicaset(
     notes: dict[str, str | None] = {ORDINAL: ordinal, ARGO_REVISION: number, TEMPLATE: template_text(declared)}
     first = not any(one.replicas for one in others)
     if role := (await ephemeral_metadata(api, rollout, revision, first=first)).get(revision):
-        template, notes = with_metadata(template, role), {**notes, **ephemeral_note(role)}
+        template = with_metadata(template, role)
+        notes = {**notes, **ephemeral_note(role)}
     metadata: dict[str, Any] = {
         "name": f"{rollout.name}-{revision}",
         "labels": replicaset_labels(rollout.name, revision),

@@ -81,7 +81,9 @@ class ReplicaSets:
         drives: bool = True,
         addressed: bool = False,
     ) -> None:
-        self._api, self._caches, self._owner = api, caches, owner
+        self._api = api
+        self._caches = caches
+        self._owner = owner
         self._rollout = rollout
         self._workload_ref = ReferencedWorkload(api)
         self._sync = ReplicaSetSync(api, caches, self._workload_ref, owner) if drives else None
@@ -112,7 +114,8 @@ class ReplicaSets:
 
     def continue_from(self, other: ReplicaSets) -> None:
         """The next write begins with what the other one has observed."""
-        self._rollout, self._observed = other._rollout, other._observed
+        self._rollout = other._rollout
+        self._observed = other._observed
 
     async def ensure(self, rollout: Rollout, revision: RevisionId, replicas: int) -> None:
         for attempt in range(TRIES):
@@ -168,7 +171,8 @@ class ReplicaSets:
     async def changed(self) -> None:
         """Returns when a ReplicaSet of this rollout has changed, or the workload that has its template; and now and
         then while pods are not available."""
-        namespace, ref = self._rollout.namespace, self._rollout.workload_ref
+        namespace = self._rollout.namespace
+        ref = self._rollout.workload_ref
         labels = f"{ROLLOUT_LABEL}={self._rollout.name}"
         version = self._seen.wait()
         waits = [self._caches.newer(REPLICA_SET, namespace, version, labels=labels)]
@@ -180,7 +184,8 @@ class ReplicaSets:
 
     async def _look(self, rollout: Rollout | None = None) -> _Look:
         rollout = self._rollout = rollout or self._rollout  # another look may be for another declaration meanwhile
-        name, namespace = rollout.name, rollout.namespace
+        name = rollout.name
+        namespace = rollout.namespace
         found, version = await self._caches.lists.labelled(self._api, REPLICA_SET, namespace, ROLLOUT_LABEL, name)
         for one in found:
             one["metadata"].pop("managedFields", None)  # nobody reads them here, and the look is kept in memory
@@ -189,7 +194,8 @@ class ReplicaSets:
 
     async def _look_for_write(self, rollout: Rollout, attempt: int) -> _Look:
         """What was observed, if that was for the same declaration, and no write has failed since; else a live look."""
-        observed, self._observed = self._observed, None
+        observed = self._observed
+        self._observed = None
         return observed if observed and not attempt and rollout is self._rollout else await self._look(rollout)
 
     async def _get_unchanged(self, revision: RevisionId, version: str, attempt: int) -> ReplicaSetRevision | None:
@@ -227,7 +233,8 @@ class ReplicaSets:
 
 def _state(one: ReplicaSetRevision, pods: list[Object] | None, addressed: Rollout | None) -> RevisionState:
     """The state of a revision. `pods` None: all are available, and no addresses are needed."""
-    available, own = one.count(AVAILABLE), pods_of(one, pods or ())
+    available = one.count(AVAILABLE)
+    own = pods_of(one, pods or ())
     template = one.template or None
     return RevisionState(
         id=one.id,

@@ -123,7 +123,8 @@ def read_revisions(found: Iterable[Object]) -> list[ReplicaSetRevision]:
     Two that were made at the same moment got the same ordinal: the later one, by its time and then its name, has the
     next.
     """
-    last, read = 0, list[ReplicaSetRevision]()
+    last = 0
+    read = list[ReplicaSetRevision]()
     for body in sorted(found, key=_age):
         revision = revision_of(body)
         if revision is None:

@@ -86,7 +86,8 @@ def scaled_down(rollout: Rollout, one: ReplicaSetRevision, replicas: int) -> dic
 
 def _running_revision(rollout: Rollout, ref: WorkloadRef, body: Object) -> ReplicaSetRevision | None:
     """What the workload itself runs; None when that is nothing, or was let go."""
-    metadata, spec = body["metadata"], body.get("spec", {})
+    metadata = body["metadata"]
+    spec = body.get("spec", {})
     if not spec.get("replicas") or (metadata.get("annotations") or {}).get(LET_GO) == rollout.name:
         return None
     if ref.scale_down is ScaleDown.NEVER:  # what it has beyond that stays out of it

@@ -61,7 +61,8 @@ def read_route(text: str) -> SlotRoute | Foreign:
     """The route that a file was made from; `Foreign` when somebody else wrote it."""
     match = _FILE.fullmatch(text)
     if match:
-        name, addresses = match[2], tuple(match[3].split())
+        name = match[2]
+        addresses = tuple(match[3].split())
         found = SlotRoute(match[1], None if name == _NOBODY else RevisionId(name), addresses)
         if found.text() == text and found == evolve(SlotRoute.new(found.revision, addresses), version=found.version):
             return found

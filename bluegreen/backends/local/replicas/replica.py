@@ -23,7 +23,8 @@ log = logging.getLogger("bluegreen")
 CHECK_S = 0.1
 SOON_S = 0.2
 """A replica that was never ready is asked so often, where a cluster would wait a whole period."""
-FIRST_BACKOFF_S, LAST_BACKOFF_S = 1.0, 300.0
+FIRST_BACKOFF_S = 1.0
+LAST_BACKOFF_S = 300.0
 FORGIVEN_AFTER_S = 600.0
 """A replica that ran for so long before it crashed starts with a clean slate."""
 

@@ -186,7 +186,8 @@ class _Reader:
         if len(given) != 1 or not isinstance(value[given[0]], Mapping):
             self.found.refuse(path, f"exactly one of {', '.join(sorted(kinds))} was expected, as an object")
             return None
-        kind, inner = given[0], value[given[0]]
+        kind = given[0]
+        inner = value[given[0]]
         at: FieldPath = (*path, kind)
         if kind == "exec":
             command = self.texts(inner, "command", at)

@@ -56,8 +56,10 @@ class CommandLine:
                     break
 
     def _program(self) -> Iterator[Problem]:
-        started, place = self.started, self.places[0]
-        folder, name = Path(started.folder), started.argv[0]
+        started = self.started
+        place = self.places[0]
+        folder = Path(started.folder)
+        name = started.argv[0]
         found = _find(name, started)
         if found is None and "/" in name:
             yield Problem(place, f"there is no program {folder / name}", f"make it, or write its path from {folder}")
@@ -91,7 +93,8 @@ def program_warnings(rollout: Rollout, pod: LocalPod) -> Iterator[Problem]:
 def _places(rollout: Rollout) -> list[FieldPath]:
     """Where each word of the command line is written."""
     container = rollout.template["spec"]["containers"][0]
-    own, args = container.get("command") or (), container.get("args") or ()
+    own = container.get("command") or ()
+    args = container.get("args") or ()
     base: FieldPath = (*_CONTAINER, "command") if own else ("spec", "policy", "local", "command")
     return [*_listed(base, own or rollout.policy.local.command), *_listed((*_CONTAINER, "args"), args)]
 

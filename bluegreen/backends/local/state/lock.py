@@ -121,11 +121,13 @@ class DriverLock:
 
     def release(self) -> None:
         """Gives the lock back; harmless when it is not held."""
-        fd, self._fd = self._fd, None
+        fd = self._fd
+        self._fd = None
         if fd is not None:
             os.truncate(fd, 0)
             os.close(fd)
-        fd, self._mark_fd = self._mark_fd, None
+        fd = self._mark_fd
+        self._mark_fd = None
         if fd is not None:
             os.close(fd)
 

@@ -124,14 +124,18 @@ class _LogReader:
 
     def read(self, *, whole: bool) -> list[LogLine]:
         """What was not read yet. `whole`: a line that has not ended is left for the next time."""
-        path, older = self._log.path, older_log(self._log.path)
-        end, fresh = self._seen, self.is_fresh()
+        path = self._log.path
+        older = older_log(self._log.path)
+        end = self._seen
+        fresh = self.is_fresh()
         end = max(end, _noted(_read_times(path))) if fresh else self._seen
         found: list[LogLine] = []
         if self._position is None:
-            found, self._position = self._lines(older, 0, None, whole=False)[0], 0
+            found = self._lines(older, 0, None, whole=False)[0]
+            self._position = 0
         elif self._seen < self._position:  # it was rotated
-            found, self._position = self._lines(older, self._position, None, whole=False)[0], 0
+            found = self._lines(older, self._position, None, whole=False)[0]
+            self._position = 0
         new, self._position = self._lines(path, self._position, end, whole=whole)
         found = _last([*found, *new], self._most)
         self._most = None

@@ -63,7 +63,9 @@ class CachedDecision:
 
     def stands(self) -> bool:
         """Whether there is something to do, and it may be saved without waiting for a live look."""
-        before, after, actions = self.draft.look.stored.record, self.decision.record, self.decision.actions
+        before = self.draft.look.stored.record
+        after = self.decision.record
+        actions = self.decision.actions
         if self.settled or not self.followed or not (actions or after is not before):
             return False
         if self.snapshot.outcomes or self.snapshot.running:

@@ -31,10 +31,12 @@ class DryRun:
     decided was ever done."""
 
     def __init__(self, key: ObjectKey, shared: Dependencies) -> None:
-        self._key, self._shared = key, shared
+        self._key = key
+        self._shared = shared
         self._cache = CachedClient(shared.informers)
         self._records = StatusRecords(self._cache, key.kind, key.namespace, key.name, self._read_spec, shared.clock.now)
-        own, home = (key.namespace, key.name), shared.connection.api.namespace
+        own = (key.namespace, key.name)
+        home = shared.connection.api.namespace
         self._defaults = AttemptDefaults(shared.informers, shared.specs, *own, home)
         self._logged: tuple[str, ...] = ()
 
@@ -66,7 +68,8 @@ class DryRun:
 
     async def _decide(self) -> Decision | None:
         """The next decision that has something to do; None when the cache does not have all that it depends on."""
-        stored, clock = await self._records.load(), self._shared.clock
+        stored = await self._records.load()
+        clock = self._shared.clock
         assert stored.rollout is not None, "a Rollout object declares one"
         if not is_cached(stored.rollout):
             return None

@@ -22,7 +22,8 @@ async def hand_over(api: Api, records: StatusRecords, declared: Object, snapshot
     workloads = snapshot.workloads
     if not isinstance(workloads, Observed) or sum(one.replicas > 0 for one in workloads.value.revisions) > 1:
         return AGAIN_S
-    namespace, name = declared["metadata"]["namespace"], declared["metadata"]["name"]
+    namespace = declared["metadata"]["namespace"]
+    name = declared["metadata"]["name"]
     if await _have_pods(api, namespace, [one.id for one in workloads.value.revisions if not one.replicas]):
         return AGAIN_S
     for one in await managed_services(api, namespace, name):

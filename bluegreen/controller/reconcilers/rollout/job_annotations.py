@@ -25,7 +25,10 @@ class JobAnnotations:
     """Keeps the `Journal` of one Rollout object."""
 
     def __init__(self, api: Api, kind: Kind, namespace: str, name: str) -> None:
-        self._api, self._kind, self._namespace, self._name = api, kind, namespace, name
+        self._api = api
+        self._kind = kind
+        self._namespace = namespace
+        self._name = name
 
     async def read(self) -> dict[str, str]:
         """Those of earlier versions, which are in a ConfigMap, are among them."""

@@ -45,7 +45,9 @@ class PodRestarts:
     """Restarts the pods of one Rollout object. `records` writes its status."""
 
     def __init__(self, api: Api, records: StatusRecords, clock: Clock) -> None:
-        self._api, self._records, self._clock = api, records, clock
+        self._api = api
+        self._records = records
+        self._clock = clock
         self._surge = False
 
     def with_surge(self, rollout: Rollout) -> Rollout:
@@ -58,17 +60,22 @@ class PodRestarts:
         Returns in how many seconds to requeue; None: only when something changes. Raises `BackendError`, and
         `RecordConflict` when there is a newer version of the object.
         """
-        due, now = rollout.restart_at, self._clock.now()
+        due = rollout.restart_at
+        now = self._clock.now()
         if due is None or not restarts(rollout, declared):
             self._surge = False
             return None
         if (early_s := (due - now).total_seconds() + ROUNDING_S) > 0:
             return early_s
         status = status_in(declared)
-        stable, released = status.get("stableRS"), status.get("currentPodHash")
-        at_once, missing, waits = _at_once(rollout), 0, False
+        stable = status.get("stableRS")
+        released = status.get("currentPodHash")
+        at_once = _at_once(rollout)
+        missing = 0
+        waits = False
         for one in await self._revisions(declared, stable):
-            revision, pods = revision_of(one), await self._pods(one)
+            revision = revision_of(one)
+            pods = await self._pods(one)
             old = sorted((pod for pod in pods if _created(pod) < due), key=_created)
             if revision == released != stable:
                 waits = bool(old)

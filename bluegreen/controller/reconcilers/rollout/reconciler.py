@@ -50,7 +50,9 @@ class Reconciler:
     """Reconciles one Rollout object. Its calls must not overlap."""
 
     def __init__(self, key: ObjectKey, shared: Dependencies) -> None:
-        self._key, self._shared, self._clock = key, shared, shared.clock
+        self._key = key
+        self._shared = shared
+        self._clock = shared.clock
         api = shared.connection.api
         self._cache = CachedClient(shared.informers)
         where = key.kind, key.namespace, key.name
@@ -121,7 +123,8 @@ class Reconciler:
         if self._retries or not is_cached(rollout):
             return await self._step(body, rollout, stored)
         new = self._is_new_generation(body)  # some fields are for ReplicaSets alone, and decide nothing
-        lags_since_s, self._lags_since_s = self._lags_since_s, None
+        lags_since_s = self._lags_since_s
+        self._lags_since_s = None
         try:
             seen = await self._decide_from_cache(body, stored)
         except BackendError as error:
@@ -139,8 +142,11 @@ class Reconciler:
         return await self._settle(body, rollout, seen.decision.record, seen)
 
     async def _decide_from_cache(self, body: Object, stored: Stored) -> CachedDecision:
-        now, since, engine = self._clock.now(), self._clock.started_at, self._engine.value
-        tasks, followed = engine.tasks if engine else None, self._followed == record_text(body)
+        now = self._clock.now()
+        since = self._clock.started_at
+        engine = self._engine.value
+        tasks = engine.tasks if engine else None
+        followed = self._followed == record_text(body)
         informers = self._shared.informers
         return await decide_from_cache(self._cache, informers, stored, now, since, tasks, followed=followed)
 
@@ -154,7 +160,9 @@ class Reconciler:
     ) -> float | None:
         """Has the engine observe live and decide, unless what was `seen` in the cache stands; then save and act."""
         self._generation = body["metadata"].get("generation")
-        engine, lost, self._lost_a_save = await self._open_engine(body, rollout), self._lost_a_save, False
+        engine = await self._open_engine(body, rollout)
+        lost = self._lost_a_save
+        self._lost_a_save = False
         if not lost:
             self._records.offer(body, stored)
         with urgent(stored.record is not None and isinstance(stored.record.phase, Degraded)):  # traffic goes back
@@ -175,18 +183,21 @@ class Reconciler:
         """After a record that did not need a write: writes the status that follows, once the record is stable."""
         if not self._records.status_is_stale:
             return None
-        record, rollout = step.decision.record, step.look.rollout
+        record = step.decision.record
+        rollout = step.look.rollout
         if record is not step.look.stored.record:
             return STALE_CACHE_S
         return None if await self._write_status(body, rollout, record, step.look.snapshot) else COUNTS_S
 
     async def _open_engine(self, body: Object, rollout: Rollout) -> Engine:
         """The engine that is open, unless it was opened for another spec."""
-        before, engine = self._engine_rollout, self._engine.value
+        before = self._engine_rollout
+        engine = self._engine.value
         if engine and before and (before is rollout or _with_scale(before, rollout) == rollout):
             return engine
         await self.close()
-        kind, shared = self._key.kind, self._shared
+        kind = self._key.kind
+        shared = self._shared
         owner = {"apiVersion": kind.version, "kind": kind.name, "metadata": body["metadata"]}
         observers: list[Observer] = [partial(shared.on_event, owner), self._on_event]
         find_run = self._runs.find_measuring
@@ -244,7 +255,9 @@ class Reconciler:
     async def _read_spec(self, one: Object) -> Rollout:
         """The rollout that an object declares, or a fallback while that cannot be used: aborts, scaling and scale-downs
         do not wait for somebody to fix a template."""
-        cache, specs, record = self._cache, self._shared.specs, self._records.record_in(one)
+        cache = self._cache
+        specs = self._shared.specs
+        record = self._records.record_in(one)
         if is_canary(one) and record:
             return await rollout_for_handoff(cache, specs, one, record)
         try:
@@ -254,7 +267,8 @@ class Reconciler:
                 raise
             self._records.invalid_spec = format_problems(error.problems)
             return await fallback_rollout(cache, specs, one, record)
-        self._records.invalid_spec, self._invalid_since_s = "", None
+        self._records.invalid_spec = ""
+        self._invalid_since_s = None
         self._records.warnings = await self._warnings.read(cache, one, loaded)
         return self._restarts.with_surge(loaded.rollouts[0])
 

@@ -51,8 +51,13 @@ class StatusRecords:
         missing_fields: set[tuple[Kind, str]] | None = None,
         writer: StatusWriter | None = None,
     ) -> None:
-        self._api, self._kind, self._namespace, self._name = api, kind, namespace, name
-        self._read_spec, self._now, self._writer = read_spec, now, writer or StatusWriter()
+        self._api = api
+        self._kind = kind
+        self._namespace = namespace
+        self._name = name
+        self._read_spec = read_spec
+        self._now = now
+        self._writer = writer or StatusWriter()
         self._missing_fields = set[tuple[Kind, str]]() if missing_fields is None else missing_fields
         self._snapshot: Snapshot | None = None
         self._object: Object = {}
@@ -105,11 +110,14 @@ class StatusRecords:
 
     def rest(self) -> None:
         """Frees the memory of all that is had again by reading the object: thousands rest at a time."""
-        self._parsed, self._snapshot = ("", None), None
-        self._rested, self._object = (self.version, self.text), {}
+        self._parsed = ("", None)
+        self._snapshot = None
+        self._rested = (self.version, self.text)
+        self._object = {}
 
     async def load(self) -> Stored:
-        offered, self._offered = self._offered, None
+        offered = self._offered
+        self._offered = None
         if offered:
             self._object, stored = offered
             return stored
@@ -120,7 +128,8 @@ class StatusRecords:
 
     async def read(self, one: Object) -> Stored:
         """What this version of the object stores. Raises `SpecError` when its spec cannot be used, and as `load`."""
-        rollout, before = await self._read_spec(one), self._stored(one)
+        rollout = await self._read_spec(one)
+        before = self._stored(one)
         record = latest_record(one, rollout, before, self._now())
         if record is not None:
             record = abort_for_canary(one, apply_client_requests(one, record, self._now()), self._now())
@@ -147,7 +156,8 @@ class StatusRecords:
 
     def status_of(self, one: Object, rollout: Rollout, record: Record, snapshot: Snapshot | None) -> dict[str, Any]:
         """The status of this version of the object, with what is wrong with its spec."""
-        now, wrong = self._now(), self.invalid_spec
+        now = self._now()
+        wrong = self.invalid_spec
         status = status_of(one, rollout, record, snapshot, now, wrong=wrong, warnings=self.warnings)
         if self.defaults:
             status["conditions"] = self.defaults.note(status["conditions"], record, now)

@@ -29,7 +29,8 @@ class WritePace:
     __slots__ = ("_busy", "_clock", "_written_s", "_yields_since_s")
 
     def __init__(self, clock: Clock, busy: Callable[[], bool]) -> None:
-        self._clock, self._busy = clock, busy
+        self._clock = clock
+        self._busy = busy
         self._written_s = 0.0
         self._yields_since_s: float | None = None
 

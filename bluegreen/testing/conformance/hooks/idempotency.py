@@ -50,7 +50,8 @@ async def two_start_one_step(on: HooksHarness) -> None:
     if (another := on.stage.another) is None:
         return
     for number in range(3):
-        under, mark = key("both", number), f"both-{number}"
+        under = key("both", number)
+        mark = f"both-{number}"
         hook = on.stage.quick(mark)
         await asyncio.gather(on.start(under, hook), on.start(under, hook, another))
         for by in (on.adapter, another):
@@ -62,7 +63,8 @@ async def a_crash_loses_no_step(on: HooksHarness) -> None:
     """Who comes after a crash starts it once more under its key, and then polls."""
     if (reopened := on.stage.reopened) is None:
         return
-    under, running = key("crash"), key("endless")
+    under = key("crash")
+    running = key("endless")
     await on.start(under, on.stage.quick("crash"))
     before = await on.success(under)
     await on.start(running, on.stage.endless("crash-endless"))
@@ -87,7 +89,8 @@ async def cancelled_it_stops(on: HooksHarness) -> None:
     outcome = await on.outcome(key("stop"))
     await _stopped(on, outcome, "stop")
     await on.cancel(key("stop"))
-    first, again = result_of(outcome), result_of(await on.outcome(key("stop")))
+    first = result_of(outcome)
+    again = result_of(await on.outcome(key("stop")))
     must(again == first, f"cancelling what was cancelled changed {first} to {again}")
 
 

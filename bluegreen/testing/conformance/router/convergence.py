@@ -51,7 +51,8 @@ async def what_is_shown_stays_prepared(on: RouterHarness) -> None:
 
 
 async def _prepared(on: RouterHarness, targets: Collection[Target], why: str) -> None:
-    found, wanted = (await on.look()).prepared, frozenset(targets)
+    found = (await on.look()).prepared
+    wanted = frozenset(targets)
     must(found == wanted, f"{why}: prepared has to be {_words(wanted)}, and is {_words(found or ())}")
 
 
@@ -74,7 +75,8 @@ async def previews_can_show_nothing(on: RouterHarness) -> None:
     """Or they refuse it, in whatever words, and go on as they were. A layer without a preview is never asked."""
     if Slot.PREVIEW not in await on.begin():
         return
-    version, refused = (await on.look()).token(Slot.PREVIEW), ""
+    version = (await on.look()).token(Slot.PREVIEW)
+    refused = ""
     try:
         call = on.adapter.point(Slot.PREVIEW, NOTHING, if_version=version)
         await on.calls.in_time(call, "no answer in time: point preview at nothing,")
@@ -82,7 +84,8 @@ async def previews_can_show_nothing(on: RouterHarness) -> None:
         raise
     except Exception as refusal:
         refused = f", and {refusal!r} refused that"
-    state, what = await on.look(), f"preview was pointed at nothing{refused}"
+    state = await on.look()
+    what = f"preview was pointed at nothing{refused}"
     must_show(state, Slot.PREVIEW, on.a if refused else NOTHING, what)
     must_show(state, Slot.ACTIVE, on.a, what)
     await _converged(on)
@@ -104,7 +107,8 @@ async def requests_in_flight_are_told(on: RouterHarness) -> None:
     await _converged(on)
     async with busy():
         await on.point(Slot.ACTIVE, on.b)
-        state, what = await on.look(), "a request is in flight to what active showed before"
+        state = await on.look()
+        what = "a request is in flight to what active showed before"
         must(not state.drained, f"{what}, and a look says drained")
         must(state.busy(on.a), f"{what}, and a look says that it is to {sorted(state.in_flight or ())}")
     await on.calls.until(drained, "the layer is drained once no request is in flight")
@@ -121,7 +125,8 @@ async def _converged(on: RouterHarness) -> None:
 async def _answered(on: RouterHarness, slot: Slot, when: str) -> None:
     if on.stage.answers is None:
         return
-    wanted, found = revision_at(await on.look(), slot), await on.stage.answers(slot)
+    wanted = revision_at(await on.look(), slot)
+    found = await on.stage.answers(slot)
     must(found == wanted, f"{when}, {slot} shows {wanted}, and revision {found} answers")
 
 

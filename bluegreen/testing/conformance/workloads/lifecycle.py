@@ -43,7 +43,8 @@ async def looking_changes_nothing(on: WorkloadsHarness) -> None:
 
 async def ensure_makes_its_own(on: WorkloadsHarness) -> None:
     """A revision that is there may be scaled up under another template, and none is made but the declared one."""
-    a, b = await on.name(on.a), await on.name(on.b)
+    a = await on.name(on.a)
+    b = await on.name(on.b)
     await on.calls.refused(on.adapter.ensure(on.a, b, 1), "ensure of a revision that another template makes")
     must(not (await on.look()).revisions, "ensure was refused, and a revision is there all the same")
     made = await on.ensure(on.a, 1)

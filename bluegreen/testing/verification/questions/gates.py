@@ -134,7 +134,8 @@ def what_metrics_call_bad(evidence: Evidence) -> Iterator[Answer]:
 
 
 def _limits(evidence: Evidence) -> Iterator[Answer]:
-    loose, much = dict[str, DeclaredMetric](), dict[str, DeclaredMetric]()
+    loose = dict[str, DeclaredMetric]()
+    much = dict[str, DeclaredMetric]()
     for one in deciding_metrics(evidence.rollout):
         metric = one.metric
         if one.one_success_is_enough:
@@ -143,7 +144,8 @@ def _limits(evidence: Evidence) -> Iterator[Answer]:
             much[metric.name] = one
     once = evidence.get("good-once")
     for name, one in loose.items():
-        limit, count = one.metric.failure_limit, one.metric.wanted
+        limit = one.metric.failure_limit
+        count = one.metric.wanted
         says = (
             f"{name} succeeds with one success among {count} measurements, whatever else fails: failureLimit ({limit}) "
             f"is as much as count."

@@ -83,7 +83,8 @@ def with_no_replicas() -> Answer:
 
 
 def _good_build(evidence: Evidence) -> Iterator[Answer]:
-    good, last = evidence.results["good"], evidence.good.last
+    good = evidence.results["good"]
+    last = evidence.good.last
     if evidence.good.healthy_at_s is None and not too_slow(evidence.rollout, evidence.assumptions):
         where = f"{last.phase} ({last.reason})" if last.reason else last.phase
         says = f"A good build is never promoted: it ends {where}. {_sentence(last.message)}"
@@ -91,7 +92,8 @@ def _good_build(evidence: Evidence) -> Iterator[Answer]:
 
 
 def _waits_for_people(evidence: Evidence) -> Iterator[Answer]:
-    nobody, assumptions = evidence.get("nobody-comes"), evidence.assumptions
+    nobody = evidence.get("nobody-comes")
+    assumptions = evidence.assumptions
     own = [one for one in evidence.rollout.gates if isinstance(one, ManualGate)]
     for gate in own:
         held = gate.deadline_seconds is None or gate.on_deadline is OnDeadline.HOLD
@@ -151,8 +153,10 @@ def _hook_names(hooks: list[Hook]) -> str:
 
 
 def _without_progress(evidence: Evidence) -> Iterator[Answer]:
-    rollout, never = evidence.rollout, evidence.get("never-ready")
-    deadline_s, patience_s = rollout.progress_deadline_seconds, evidence.assumptions.patience_s
+    rollout = evidence.rollout
+    never = evidence.get("never-ready")
+    deadline_s = rollout.progress_deadline_seconds
+    patience_s = evidence.assumptions.patience_s
     if never is None:
         return
     if deadline_s > patience_s:
@@ -207,7 +211,8 @@ def _sentence(text: str) -> str:
 
 def whether_the_preview_carries_the_load(evidence: Evidence) -> Iterator[Answer]:
     """Requests per second for each replica of the preview, beside what one can answer and what live ones would get."""
-    rollout, strategy = evidence.rollout, evidence.rollout.strategy
+    rollout = evidence.rollout
+    strategy = evidence.rollout.strategy
     declared = strategy.preview_replica_count
     preview = rollout.replicas if declared is None else declared
     for metric in strategy.metrics:
@@ -217,7 +222,8 @@ def whether_the_preview_carries_the_load(evidence: Evidence) -> Iterator[Answer]
 
 
 def _load_per_replica(evidence: Evidence, name: str, load: LoadPlan, preview: int) -> Answer:
-    replicas, capacity = evidence.rollout.replicas, evidence.assumptions.capacity
+    replicas = evidence.rollout.replicas
+    capacity = evidence.assumptions.capacity
     each = load.rate / preview
     says = f"{name} sends {load.rate:g} requests per second to {counted(preview, 'replica')}: {each:.3g} to each"
     enough = f"previewReplicaCount: {math.ceil(load.rate / capacity)}" if capacity else ""
@@ -229,7 +235,8 @@ def _load_per_replica(evidence: Evidence, name: str, load: LoadPlan, preview: in
         return PREVIEW.fine(f"{says}, and one can answer {capacity:g}.")
     if preview >= replicas:
         return PREVIEW.fine(f"{says}, as many as will have live traffic.")
-    live, whole = load.rate / replicas, load.rate * replicas / preview
+    live = load.rate / replicas
+    whole = load.rate * replicas / preview
     said = (
         f"{says}, where the {replicas} that get live traffic would have {live:.3g} each. Where one cannot answer "
         f"{each:.3g}, a good build fails its check. The live load of which it is a test is {whole:g}."

@@ -123,7 +123,8 @@ def how_long_the_way_back_takes(evidence: Evidence) -> Iterator[Answer]:
         says = "An abort does not bring live traffic back."
         yield ROLLBACK.fault("no-way-back", says, "see the scenario", worst, tried_text(aborts))
     elif worst is not None:
-        decided_s, follows_s = rollback_s(worst), evidence.assumptions.converge_s
+        decided_s = rollback_s(worst)
+        follows_s = evidence.assumptions.converge_s
         says = (
             f"{span(decided_s + follows_s)} at worst from a person's abort, while the build before is retained and "
             f"nothing else goes wrong: {span(decided_s)} to decide and write it, {span(follows_s)} for a layer to "
@@ -149,7 +150,8 @@ def _abort_with_faults(evidence: Evidence, says: str, aborts: list[ScenarioResul
 
 
 def _after_retirement(evidence: Evidence) -> Iterator[Answer]:
-    through, at_once = evidence.get("undo-through-the-gates"), evidence.get("undo-at-once")
+    through = evidence.get("undo-through-the-gates")
+    at_once = evidence.get("undo-at-once")
     if through is None or at_once is None:
         return
     if rollback_s(at_once) == FOR_EVER:
@@ -189,7 +191,8 @@ def what_is_retained(evidence: Evidence) -> Iterator[Answer]:
 
 
 def _previous_build(evidence: Evidence, retained_s: float) -> Answer:
-    assumptions, strategy = evidence.assumptions, evidence.rollout.strategy
+    assumptions = evidence.assumptions
+    strategy = evidence.rollout.strategy
     shows_s = assumptions.detect_s
     plain = evidence.get(f"bad-after-{span(shows_s)}")
     unnoticed = plain is not None and plain.outcome.keeps_traffic
@@ -226,7 +229,8 @@ def _previous_build(evidence: Evidence, retained_s: float) -> Answer:
 
 
 def _retention_settings(evidence: Evidence) -> Iterator[Answer]:
-    rollout, strategy = evidence.rollout, evidence.rollout.strategy
+    rollout = evidence.rollout
+    strategy = evidence.rollout.strategy
     if strategy.abort_scale_down_delay_seconds == 0:
         says = "An aborted build keeps its replicas for good: that is what abortScaleDownDelaySeconds 0 means."
         yield RETAINED.warning("kept-for-good", says, "write 1 or more, if that is not meant")

@@ -85,7 +85,9 @@ class Pools:
     """
 
     def __init__(self, api: Api, rollout: Rollout, names: Sequence[str]) -> None:
-        self._api, self._rollout, self._names = api, rollout, names
+        self._api = api
+        self._rollout = rollout
+        self._names = names
 
     async def read(self) -> Backends:
         """What there is, read live."""

@@ -17,7 +17,8 @@ async def check_mirror(api: Api, route: Object) -> None:
 
     It has to be known before: Traefik, which cannot, accepts such a rule and answers all its requests 500.
     """
-    feature, remedy = f"{route['kind']}RequestMirror", "leave mirror out"
+    feature = f"{route['kind']}RequestMirror"
+    remedy = "leave mirror out"
     for parent in route["spec"].get("parentRefs") or ():
         if parent.get("kind", "Gateway") != "Gateway":
             raise PermanentBackendError(f"a mesh does not say whether it can copy requests ({feature})", remedy=remedy)

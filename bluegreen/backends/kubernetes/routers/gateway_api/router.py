@@ -35,7 +35,9 @@ class GatewayApiRouter:
     def __init__(self, api: Api, caches: Informers, layer: RouterContext) -> None:
         self._options = read(layer)
         self.name = layer.name
-        self._api, self._caches, self._rollout = api, caches, layer.rollout
+        self._api = api
+        self._caches = caches
+        self._rollout = layer.rollout
         self._backends = backends_of(api, layer.rollout, self._options)
         self._asked: dict[RevisionId, tuple[str, ...]] = {}
         self._seen = LastLook("0")
@@ -46,7 +48,8 @@ class GatewayApiRouter:
         found, seen = await self._find()
         self._seen.look(seen)
         rules = self._last_look = await self._rules(found)
-        active, problem = rules.shown(Slot.ACTIVE), acceptance_problem(rules.route)
+        active = rules.shown(Slot.ACTIVE)
+        problem = acceptance_problem(rules.route)
         if isinstance(active, str) and not rules.backends.service_of(RevisionId(active)):
             problem = f"revision {active} cannot be reached until it is prepared anew"
         return RouterState(
@@ -61,7 +64,8 @@ class GatewayApiRouter:
         )
 
     async def prepare(self, targets: Collection[Target]) -> None:
-        rules, now = await self._look(), asyncio.get_running_loop().time
+        rules = await self._look()
+        now = asyncio.get_running_loop().time
         shown = {RevisionId(one) for one in map(rules.shown, Slot) if isinstance(one, str)}
         wanted = {target.revision for target in targets} | shown
         if not rules.is_settled(wanted):
@@ -74,7 +78,8 @@ class GatewayApiRouter:
         await asyncio.sleep(self._known_at - now())
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
-        rules, empty = self._last_look, isinstance(revision, Nothing)
+        rules = self._last_look
+        empty = isinstance(revision, Nothing)
         if rules is None or rules.version != if_version or not (empty or revision in rules.prepared()):
             rules = await self._look()
         if rules.version != if_version:
@@ -91,7 +96,9 @@ class GatewayApiRouter:
         await self._patch(rules, rules.pointed(slot, revision, can_mirror=mirrors))
 
     async def changed(self) -> None:
-        kind, name, seen = self._options.kind, self._options.route, self._seen.wait()
+        kind = self._options.kind
+        name = self._options.route
+        seen = self._seen.wait()
         await first_of(
             self._caches.newer(kind, self._rollout.namespace, seen, name=name),
             self._backends.changed(self._caches, seen),

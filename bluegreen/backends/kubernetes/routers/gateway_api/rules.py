@@ -77,7 +77,8 @@ class SlotRules:
     @classmethod
     def of(cls, route: Object, options: GatewayApiOptions, backends: Backends) -> SlotRules:
         """The rules as the options have them; without names, all that lead to the rollout are active's."""
-        rules, namespace = rules_of(route), route["metadata"]["namespace"]
+        rules = rules_of(route)
+        namespace = route["metadata"]["namespace"]
         preview = tuple(one for one in rules if one.name and one.name in options.preview_rules)
 
         def ours(rule: RouteRule) -> bool:

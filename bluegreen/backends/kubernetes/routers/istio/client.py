@@ -20,7 +20,8 @@ class IstioClient:
     """The objects of one namespace. An Istio older than 1.22 serves v1beta1 alone, which says the same as v1."""
 
     def __init__(self, api: Api, namespace: str) -> None:
-        self.api, self.namespace = api, namespace
+        self.api = api
+        self.namespace = namespace
         self._old = False
 
     def kind(self, kind: Kind) -> Kind:

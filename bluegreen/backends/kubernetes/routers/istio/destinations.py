@@ -39,7 +39,8 @@ class Root:
 
     def shown(self, destination: Object) -> Shown | None:
         """What a destination leads to; None when that is not this rollout."""
-        service, subset = service_of(destination["host"], self.namespace), destination.get("subset")
+        service = service_of(destination["host"], self.namespace)
+        subset = destination.get("subset")
         if service == self.service:
             if subset in self.foreign:
                 return Foreign(f"subset {subset} of Service {service}")
@@ -69,7 +70,8 @@ def _named(name: str) -> Shown:
 
 def root_of(destination_rule: Object, namespace: str) -> Root:
     """What a DestinationRule has: the subsets of this rollout's revisions, and others."""
-    host, subsets = destination_rule["spec"]["host"], destination_rule["spec"].get("subsets") or ()
+    host = destination_rule["spec"]["host"]
+    subsets = destination_rule["spec"].get("subsets") or ()
     return Root(
         service_of(host, namespace) or host,
         namespace,
@@ -123,7 +125,8 @@ class SubsetDestinations:
     """`RevisionDestinations` by the subsets of a DestinationRule. Those of others stay."""
 
     def __init__(self, client: IstioClient, rule: str) -> None:
-        self._client, self._rule = client, rule
+        self._client = client
+        self._rule = rule
 
     async def read(self) -> Root:
         return root_of(await self._client.get(DESTINATION_RULE, self._rule), self._client.namespace)

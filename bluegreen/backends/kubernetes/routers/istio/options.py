@@ -65,7 +65,8 @@ def read(layer: RouterContext) -> Options:
     found = list(shape_problems(layer.options, _SHAPE, _NEEDED)) or list(_contradictions(layer.options, layer.rollout))
     if found:
         raise SpecError(found)
-    virtual_service, mirror = layer.options["virtualService"], layer.options.get("mirror")
+    virtual_service = layer.options["virtualService"]
+    mirror = layer.options.get("mirror")
     return Options(
         virtual_service=virtual_service["name"],
         destination_rule=(layer.options.get("destinationRule") or {}).get("name", ""),
@@ -83,7 +84,8 @@ def _matches(value: JSON) -> tuple[Match, ...]:
 
 
 def _contradictions(options: Mapping[str, JSON], rollout: Rollout) -> Iterator[Problem]:
-    rule, root = options.get("destinationRule"), options.get("rootService")
+    rule = options.get("destinationRule")
+    root = options.get("rootService")
     if (rule is None) == (root is None):
         message = "it is not said how a revision is reached" if rule is None else "a revision is reached in two ways"
         remedy = "write destinationRule: {name: ...} for subsets, or rootService: ... for a Service for each revision"

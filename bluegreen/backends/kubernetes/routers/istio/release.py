@@ -25,7 +25,9 @@ class PointedRoutes:
     """One live look at a VirtualService that a rollout has pointed. `revisions` are those that its routes lead to."""
 
     def __init__(self, client: IstioClient, virtual_service: Object, roots: Iterable[Root]) -> None:
-        self._client, self._virtual_service, self._roots = client, virtual_service, tuple(roots)
+        self._client = client
+        self._virtual_service = virtual_service
+        self._roots = tuple(roots)
         self.owner = str((virtual_service["metadata"].get("annotations") or {}).get(MANAGED_BY, ""))
         destinations = [one for route in routes_of(virtual_service) for one in route.destinations]
         found = [root.shown(one) for one in destinations if (root := self._root(one))]

@@ -41,7 +41,8 @@ class IstioRouter:
         self._rollout = layer.rollout
         self._caches = caches
         self._client = IstioClient(api, layer.rollout.namespace)
-        rule, root = self._options.destination_rule, self._options.root_service
+        rule = self._options.destination_rule
+        root = self._options.root_service
         self._destinations: RevisionDestinations = (
             SubsetDestinations(self._client, rule)
             if rule
@@ -70,7 +71,8 @@ class IstioRouter:
         )
 
     async def prepare(self, targets: Collection[Target]) -> None:
-        slots, now = await self._read(), asyncio.get_running_loop().time
+        slots = await self._read()
+        now = asyncio.get_running_loop().time
         wanted = {target.revision for target in targets} | slots.used()
         if not wanted <= slots.root.revisions:
             self._known_at = now() + self._rollout.policy.settle_seconds
@@ -81,7 +83,8 @@ class IstioRouter:
         await asyncio.sleep(self._known_at - now())
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
-        slots, empty = self._last_look, isinstance(revision, Nothing)
+        slots = self._last_look
+        empty = isinstance(revision, Nothing)
         if slots is None or _version(slots) != if_version or not (empty or revision in slots.root.revisions):
             slots = await self._read()
         if _version(slots) != if_version:
@@ -92,7 +95,9 @@ class IstioRouter:
         await self._client.patch(VIRTUAL_SERVICE, slots.virtual_service, *slots.pointed(slot, revision), notes=notes)
 
     async def changed(self) -> None:
-        kind, name, seen = self._client.kind(VIRTUAL_SERVICE), self._options.virtual_service, self._seen.wait()
+        kind = self._client.kind(VIRTUAL_SERVICE)
+        name = self._options.virtual_service
+        seen = self._seen.wait()
         await first_of(
             self._caches.newer(kind, self._rollout.namespace, seen, name=name),
             self._destinations.changed(self._caches, seen),
