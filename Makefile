@@ -1,7 +1,7 @@
 # Every target sets itself up: the only things needed beforehand are make and Python 3.11 or newer.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
-.PHONY: help test lint searches servers programs cluster oldest argo-tests demo bench mutants explore soak format lock types clean
+.PHONY: help test lint searches servers programs cluster oldest demo bench mutants explore soak format lock types clean
 .DELETE_ON_ERROR:
 
 export PIP_DISABLE_PIP_VERSION_CHECK := 1
@@ -57,9 +57,6 @@ oldest: programs ## the same on Kubernetes 1.22, as root: its programs come from
 	@[ -d .venv/oldest ] || micromamba create --yes --quiet --prefix $(CURDIR)/.venv/oldest --channel conda-forge kubernetes-server=1.22
 	@KUBEBUILDER_ASSETS=$(CURDIR)/.venv/oldest/bin $(BIN)/python -m tests.cluster lend $(PYTEST) -n 6 \
 	  -m "cluster and not (alone or recent)" $(addprefix tests/,backends/kubernetes controller compat)
-
-argo-tests: programs ## Argo's own end-to-end tests with this controller, as root: some minutes, and more to build them once
-	@$(BIN)/python -m tests.cluster lend $(BIN)/python -m tests.controller.argo_tests $(TESTS)
 
 demo: $(or $(wildcard $(READY)),$(DEMO_READY)) ## release a good build and a bad one, behind a real proxy, under load
 	@$(BIN)/python -m examples.demo

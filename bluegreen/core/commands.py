@@ -11,6 +11,7 @@ from datetime import datetime
 
 from attrs import evolve, frozen
 
+from bluegreen.core import stored_text
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.history import note_declaration as note_declaration
 from bluegreen.core.history import noted as noted
@@ -50,7 +51,7 @@ def promote(record: Record, revision: RevisionId, by: str, now: datetime) -> Rec
     if isinstance(phase, Paused | Promoting) and phase.reason is PauseReason.INCONCLUSIVE:
         wish = Approval(phase.gate, revision, record.attempt, by, now, again=True)
         again = evolve(record, approvals=(*record.approvals, wish), phase=evolve(phase, reason=PauseReason.GATE))
-        return noted(again, "Resumed", now, by=by, why=f"{phase.gate} is asked once more")
+        return noted(again, stored_text.RESUMED, now, by=by, why=f"{phase.gate} is asked once more")
     return approve(record, revision, by, now, gate=PROMOTION)
 
 
@@ -69,7 +70,7 @@ def approve(record: Record, revision: RevisionId, by: str, now: datetime, *, gat
         raise IllegalCommand(f"revision {revision} is {what}: {hint}")
     approval = Approval(gate, revision, record.attempt, by, now)
     record = evolve(record, approvals=(*record.approvals, approval))
-    return noted(record, "Promoted" if gate == PROMOTION else f"Approved {gate}", now, by=by)
+    return noted(record, stored_text.PROMOTED if gate == PROMOTION else f"{stored_text.APPROVED} {gate}", now, by=by)
 
 
 def promote_full(record: Record, revision: RevisionId, by: str, now: datetime) -> Record:
@@ -82,15 +83,15 @@ def promote_full(record: Record, revision: RevisionId, by: str, now: datetime) -
     if isinstance(phase, Healthy):
         raise IllegalCommand(f"revision {revision} is Healthy: it is promoted already")
     if isinstance(phase, Degraded) and phase.reason not in RECOVERING:
-        if record.request and record.request.what == "promote-full":
+        if record.request and record.request.what == stored_text.PROMOTE_FULL:
             return record
-        record = evolve(record, request=Request("promote-full", revision, by, now))
+        record = evolve(record, request=Request(stored_text.PROMOTE_FULL, revision, by, now))
     else:
         if record.waived():
             return record
         record = record.ended_runs(now, f"skipped by {by}")
-        record = evolve(record, waiver=Waiver(revision, record.attempt, "promote-full", by, now))
-    return noted(record, "PromotedFully", now, by=by, why="every gate of this attempt is skipped")
+        record = evolve(record, waiver=Waiver(revision, record.attempt, stored_text.PROMOTE_FULL, by, now))
+    return noted(record, stored_text.PROMOTED_FULLY, now, by=by, why="every gate of this attempt is skipped")
 
 
 def terminate(record: Record, revision: RevisionId, by: str, now: datetime, *, gate: str) -> Record:
@@ -103,7 +104,7 @@ def terminate(record: Record, revision: RevisionId, by: str, now: datetime, *, g
         return record
     ended = evolve(memory, run=memory.run.ended(now, f"terminated by {by}"))
     record = evolve(record, gates=tuple(ended if one is memory else one for one in record.gates))
-    return noted(record, "Terminated", now, by=by, why=f"the analysis run of {gate}")
+    return noted(record, stored_text.TERMINATED, now, by=by, why=f"the analysis run of {gate}")
 
 
 def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: str = "") -> Record:
@@ -117,7 +118,7 @@ def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: 
             f"revision {revision} is Healthy and no previous revision is retained: undo goes back instead"
         )
     reason = f"aborted by {by}" + (f": {why}" if why else "")
-    return noted(failed(record, Reason.ABORTED, reason, now), "Aborted", now, by=by, why=why)
+    return noted(failed(record, Reason.ABORTED, reason, now), stored_text.ABORTED, now, by=by, why=why)
 
 
 def failed(record: Record, reason: Reason, why: str, now: datetime) -> Record:
@@ -150,7 +151,7 @@ def retry(record: Record, revision: RevisionId, by: str, now: datetime) -> Recor
         raise IllegalCommand(f"revision {revision} is frozen: abort takes traffic back, promote --full accepts it")
     if record.request:
         return record
-    return noted(evolve(record, request=Request("retry", revision, by, now)), "Retried", now, by=by)
+    return noted(evolve(record, request=Request("retry", revision, by, now)), stored_text.RETRIED, now, by=by)
 
 
 def pause(rollout: Rollout) -> Rollout:
@@ -210,7 +211,11 @@ def choose_undo(record: Record, workloads: WorkloadsState, to_revision: int | Re
 
 def _reason_to_undo(record: Record, state: RevisionState) -> tuple[int, UndoChoice]:
     """How far back in the queue this revision stands, and what speaks for it."""
-    ended = [one.what for one in record.history if one.revision == state.id and one.what in ("Completed", "Aborted")]
+    ended = [
+        one.what
+        for one in record.history
+        if one.revision == state.id and one.what in (stored_text.COMPLETED, stored_text.ABORTED)
+    ]
     if state.id == record.previous:
         rank = 0
         why = "it served before, and still runs"

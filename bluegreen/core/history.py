@@ -12,6 +12,7 @@ from typing import Final
 
 from attrs import evolve
 
+from bluegreen.core import stored_text
 from bluegreen.core.record import HISTORY_LIMIT, Entry, Record
 from bluegreen.core.spec import RevisionId, Rollout
 
@@ -20,7 +21,7 @@ LIMIT: Final = 100
 WHY_MAX = 1000
 OLD_WHY_MAX = 160
 """So many letters a reason has at most; likewise that of an older line."""
-_DETAILS: Final = ("Gate ", "Promoting", "Terminated", "Ignored")
+_DETAILS: Final = (stored_text.GATE_PREFIX, stored_text.PROMOTING, stored_text.TERMINATED, stored_text.IGNORED)
 """How lines begin that nobody misses later."""
 
 
@@ -62,9 +63,15 @@ def note_declaration(
     was = (before.paused, bool(before.paused_by_hand)) if before else (False, False)
     if was != (after.paused, bool(after.paused_by_hand)):
         how = "by hand: it stays so until somebody resumes it" if after.paused_by_hand else "as declared"
-        record = noted(record, "Paused" if after.paused else "Resumed", now, by=by, why=how if after.paused else "")
+        record = noted(
+            record,
+            stored_text.PAUSED if after.paused else stored_text.RESUMED,
+            now,
+            by=by,
+            why=how if after.paused else "",
+        )
     if changes := _changes(before, after):
-        record = _added(record, Entry(now, "Declared", revision, by, ", ".join(changes)))
+        record = _added(record, Entry(now, stored_text.DECLARED, revision, by, ", ".join(changes)))
     return record
 
 

@@ -18,11 +18,6 @@ from bluegreen.core.spec import RevisionId
 
 SCHEMA: Final = 1
 HISTORY_LIMIT: Final = 20
-FIRST_DEPLOYMENT: Final = "first deployment"
-"""Why a waiver skips the gates that ask about traffic: there is none yet."""
-
-FAST_TRACK: Final = "fast track"
-"""How the reason begins why a waiver skips all gates and hooks on the way back to what has served."""
 
 
 class Reason(StrEnum):

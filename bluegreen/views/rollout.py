@@ -11,6 +11,7 @@ from datetime import datetime, timedelta
 import attrs
 from attrs import field, frozen
 
+from bluegreen.core import stored_text
 from bluegreen.core.record import (
     Healthy,
     Paused,
@@ -176,7 +177,7 @@ def _phase_as_seen(rollout: Rollout, record: Record | None, snapshot: Snapshot) 
         return "Unknown", "nothing is recorded yet"
     phase = record.phase
     lacks = lacking(rollout, record, snapshot)
-    said = "" if "has nothing available" in phase.message else lacks
+    said = "" if stored_text.NOTHING_AVAILABLE in phase.message else lacks
     message = "; ".join(filter(None, (phase.message, said)))
     if waits_for_replicas(rollout, record):
         return Healthy.__name__, message

@@ -4,11 +4,11 @@ import asyncio
 
 import pytest
 from attrs import evolve
+from bluegreen.engine.rest import rest
 
 from bluegreen import Degraded, Healthy, Paused
 from bluegreen.backends.memory import World
 from bluegreen.core import commands
-from bluegreen.engine.rest import rest
 from bluegreen.errors import IllegalCommand, RolloutDegraded, SpecError, StaleCommand, WaitTimedOut
 from tests.support.engines import driving, engine_on, virtual
 from tests.support.worlds import V1, V2, V3, Says, changed, rollout

@@ -16,7 +16,7 @@ from bluegreen.backends.kubernetes.client.kinds import SERVICE, Object
 from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
 from bluegreen.controller.declaration.fallback_rollout import ClosedGate, current_template
 from bluegreen.controller.declaration.spec_reader import SpecReader
-from bluegreen.core import commands
+from bluegreen.core import commands, stored_text
 from bluegreen.core.gates import Stage
 from bluegreen.core.record import Degraded, Healthy, Reason, Record
 from bluegreen.core.spec import Rollout
@@ -61,7 +61,7 @@ def abort_for_canary(declared: Object, record: Record, now: datetime) -> Record:
 def was_aborted_for_canary(record: Record) -> bool:
     """Whether the release was aborted by `abort_for_canary`, and by nobody else."""
     phase = record.phase
-    last = next((one for one in reversed(record.history) if one.what == "Aborted"), None)
+    last = next((one for one in reversed(record.history) if one.what == stored_text.ABORTED), None)
     return isinstance(phase, Degraded) and phase.reason is Reason.ABORTED and last is not None and last.by == STRATEGY
 
 

@@ -19,6 +19,7 @@ from bluegreen.controller.status import RECORD
 from bluegreen.controller.status.client_requests import BLUE_GREEN
 from bluegreen.controller.status.parser import conditions_in, parse_time, status_in
 from bluegreen.controller.status.phase import FROZEN, TIMED_OUT
+from bluegreen.core import stored_text
 from bluegreen.core.analysis import definition_of
 from bluegreen.core.commands import noted
 from bluegreen.core.decide.gates import gates_of
@@ -74,7 +75,9 @@ def record_from_argo(declared: Object, rollout: Rollout, now: datetime, *, attem
         gates=tuple(old.gates()),
         proven=(old.stable,),
     )
-    return noted(record, "Adopted", now, why=f"its status said {old.status.get('phase', 'nothing of its phase')}")
+    return noted(
+        record, stored_text.ADOPTED, now, why=f"its status said {old.status.get('phase', 'nothing of its phase')}"
+    )
 
 
 @frozen

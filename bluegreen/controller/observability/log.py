@@ -16,6 +16,7 @@ from bluegreen.controller.observability.object_metrics import Name
 from bluegreen.controller.observability.rollout_events import RolloutTracker, format_failure, is_persistent
 from bluegreen.controller.runtime.lru_dict import LruDict
 from bluegreen.controller.status.parser import format_time
+from bluegreen.core import stored_text
 from bluegreen.core.json_values import printable
 from bluegreen.core.record import Degraded, Phase, Record
 from bluegreen.engine.events import Event, Failed, Saved
@@ -92,7 +93,7 @@ def _is_news(tracker: RolloutTracker, record: Record) -> bool:
     """Whether the phase has changed, or what it waits for, or the release was aborted again."""
     before = tracker.previous_phase
     after = record.phase
-    aborted = any(one.what == "Aborted" for one in tracker.new_entries)
+    aborted = any(one.what == stored_text.ABORTED for one in tracker.new_entries)
     return type(before) is not type(after) or pause_of(before) != pause_of(after) or aborted
 
 

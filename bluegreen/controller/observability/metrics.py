@@ -32,6 +32,7 @@ from bluegreen.controller.observability.object_metrics import (
 from bluegreen.controller.observability.release_durations import Duration
 from bluegreen.controller.observability.rollout_events import RolloutEvent, RolloutTracker
 from bluegreen.controller.runtime.workqueue import WorkQueue, WorkTiming
+from bluegreen.core import stored_text
 from bluegreen.core.actions import Ensure, Forget, Point, Prepare, Retire
 from bluegreen.engine.events import Acted, Decided, Event, Finished, Saved
 
@@ -98,7 +99,7 @@ class ControllerMetrics:
                 self._decisions.inc()
             case Saved():
                 self._writes.labels("record").inc()
-                if any(one.what == "Started" for one in tracker.new_entries):
+                if any(one.what == stored_text.STARTED for one in tracker.new_entries):
                     counters.values.clear()
             case Acted(Ensure() | Retire() | Forget() | Prepare() | Point() as action):
                 self._writes.labels(type(action).__name__.lower()).inc()

@@ -8,6 +8,7 @@ from datetime import datetime
 from attrs import frozen
 
 from bluegreen.controller.observability.rollout_events import RolloutTracker
+from bluegreen.core import stored_text
 from bluegreen.core.actions import Point
 from bluegreen.core.record import PauseReason, Phase, Promoting, Record
 from bluegreen.core.snapshot import Observed, RouterState, Slot
@@ -86,8 +87,8 @@ class DurationTracker:
                 yield Duration("progression", max(whole_s - self._paused_s, 0.0), one.result)
                 yield Duration("manual_pause", self._paused_s, one.result)
         for entry in tracker.new_entries:
-            if entry.what == "Started":
+            if entry.what == stored_text.STARTED:
                 self._paused_s = 0.0
             away = any(state and state.active != record.stable for state in self._layers.values())
-            if entry.what == "Aborted" and away:
+            if entry.what == stored_text.ABORTED and away:
                 self._rollback_since = entry.at

@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping
 
 from attrs import field, frozen
 
+from bluegreen.core import stored_text
 from bluegreen.core.actions import Action, Ensure, Point, Prepare, Retire
 from bluegreen.core.json_values import printable
 from bluegreen.core.record import Degraded, Entry, Paused, PauseReason, Phase, Promoting, Reason, Record
@@ -104,16 +105,16 @@ class RolloutTracker:
         self._reported = _Reported.of(record, whole=True)
         self.new_entries = before.new_entries(record.history)
         self.previous_phase = before.phase
-        started = any(one.what == "Started" for one in self.new_entries)
+        started = any(one.what == stored_text.STARTED for one in self.new_entries)
         for memory in record.gates:
             if memory.run and before.runs.get((memory.attempt, memory.run.id)) is not memory.run.phase:
                 yield from _analysed(memory.run, record, self._look)
         for entry in self.new_entries:
-            if entry == record.history[0] and entry.what == "Started":
+            if entry == record.history[0] and entry.what == stored_text.STARTED:
                 yield RolloutEvent("RolloutAddedToInformer", "Rollout is here for the first time")
             if found := _noted(entry, record, self._look):
                 yield found
-            if entry.what == "Completed":
+            if entry.what == stored_text.COMPLETED:
                 yield from self._first_switches
                 self._first_switches = []
         yield from _paused_or_resumed(None if started else before.phase, record)
@@ -122,7 +123,7 @@ class RolloutTracker:
 def is_takeover(entry: Entry, history: tuple[Entry, ...]) -> bool:
     """Whether the line is about a revision that was found with the live traffic, and so was not released here."""
     before = history[: history.index(entry) + 1]
-    start = max((place for place, one in enumerate(before) if one.what == "Started"), default=0)
+    start = max((place for place, one in enumerate(before) if one.what == stored_text.STARTED), default=0)
     return start > 0 and adopts(history[start - 1], entry.revision)
 
 
@@ -142,19 +143,19 @@ def _noted(entry: Entry, record: Record, look: SnapshotTaken | None) -> RolloutE
     because = f": {entry.why}" if entry.why else ""
     by = f" (by {entry.by})" if entry.by else ""
     match entry.what:
-        case "Started" if not _is_retry(entry, record.history) and not is_takeover(entry, record.history):
+        case stored_text.STARTED if not _is_retry(entry, record.history) and not is_takeover(entry, record.history):
             return RolloutEvent("RolloutUpdated", f"Rollout updated to {revision}{because}")
-        case "Completed" if not is_takeover(entry, record.history):
+        case stored_text.COMPLETED if not is_takeover(entry, record.history):
             names = ", ".join(one.name for one in look.snapshot.layers) if look else ""
             live = f": live on {names}" if names else ""
             return RolloutEvent("RolloutCompleted", f"Rollout completed update to {revision}{live}")
-        case "Aborted":
+        case stored_text.ABORTED:
             return RolloutEvent("RolloutAborted", f"Rollout aborted update to {revision}{because}{by}", warning=True)
         case "Frozen":
             return RolloutEvent("RolloutFrozen", f"Rollout froze the update to {revision}{because}", warning=True)
-        case "Retried":
+        case stored_text.RETRIED:
             return RolloutEvent("RolloutRetry", f"Rollout tries {revision} again{by}")
-        case "PromotedFully" if record.request:
+        case stored_text.PROMOTED_FULLY if record.request:
             return RolloutEvent("RolloutRetry", f"Rollout tries {revision} again, with no gate asked{by}")
         case Reason.PROGRESS_DEADLINE:
             return RolloutEvent("ProgressDeadlineExceeded", entry.why, warning=True)
@@ -166,7 +167,7 @@ def _noted(entry: Entry, record: Record, look: SnapshotTaken | None) -> RolloutE
 
 def _is_retry(entry: Entry, history: tuple[Entry, ...]) -> bool:
     """Whether it is a new attempt of the same revision, which `RolloutRetry` has reported."""
-    earlier = [one.revision for one in history[: history.index(entry)] if one.what == "Started"]
+    earlier = [one.revision for one in history[: history.index(entry)] if one.what == stored_text.STARTED]
     return bool(earlier) and earlier[-1] == entry.revision
 
 
@@ -182,9 +183,17 @@ def _paused_or_resumed(before: Phase | None, record: Record) -> Iterator[Rollout
 
 
 def _resumed_by(record: Record) -> str:
-    verbs = {"Promoted": "promoted", "PromotedFully": "promoted fully", "Resumed": "asked once more"}
-    start = max((place for place, one in enumerate(record.history) if one.what == "Started"), default=0)
-    asked = [one for one in record.history[start:] if one.by and (one.what in verbs or one.what.startswith("Approved"))]
+    verbs = {
+        stored_text.PROMOTED: "promoted",
+        stored_text.PROMOTED_FULLY: "promoted fully",
+        stored_text.RESUMED: "asked once more",
+    }
+    start = max((place for place, one in enumerate(record.history) if one.what == stored_text.STARTED), default=0)
+    asked = [
+        one
+        for one in record.history[start:]
+        if one.by and (one.what in verbs or one.what.startswith(stored_text.APPROVED))
+    ]
     return f": {verbs.get(asked[-1].what, asked[-1].what.lower())} by {asked[-1].by}" if asked else ""
 
 

@@ -15,7 +15,7 @@ from attrs import frozen
 
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.controller.status.parser import status_in
-from bluegreen.core import commands
+from bluegreen.core import commands, stored_text
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.record import RECOVERING, Degraded, Paused, PauseReason, Promoting, Reason, Record
 from bluegreen.core.spec import RevisionId
@@ -73,7 +73,11 @@ def apply_client_requests(declared: Object, record: Record, now: datetime) -> Re
         except CommandError as error:
             done = record
             why = str(error)
-        record = done if done is not record else commands.noted(record, "Ignored", now, by=by, why=f"{field}: {why}")
+        record = (
+            done
+            if done is not record
+            else commands.noted(record, stored_text.IGNORED, now, by=by, why=f"{field}: {why}")
+        )
     return record
 
 
@@ -130,7 +134,9 @@ def _aborted_at(record: Record) -> datetime | None:
 
 def _promotes_fully(record: Record) -> bool:
     if record.request:
-        return record.request.what == "promote-full"
+        return record.request.what == stored_text.PROMOTE_FULL
     over = isinstance(record.phase, Degraded) and record.phase.reason not in RECOVERING
     waiver = record.waived()
-    return waiver is not None and waiver.why == "promote-full" and record.current != record.stable and not over
+    return (
+        waiver is not None and waiver.why == stored_text.PROMOTE_FULL and record.current != record.stable and not over
+    )

@@ -10,6 +10,7 @@ from datetime import datetime
 from typing import Any
 
 from bluegreen.controller.status.parser import format_time, parse_time
+from bluegreen.core import stored_text
 from bluegreen.core.record import PauseReason, Record
 from bluegreen.core.spec import Rollout
 from bluegreen.views.attempts import attempts, pause_of
@@ -18,7 +19,7 @@ from bluegreen.views.attempts import attempts, pause_of
 def duration_of(rollout: Rollout, record: Record, before: Mapping[str, Any], now: datetime) -> Mapping[str, Any]:
     """The field for the newest attempt; `before` is what it was. A pause that a clock ends is not a person's."""
     goes_on = "rolloutStartedAt" in before and "finishedAt" not in before
-    known = any(one.what == "Started" for one in record.history)
+    known = any(one.what == stored_text.STARTED for one in record.history)
     began = parse_time(before["rolloutStartedAt"], now) if goes_on and not known else None
     newest = next(reversed(list(attempts(record.history, began))), None)
     if newest is None:

@@ -7,6 +7,7 @@ from typing import assert_never
 
 from attrs import evolve
 
+from bluegreen.core import stored_text
 from bluegreen.core.actions import Cancel, Task
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.moments import clamped
@@ -25,7 +26,7 @@ from bluegreen.core.gates import (
     WaitUntil,
     Yes,
 )
-from bluegreen.core.record import FIRST_DEPLOYMENT, RECOVERING, Degraded, GateMemory, Healthy, Reason, Waiver
+from bluegreen.core.record import RECOVERING, Degraded, GateMemory, Healthy, Reason, Waiver
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import Analysis, Rollout
@@ -121,7 +122,9 @@ def _open_stages(plan: Plan) -> set[Stage]:
 def _waived(plan: Plan, stage: Stage) -> Waiver | None:
     """Why no gate of this stage is asked in this attempt. What a first deployment needs done before, it needs too."""
     waiver = plan.record.waived()
-    needed = stage is Stage.ON_ABORT or (stage is Stage.PRE_PREVIEW and waiver and waiver.why == FIRST_DEPLOYMENT)
+    needed = stage is Stage.ON_ABORT or (
+        stage is Stage.PRE_PREVIEW and waiver and waiver.why == stored_text.FIRST_DEPLOYMENT
+    )
     return None if needed else waiver
 
 
@@ -165,7 +168,7 @@ def ask_after_abort(plan: Plan) -> str:
             continue
         answer = _asked(plan, gate, memory)
         if isinstance(answer, No):
-            plan.note(f"Gate {gate.name} said no", why=answer.reason)
+            plan.note(stored_text.GATE_PREFIX + gate.name + stored_text.GATE_FAILED_SUFFIX, why=answer.reason)
         elif not isinstance(answer, Yes):
             waits.append(f"{gate.name} {answer.reason}")
     return "; ".join(waits)
@@ -189,7 +192,7 @@ def _asked(plan: Plan, gate: Gate, memory: GateMemory) -> Answer:
     match answer:
         case Yes(reason) if memory.answer != "yes":
             _remember(plan, evolve(memory, answer="yes", why=reason))
-            plan.note(f"Gate {gate.name} said yes", why=reason)
+            plan.note(stored_text.GATE_PREFIX + gate.name + stored_text.GATE_PASSED_SUFFIX, why=reason)
         case Yes():  # it holds
             pass
         case No(reason):
@@ -219,7 +222,7 @@ def reason_of(plan: Plan, gate: Gate) -> Reason:
     """Why a rollout is Degraded whose gate said no."""
     memory = _memory(plan, gate)
     late = gate.deadline_seconds is not None and plan.passed(memory.asked_at, gate.deadline_seconds)
-    return Reason.GATE_DEADLINE if late and memory.why.startswith("no answer") else Reason.GATE_FAILED
+    return Reason.GATE_DEADLINE if late and memory.why.startswith(stored_text.NO_ANSWER) else Reason.GATE_FAILED
 
 
 def _mine(plan: Plan, memory: GateMemory) -> bool:
@@ -278,7 +281,7 @@ def _by_deadline(plan: Plan, gate: Gate, memory: GateMemory, answer: Answer) -> 
         return answer
     if not plan.passed(memory.asked_at, gate.deadline_seconds):
         return answer
-    late = f"no answer within {gate.deadline_seconds} s ({answer.reason})"
+    late = f"{stored_text.NO_ANSWER} within {gate.deadline_seconds} s ({answer.reason})"
     run = answer.run
     match gate.on_deadline:
         case OnDeadline.ABORT:

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from typing import assert_never
 
+from bluegreen.core import stored_text
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import ask, ask_after_abort, gates_of, reason_of
 from bluegreen.core.decide.progressing_phase import DEAD_AFTER_S, progressing
 from bluegreen.core.decide.release_lifecycle import complete, fail
 from bluegreen.core.decide.traffic import bring_back, end_pending, followed, hold, point, settled, stranded, track
 from bluegreen.core.gates import No, Stage, WaitUntil
-from bluegreen.core.record import FAST_TRACK, RECOVERING, Degraded, Healthy, Paused, Progressing, Promoting, Reason
+from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, Progressing, Promoting, Reason
 from bluegreen.core.snapshot import ActionFailure, RouterState, Unobserved
 from bluegreen.core.spec import RevisionId
 
@@ -42,7 +43,9 @@ def promoting(plan: Plan) -> None:
     track(plan, current, in_turn=True)
     moved = any(state is not None and state.active == current for _, state in plan.layers)
     if plan.workloads is not None and plan.available(current) == 0:
-        fail(plan, Reason.NOT_AVAILABLE, f"revision {current} has nothing available any more", may_freeze=moved)
+        fail(
+            plan, Reason.NOT_AVAILABLE, f"revision {current} {stored_text.NOTHING_AVAILABLE} any more", may_freeze=moved
+        )
         return
     for name, state in plan.layers:
         if _arrived(plan, name, state, current):
@@ -129,7 +132,7 @@ def report_outage(plan: Plan) -> None:
     shown = [(name, state.active) for name, state in plan.layers if state and isinstance(state.active, str)]
     dark = [f"{one}, which {name} shows," for name, one in shown if not plan.available(one)]
     if dark:
-        what = f"revision {' and '.join(dark)} has nothing available"
+        what = f"revision {' and '.join(dark)} {stored_text.NOTHING_AVAILABLE}"
         plan.set_message(f"{phase.message}; {what}" if phase.message else what)
 
 
@@ -137,7 +140,11 @@ def report_fast_track(plan: Plan) -> None:
     """Says so while a release goes on without its gates and hooks since it goes back to what has served."""
     phase = plan.record.phase
     waiver = plan.record.waived()
-    if waiver is not None and waiver.why.startswith(FAST_TRACK) and not isinstance(phase, Healthy | Degraded):
+    if (
+        waiver is not None
+        and waiver.why.startswith(stored_text.FAST_TRACK)
+        and not isinstance(phase, Healthy | Degraded)
+    ):
         _say_too(plan, waiver.why)
 
 
@@ -217,7 +224,7 @@ def _whereabouts(plan: Plan, stable: RevisionId) -> str:
     if any(plan.available(one) for one in others):
         running = ", ".join(sorted(one for one in set(others) if plan.available(one)))
         return (
-            f"{stable} has nothing available while {running} still runs and keeps {names}. "
+            f"{stable} {stored_text.NOTHING_AVAILABLE} while {running} still runs and keeps {names}. "
             f"promote --full takes {plan.record.current} live everywhere"
         )
     current = plan.record.current

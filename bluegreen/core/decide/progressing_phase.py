@@ -5,6 +5,7 @@ from __future__ import annotations
 from datetime import datetime
 from typing import assert_never
 
+from bluegreen.core import stored_text
 from bluegreen.core.actions import Ensure
 from bluegreen.core.decide.connection_draining import unserved
 from bluegreen.core.decide.decision import Plan
@@ -27,7 +28,9 @@ def progressing(plan: Plan) -> None:
     stable = plan.record.stable
     assert current is not None  # an attempt is always about a revision
     waiver = plan.record.waived()
-    forced = waiver is not None and waiver.why == "promote-full" and current != stable and not plan.rollout.paused
+    forced = (
+        waiver is not None and waiver.why == stored_text.PROMOTE_FULL and current != stable and not plan.rollout.paused
+    )
     if stable is not None:
         track(plan, stable)
         if not forced:
@@ -133,7 +136,7 @@ def _wait_for_the_way_back(plan: Plan, current: RevisionId, stable: RevisionId |
     since = min((plan.record.layer(name).off_since or plan.now for name in off), default=plan.now)
     dead = plan.workloads is not None and not plan.available(stable)
     if dead and not plan.in_time(since, plan.rollout.progress_deadline_seconds):
-        why = f"traffic on {', '.join(off)} cannot go back to {stable}, which has nothing available"
+        why = f"traffic on {', '.join(off)} cannot go back to {stable}, which {stored_text.NOTHING_AVAILABLE}"
         _degrade(plan, Reason.PROGRESS_DEADLINE, f"{why}; promote --full takes {current} live")
         return
     _continue(plan, f"traffic goes back to {stable} before revision {current} is prepared", working=False)
@@ -233,7 +236,7 @@ def _promote_if_ready(plan: Plan, current: RevisionId, stable: RevisionId | None
 def _start_promoting(plan: Plan, current: RevisionId, stable: RevisionId | None) -> None:
     plan.enter(Promoting(current, plan.now))
     plan.remember(layers=tuple(one for one in unserved(plan) if one.on != current))
-    plan.note("Promoting", why=f"traffic moves from {stable}" if stable else "")
+    plan.note(stored_text.PROMOTING, why=f"traffic moves from {stable}" if stable else "")
 
 
 def _pause(plan: Plan, reason: PauseReason, message: str, gate: str = "", until: datetime | None = None) -> None:
@@ -253,7 +256,7 @@ def _return_to_stable(plan: Plan, stable: RevisionId) -> None:
             plan.enter(Progressing(stable, plan.now))
             return
         plan.enter(Healthy(stable, plan.now))
-        plan.note("Completed", why="the declared template is the stable one")
+        plan.note(stored_text.COMPLETED, why="the declared template is the stable one")
     elif plan.in_time(phase.since, plan.rollout.progress_deadline_seconds) and not isinstance(phase, Degraded):
         why = stranded(plan, stable)
         plan.set_message(f"traffic goes back to {stable}" + (f"; {why}" if why else ""))

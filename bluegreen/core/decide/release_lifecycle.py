@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from attrs import evolve
 
+from bluegreen.core import stored_text
 from bluegreen.core.commands import failed
 from bluegreen.core.decide.connection_draining import mark_unserved
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import after_abort_pending
 from bluegreen.core.decide.traffic import bring_back, end_pending
 from bluegreen.core.record import (
-    FAST_TRACK,
-    FIRST_DEPLOYMENT,
     RECOVERING,
     Degraded,
     Healthy,
@@ -50,7 +49,9 @@ def adopt(plan: Plan) -> bool:
     stable = next(iter(older or pointed), None)
     plan.remember(adopted=True, stable=stable)
     if stable:
-        plan.note("Adopted", why=f"revision {stable} had the traffic, and is taken as stable")
+        plan.note(
+            stored_text.ADOPTED, why=f"{stored_text.adopted_revision(stable)}had the traffic, and is taken as stable"
+        )
     return True
 
 
@@ -68,13 +69,13 @@ def follow_template(plan: Plan) -> bool:
     if template is None or (template == record.current and request is None):
         return True
     over = isinstance(record.phase, Degraded) and record.phase.reason not in RECOVERING | {Reason.FROZEN}
-    if over and after_abort_pending(plan) and not (request and request.what == "promote-full"):
+    if over and after_abort_pending(plan) and not (request and request.what == stored_text.PROMOTE_FULL):
         return True  # what follows an abort ends before the next attempt begins; traffic goes back meanwhile
     if record.stable is not None and plan.pending_layers():
         _close(plan, template)
         return False
     waiver = None
-    if template == record.current and request and request.what == "promote-full":
+    if template == record.current and request and request.what == stored_text.PROMOTE_FULL:
         waiver = Waiver(template, record.attempt + 1, request.what, request.by, request.at)
     begin(plan, template, waiver)
     return True
@@ -109,7 +110,7 @@ def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None) -> Non
     attempt = record.attempt + 1
     stable = record.stable
     if waiver is None and stable is None and not _somebody_serves(plan, revision):
-        waiver = Waiver(revision, attempt, FIRST_DEPLOYMENT, "", plan.now)
+        waiver = Waiver(revision, attempt, stored_text.FIRST_DEPLOYMENT, "", plan.now)
     elif waiver is None and revision != stable and (why := fast_track(plan, revision)):
         waiver = Waiver(revision, attempt, why, "", plan.now)
     proven = record.proven
@@ -130,8 +131,14 @@ def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None) -> Non
         layers=tuple(evolve(layer, off_since=None) for layer in record.layers),
     )
     mark_unserved(plan, revision)
-    why = "" if waiver is None else waiver.why if waiver.why.startswith(FAST_TRACK) else f"no gates: {waiver.why}"
-    plan.note("Started", by=waiver.by if waiver else "", why=why)
+    why = (
+        ""
+        if waiver is None
+        else waiver.why
+        if waiver.why.startswith(stored_text.FAST_TRACK)
+        else f"no gates: {waiver.why}"
+    )
+    plan.note(stored_text.STARTED, by=waiver.by if waiver else "", why=why)
 
 
 def _somebody_serves(plan: Plan, revision: RevisionId) -> bool:
@@ -150,7 +157,7 @@ def _accept_frozen(plan: Plan, revision: RevisionId) -> None:
     frozen = isinstance(record.phase, Degraded) and record.phase.reason is Reason.FROZEN
     if frozen and revision not in (record.current, record.stable) and record.current:
         plan.remember(stable=record.current, previous=record.stable)
-        plan.note("Accepted", why=f"frozen with live traffic, and superseded by {revision}")
+        plan.note(stored_text.ACCEPTED, why=f"frozen with live traffic, and superseded by {revision}")
 
 
 _SKIPPED = "gates and hooks are skipped"
@@ -170,10 +177,10 @@ def fast_track(plan: Plan, revision: RevisionId) -> str:
         return ""
     kept = next((one for one in record.retained if one.revision == revision), None)
     if state.replicas and kept is not None and (mine < stable or _in_its_window(plan, kept)):
-        return f"{FAST_TRACK}: it served before and still runs; {_SKIPPED}"
+        return f"{stored_text.FAST_TRACK}: it served before and still runs; {_SKIPPED}"
     between = sum(mine < one.ordinal < stable for one in plan.revisions.values())
     if window is not None and mine < stable and between < window:
-        return f"{FAST_TRACK}: it served before, within the rollback window of {window}; {_SKIPPED}"
+        return f"{stored_text.FAST_TRACK}: it served before, within the rollback window of {window}; {_SKIPPED}"
     return ""
 
 
@@ -196,10 +203,10 @@ def fail(plan: Plan, reason: Reason, why: str, *, may_freeze: bool = False) -> N
             plan.remember(stable=plan.record.previous, previous=None)
         plan.record = plan.record.ended_runs(plan.now, why)
         plan.enter(Degraded(plan.record.current, plan.now, Reason.FROZEN, why))
-        plan.note("Frozen", why=why)
+        plan.note(stored_text.FROZEN, why=why)
         return
     plan.record = failed(plan.record, reason, why, plan.now)
-    plan.note("Aborted", why=why)
+    plan.note(stored_text.ABORTED, why=why)
 
 
 def complete(plan: Plan) -> None:
@@ -216,4 +223,4 @@ def complete(plan: Plan) -> None:
         dead_since=None,
     )
     plan.record = plan.record.ended_runs(plan.now, "its attempt was completed")
-    plan.note("Completed")
+    plan.note(stored_text.COMPLETED)

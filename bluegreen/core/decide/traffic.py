@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from attrs import evolve
 
+from bluegreen.core import stored_text
 from bluegreen.core.actions import Point
 from bluegreen.core.decide.connection_draining import settle_seconds, unmark_unserved
 from bluegreen.core.decide.decision import Plan
@@ -118,7 +119,7 @@ def stranded(plan: Plan, stable: RevisionId) -> str:
     off = [name for name, state in plan.layers if state is not None and state.active != stable]
     if not off or plan.workloads is None or plan.available(stable):
         return ""
-    return f"{stable} has nothing available, so {', '.join(off)} cannot go back to it"
+    return f"{stable} {stored_text.NOTHING_AVAILABLE}, so {', '.join(off)} cannot go back to it"
 
 
 def bring_back(plan: Plan, target: RevisionId, *, empty_only: bool = False, but: str = "") -> None:

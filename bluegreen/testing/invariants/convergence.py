@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from bluegreen.core import stored_text
 from bluegreen.core.record import Degraded, Healthy, Progressing, Promoting, Reason, Record
 from bluegreen.core.snapshot import Observed, RouterState
 from bluegreen.core.spec import RevisionId
@@ -186,7 +187,7 @@ def _not_at_rest(turn: Turn, truth: Truth, record: Record) -> str:
 def _stranded(truth: Truth, record: Record) -> bool:
     """Traffic cannot go to the stable revision, which is dead, and that is said."""
     said = record.phase.message
-    return not truth.available(record.stable) and f"{record.stable}" in said and "nothing available" in said
+    return not truth.available(record.stable) and f"{record.stable}" in said and stored_text.NOTHING_AVAILABLE in said
 
 
 def _end(facts: Facts) -> tuple[Truth, Record] | None:

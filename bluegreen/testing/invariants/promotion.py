@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from bluegreen.core import stored_text
 from bluegreen.core.actions import Point
 from bluegreen.core.decide.gates import gates_of
 from bluegreen.core.gates import OnDeadline, Release, Stage, Yes
@@ -117,11 +118,11 @@ def _waived(facts: Facts) -> Iterator[Broken]:
         if waiver is None or (known and (known.attempt, known.why) == (waiver.attempt, waiver.why)):
             continue
         what = f"{turn.who} asks no gate about {waiver.revision} in attempt {waiver.attempt} ({waiver.why})"
-        if waiver.why == "first deployment" and before is not None and before.stable is not None:
+        if waiver.why == stored_text.FIRST_DEPLOYMENT and before is not None and before.stable is not None:
             yield Broken(turn.number, f"{what}, but {before.stable} is stable")
-        elif waiver.why.startswith("fast track") and waiver.revision not in proven:
+        elif waiver.why.startswith(stored_text.FAST_TRACK) and waiver.revision not in proven:
             yield Broken(turn.number, f"{what}, but it was not stable before, or was taken back since")
-        elif waiver.why == "promote-full":
+        elif waiver.why == stored_text.PROMOTE_FULL:
             request = before.request if before else None
-            if request is None or (request.what, request.revision) != ("promote-full", waiver.revision):
+            if request is None or (request.what, request.revision) != (stored_text.PROMOTE_FULL, waiver.revision):
                 yield Broken(turn.number, f"{what}, but nobody asked for that")

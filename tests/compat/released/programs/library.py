@@ -3,10 +3,10 @@
 from datetime import datetime
 
 from attrs import evolve, frozen
+from bluegreen.backends.layers import Layer
 
 from bluegreen import Engine, Healthy, Paused, commands, load, metrics
 from bluegreen.backends import memory
-from bluegreen.backends.layers import Layer
 from bluegreen.engine.events import Transition
 from bluegreen.gates import Answer, CannotSay, OnDeadline, Release, Stage, Yes
 from bluegreen.metrics.function import Function

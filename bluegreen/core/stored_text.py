@@ -1,0 +1,48 @@
+"""Text that is stored in a record and parsed again later.
+
+These values are part of record schema 1. Records written by earlier versions contain them, and earlier versions
+read the records that this version writes, so the values must never change. Reword them for display instead.
+"""
+
+from typing import Final
+
+# Values of `Entry.what`.
+STARTED: Final = "Started"
+COMPLETED: Final = "Completed"
+ABORTED: Final = "Aborted"
+ACCEPTED: Final = "Accepted"
+ADOPTED: Final = "Adopted"
+DECLARED: Final = "Declared"
+FROZEN: Final = "Frozen"
+IGNORED: Final = "Ignored"
+PAUSED: Final = "Paused"
+PROMOTED: Final = "Promoted"
+PROMOTED_FULLY: Final = "PromotedFully"
+PROMOTING: Final = "Promoting"
+RESUMED: Final = "Resumed"
+RETRIED: Final = "Retried"
+TERMINATED: Final = "Terminated"
+APPROVED: Final = "Approved"
+"""Followed by a space and the gate's name."""
+GATE_PREFIX: Final = "Gate "
+GATE_PASSED_SUFFIX: Final = " said yes"
+GATE_FAILED_SUFFIX: Final = " said no"
+"""A gate's result is `GATE_PREFIX`, the gate's name, and one of the two suffixes."""
+
+# Why gates were skipped, in `Waiver.why` and `Entry.why`.
+FIRST_DEPLOYMENT: Final = "first deployment"
+"""There is no live traffic yet, so the gates that evaluate traffic are skipped."""
+PROMOTE_FULL: Final = "promote-full"
+"""An operator ran `promote --full`. This is also a value of `Request.what`."""
+FAST_TRACK: Final = "fast track"
+"""A prefix. The revision served traffic before, so all gates and hooks are skipped."""
+
+NO_ANSWER: Final = "no answer"
+"""The prefix of `GateMemory.why` when the gate missed its deadline."""
+NOTHING_AVAILABLE: Final = "has nothing available"
+"""Part of a phase's message when a revision that should serve traffic has no available replica."""
+
+
+def adopted_revision(revision: str | None) -> str:
+    """Return the text that identifies the adopted revision in the `why` of an `ADOPTED` entry."""
+    return f"revision {revision} "
