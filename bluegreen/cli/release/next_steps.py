@@ -10,7 +10,8 @@ from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.stores.base import RolloutHandle
 from bluegreen.core.gates import PROMOTION
-from bluegreen.core.record import FIRST_DEPLOYMENT, Degraded, PauseReason, Reason
+from bluegreen.core.record import Degraded, PauseReason, Reason
+from bluegreen.core.stored_text import FIRST_DEPLOYMENT
 from bluegreen.errors import driver_words
 from bluegreen.views.rollout import RevisionView, RolloutView, summary
 
