@@ -1,38 +1,81 @@
-"""Writes what people could use and store at a released commit into `tests/compat/released`.
+"""Records what a released commit offered and stored, in `tests/compat/released/COMMIT`.
 
-    git worktree add ../released COMMIT && cd ../released && make .venv/.ready
-    PYTHONPATH=. .venv/bin/python ../bluegreen/tests/compat/record.py
+    make programs
+    .venv/bin/python -m tests.compat.record COMMIT
 
-It is run once a release, with the released code. What is there already is what was promised, and stays. Three files
-are made by hand. `chart.tgz` is `helm package deploy/chart`. With v1 of a shop live and v2 waiting for a person,
-`machine.tar.gz` is the state folder, and `cluster.json` has the objects that the controller keeps, and those that the
-command does.
+Run it once per release, as root, before the package changes: it refuses to record code that differs from COMMIT. If the
+package has changed already, run it in a worktree of COMMIT and copy the folder. First update `surface.NAMED` to the
+modules that the release's manual names. Existing files are never overwritten.
+
+    names.json          public names and their parameters
+    commands.json       commands and their options
+    records.json.gz     stored records, and the values that they load as
+    manifests.json.gz   manifests, their stored rollouts, and the values that both load as
+    machine.tar.gz      the state directory of one machine in mid-release (see `scenario.py`)
+    cluster.json        the objects of the controller and of the command in mid-release
+    chart.tgz           the Helm chart
+
+`programs/` is not generated. It holds pytest files that use the release as its manual describes. They must not depend
+on the wording of messages.
 """
 
+import argparse
 import gzip
 import json
-import sys
+import subprocess
+import tempfile
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).parent))
-import surface
 from hypothesis import HealthCheck, given, settings
 
+import bluegreen
 from bluegreen import codec
 from bluegreen.manifests import load
 from bluegreen.testing import soak
 from bluegreen.testing.strategies import manifests
+from tests.cluster import programs
+from tests.compat import record_state, surface
+from tests.compat.releases import RELEASED
 
-RELEASED = Path(__file__).parent / "released"
+CHECKOUT = Path(bluegreen.__file__).parents[1]
 SEEDS = 400
 
 
 def main():
-    """Writes all that is not there yet."""
-    _write("names.json", _names)
-    _write("commands.json", surface.commands)
-    _write("records.json.gz", _records)
-    _write("manifests.json.gz", _manifests)
+    """Write the files that the release's folder does not have yet."""
+    recorders = {
+        "names.json": _names,
+        "commands.json": surface.commands,
+        "records.json.gz": _records,
+        "manifests.json.gz": _manifests,
+        "machine.tar.gz": record_state.machine,
+        "cluster.json": record_state.cluster,
+        "chart.tgz": _chart,
+    }
+    parser = argparse.ArgumentParser(prog="python -m tests.compat.record", description="Record a released commit.")
+    parser.add_argument("commit", help="the released commit")
+    parser.add_argument("--only", action="append", choices=recorders, help="record only this file; can be repeated")
+    arguments = parser.parse_args()
+    commit = _git("rev-parse", "--verify", "--quiet", f"{arguments.commit}^{{commit}}").stdout[:7]
+    if not commit:
+        parser.error(f"{arguments.commit} is not a commit")
+    if _git("diff", "--quiet", commit, "--", "bluegreen", "deploy").returncode:
+        parser.error(f"the package or the chart differs from {commit}; run this in a worktree of that commit")
+    (RELEASED / commit).mkdir(exist_ok=True)
+    for name in arguments.only or recorders:
+        _write(RELEASED / commit / name, recorders[name])
+
+
+def _git(*arguments):
+    return subprocess.run(["git", *arguments], cwd=CHECKOUT, capture_output=True, text=True, check=False)
+
+
+def _chart():
+    with tempfile.TemporaryDirectory() as folder:
+        command = [programs.find("helm"), "package", CHECKOUT / "deploy" / "chart", "--destination", folder]
+        subprocess.run(command, check=True)
+        (package,) = Path(folder).iterdir()
+        return package.read_bytes()
 
 
 def _names():
@@ -43,7 +86,7 @@ def _records():
     """Records as releases of all kinds left them, each with something that those before it do not have."""
     kept = _Kept()
     for seed in range(SEEDS):
-        trace, _ = soak.judged(soak.drawn(seed))
+        trace, _ = soak.play_and_check(soak.draw_scenario(seed))
         for record in {id(one.truth.record): one.truth.record for one in trace.moments if one.truth.record}.values():
             kept.add(codec.dump_record(record), means=surface.whole(record))
     return kept.examples
@@ -90,14 +133,16 @@ def _traits(value, where=""):
         yield f"{where}={value}" if isinstance(value, str) and value.isalpha() and len(value) < 20 else where
 
 
-def _write(name, make):
-    path = RELEASED / name
+def _write(path, record):
     if path.exists():
         return
-    value = make()
-    text = json.dumps(value, indent=None if path.suffix == ".gz" else 1, sort_keys=True, ensure_ascii=False) + "\n"
-    path.write_bytes(gzip.compress(text.encode(), mtime=0) if path.suffix == ".gz" else text.encode())
-    print(f"{path.name}: {len(value)}")
+    content = record()
+    if not isinstance(content, bytes):
+        compressed = path.suffix == ".gz"
+        text = json.dumps(content, indent=None if compressed else 1, sort_keys=True, ensure_ascii=False) + "\n"
+        content = gzip.compress(text.encode(), mtime=0) if compressed else text.encode()
+    path.write_bytes(content)
+    print(f"{path.name}: {len(content)} bytes")
 
 
 if __name__ == "__main__":

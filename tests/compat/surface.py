@@ -17,11 +17,11 @@ import bluegreen
 from bluegreen import cli
 
 NAMED = """
-actions codec commands errors ports record runs snapshot values backends.layers backends.probed metrics.function
-metrics.providers controller.controller controller.elector controller.queue controller.stores engine.events engine.clock
-testing.virtual_time testing.conformance.records testing.conformance.metrics
+actions codec commands errors gates ports record runs snapshot json_values backends.router_context backends.probed
+backends.kubernetes.informer metrics.function metrics.providers controller.controller controller.leader_election
+controller.workqueue engine.events engine.clock testing.virtual_time
 """
-"""Modules that the released manual names, and that have no `__all__`."""
+"""Modules without `__all__` that the manual of the latest release names. Used only to record a release."""
 
 
 def names():

@@ -1,6 +1,5 @@
 """Programs written against a released version keep working: see `record.py` for how `released/` came to be."""
 
-import json
 import os
 import shutil
 import subprocess
@@ -11,10 +10,17 @@ from pathlib import Path
 import pytest
 
 from tests.compat import surface
+from tests.compat.releases import RELEASED, RELEASES, read_json
 
 HERE = Path(__file__).parent
-NAMES = json.loads((HERE / "released" / "names.json").read_text())
-COMMANDS = json.loads((HERE / "released" / "commands.json").read_text())
+NAMES = {release: read_json(release, "names.json") for release in RELEASES}
+PLACES = [(release, place) for release in RELEASES for place in NAMES[release] if "." not in place.partition(":")[2]]
+SLOW_PROGRAMS = {"policy.py", "runtime.py"}
+PROGRAMS = [
+    pytest.param(release, path.name, marks=[pytest.mark.search] if path.name in SLOW_PROGRAMS else [])
+    for release in RELEASES
+    for path in sorted((RELEASED / release / "programs").glob("*.py"))
+]
 
 
 def broken(before, now):
@@ -31,20 +37,21 @@ def broken(before, now):
     return gone + due + ["its parameters have another order"] * (moved and not gone)
 
 
-@pytest.mark.parametrize("place", [place for place in NAMES if "." not in place.partition(":")[2]])
-def test_a_public_name_can_be_used_as_before(place):
+@pytest.mark.parametrize(("release", "place"), PLACES)
+def test_a_public_name_can_be_used_as_before(release, place):
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", DeprecationWarning)
         now = surface.described(place)
-    for one, how in NAMES.items():
+    for one, how in NAMES[release].items():
         if one == place or one.startswith(f"{place}."):
             assert one in now, f"{one} is gone"
             assert broken(how, now[one]) == [], one
 
 
-def test_a_command_takes_what_it_took():
+@pytest.mark.parametrize("release", RELEASES)
+def test_a_command_takes_what_it_took(release):
     now = surface.commands()
-    for words, typed in COMMANDS.items():
+    for words, typed in read_json(release, "commands.json").items():
         options = now[words].replace("!", "").split()
         assert [one for one in typed.replace("!", "").split() if one not in options] == [], words
         assert [one for one in now[words].split() if one[0] == "!" and one not in typed.split()] == [], words
@@ -59,12 +66,13 @@ def test_an_old_place_says_where_the_new_one_is():
 
 @pytest.mark.real
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("program", ["adapters.py", "library.py", pytest.param("policy.py", marks=pytest.mark.search)])
-def test_a_program_from_the_released_manual_runs(program, tmp_path):
-    shutil.copytree(HERE / "released" / "programs", tmp_path, dirs_exist_ok=True)
+@pytest.mark.parametrize(("release", "program"), PROGRAMS)
+def test_a_program_from_the_released_manual_runs(release, program, tmp_path):
+    shutil.copytree(RELEASED / release / "programs", tmp_path, dirs_exist_ok=True)
     command = [sys.executable, "-m", "pytest", "-q", "-c", "/dev/null", "-p", "no:cacheprovider", program]
     command += ["-o", "asyncio_mode=auto", "-o", "asyncio_default_fixture_loop_scope=function"]
-    env = {**os.environ, "PYTHONPATH": str(HERE.parents[1])}
+    # `site` holds a program's own modules and the metadata of its entry points.
+    env = {**os.environ, "PYTHONPATH": os.pathsep.join([str(HERE.parents[1]), str(tmp_path / "site")])}
     run = subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, text=True, check=False)
     assert run.returncode == 0, run.stdout[-5000:]
 

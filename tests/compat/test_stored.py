@@ -1,88 +1,88 @@
-"""What a released version has stored opens whole, means the same, and goes on (`record.py` wrote it)."""
+"""Data stored by a released version loads completely, keeps its meaning, and its release continues."""
 
-import gzip
 import json
 import sqlite3
-import subprocess
-import sys
 import tarfile
-import time
 import urllib.request
-from pathlib import Path
+from contextlib import closing
 
 import pytest
 
 from bluegreen import codec
 from bluegreen.backends import local
 from bluegreen.manifests import load
-from tests.compat import surface
-
-RELEASED = Path(__file__).parent / "released"
+from tests.compat import scenario, surface
+from tests.compat.releases import RELEASED, RELEASES, WITHOUT_ANALYSIS, read_json
+from tests.compat.scenario import bluegreen
 
 
 def examples(name):
-    """What `record.py` wrote under this name."""
-    return json.loads(gzip.decompress((RELEASED / name).read_bytes()))
+    """Return the examples that all releases have in the file of this name, as test parameters."""
+    return [
+        pytest.param(example, id=f"{release}-{number}")
+        for release in RELEASES
+        for number, example in enumerate(read_json(release, name))
+    ]
 
 
-@pytest.mark.parametrize("one", examples("records.json.gz"), ids=lambda one: one["means"]["phase"][""])
-def test_a_stored_record_means_what_it_meant(one):
-    record = codec.load_record(one["stored"])
-    assert surface.lost(one["means"], surface.whole(record)) == []
+@pytest.mark.parametrize("example", examples("records.json.gz"))
+def test_a_stored_record_means_what_it_meant(example):
+    record = codec.load_record(example["stored"])
+    assert surface.lost(example["means"], surface.whole(record)) == []
     assert surface.whole(codec.load_record(codec.dump_record(record))) == surface.whole(record)
 
 
-@pytest.mark.parametrize("one", examples("manifests.json.gz"), ids=lambda one: one["means"]["name"])
-def test_a_stored_rollout_and_its_manifest_mean_what_they_meant(one):
-    assert surface.lost(one["means"], surface.whole(codec.load_rollout(one["stored"]))) == []
-    assert surface.lost(one["means"], surface.whole(load(one["manifest"]))) == []
+@pytest.mark.parametrize("example", examples("manifests.json.gz"))
+def test_a_stored_rollout_and_its_manifest_mean_what_they_meant(example):
+    assert surface.lost(example["means"], surface.whole(codec.load_rollout(example["stored"]))) == []
+    assert surface.lost(example["means"], surface.whole(load(example["manifest"]))) == []
 
 
 @pytest.fixture
-def machine(tmp_path):
-    """The state folder of a machine that was switched off while a release waited for a person."""
-    with tarfile.open(RELEASED / "machine.tar.gz") as stored:
-        stored.extraction_filter = lambda member, _: member  # links to sockets' folders, as they were
-        stored.extractall(tmp_path)
-    with sqlite3.connect(tmp_path / "default.shop" / "state.db") as database:
-        database.execute("UPDATE revisions SET folder = ?", (str(tmp_path),))  # the manifest's, on this machine
-    database.close()
-    yield tmp_path
-    bluegreen("delete", "shop", "--yes", "--state-dir", str(tmp_path))
+def state_dir(release, tmp_path):
+    """The state directory of a machine that was switched off in mid-release."""
+    with tarfile.open(RELEASED / release / "machine.tar.gz") as archive:
+        archive.extraction_filter = lambda member, _: member  # Keep the symbolic links.
+        archive.extractall(tmp_path)
+    scenario.replace_folder(tmp_path, scenario.FOLDER, str(tmp_path))
+    return tmp_path
 
 
-def bluegreen(*words):
-    """What the command prints. It has to succeed."""
-    command = [sys.executable, "-m", "bluegreen", *words]
-    run = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
-    assert run.returncode == 0, run.stdout + run.stderr
-    return run.stdout
+@pytest.fixture
+def options(state_dir):
+    """The options that select the state directory. The rollout's processes are stopped after the test."""
+    yield ("--state-dir", str(state_dir))
+    bluegreen("delete", "shop", "--yes", "--state-dir", str(state_dir))
 
 
-def answer(port):
-    """What a Service of the stored rollout answers."""
-    with urllib.request.urlopen(f"http://127.0.0.1:{port}/", timeout=10) as reply:
-        return reply.read().decode()
+def active_response():
+    """Return the response of the stored rollout's active Service."""
+    with urllib.request.urlopen("http://127.0.0.1:17801/", timeout=10) as response:
+        return response.read().decode()
 
 
-def test_a_revision_keeps_its_name(machine):
-    """Another name for the same template would be a release that nobody asked for."""
-    rows = (
-        sqlite3.connect(machine / "default.shop" / "state.db").execute("SELECT id, template FROM revisions").fetchall()
-    )
+@pytest.mark.parametrize("release", RELEASES)
+def test_a_revision_keeps_its_name(state_dir):
+    """A different name for the same template would start an unwanted release."""
+    with closing(sqlite3.connect(state_dir / "default.shop" / "state.db")) as database:
+        rows = database.execute("SELECT id, template FROM revisions").fetchall()
     assert len(rows) == 2
     assert [local.revision_of(json.loads(template)) for _, template in rows] == [name for name, _ in rows]
 
 
 @pytest.mark.real
 @pytest.mark.timeout(180)
-def test_a_machine_goes_on_with_the_release_that_it_was_in(machine):
-    """Its Services listen on 17801 and 17802."""
-    state = ("--state-dir", str(machine))
-    shown = json.loads(bluegreen("get", "shop", "-o", "json", *state))
-    assert (shown["phase"], shown["current"], shown["stable"]) == ("Paused", "423f75f8d5", "19c12bec87")
-    bluegreen("promote", "shop", "--revision", "423f75f8d5", *state)
-    deadline = time.monotonic() + 60
-    while "Healthy" not in bluegreen("status", "shop", *state):
-        assert time.monotonic() < deadline
-    assert answer(17801) == "shop:v2"
+@pytest.mark.parametrize("release", RELEASES)
+def test_a_machine_continues_its_release(release, state_dir, options):
+    """The Services of every release listen on ports 17801 and 17802, so these tests cannot run in parallel."""
+    before = scenario.machine_record(state_dir)
+    shown = json.loads(bluegreen("get", "shop", "-o", "json", *options))
+    assert (shown["phase"], shown["current"], shown["stable"]) == ("Paused", before["current"], before["stable"])
+    if release not in WITHOUT_ANALYSIS:
+        with scenario.metric_server(scenario.METRIC_PORTS["machine"]) as server:
+            bluegreen("set", "image", "shop", "shop:v2", *options, exit_code=scenario.EXIT_PAUSED)
+        scenario.assert_analysis_continued(before, scenario.machine_record(state_dir), server.requests)
+        assert active_response() == "shop:v1"
+    bluegreen("promote", "shop", "--revision", before["current"], *options)
+    scenario.assert_release_completed(before, scenario.machine_record(state_dir))
+    assert active_response() == "shop:v2"

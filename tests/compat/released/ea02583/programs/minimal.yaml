@@ -1,0 +1,48 @@
+# The least that is a rollout: two Services, the pods behind them, and how to switch.
+apiVersion: argoproj.io/v1alpha1
+kind: Rollout
+metadata:
+  name: shop
+spec:
+  replicas: 2
+  selector:
+    matchLabels: {app: shop}
+  template:
+    metadata:
+      labels: {app: shop}
+    spec:
+      containers:
+      - name: shop
+        image: shop:v1
+  strategy:
+    blueGreen:
+      activeService: shop
+      previewService: shop-preview
+      autoPromotionEnabled: false # a person looks at the preview, then promotes
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: shop
+spec:
+  selector: {app: shop}
+  ports:
+  - port: 8080
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: shop-preview
+spec:
+  selector: {app: shop}
+  ports:
+  - port: 8081
+    targetPort: 8080
+---
+# What Argo's Rollout cannot say.
+apiVersion: bluegreen.dev/v1alpha1
+kind: RolloutPolicy
+metadata:
+  name: shop
+spec:
+  rolloutRef: {name: shop}
