@@ -13,8 +13,8 @@ from pathlib import Path
 
 import yaml
 
-from bluegreen.backends.kubernetes import kinds
-from bluegreen.backends.kubernetes.api import connect
+from bluegreen.backends.kubernetes.client import kinds
+from bluegreen.backends.kubernetes.client.api import connect
 from bluegreen.controller.install import ours
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from tests.cluster.control_plane import control_plane

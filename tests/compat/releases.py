@@ -1,6 +1,6 @@
 """The recorded releases. Each has a folder in `released/` that is named after its commit.
 
-The two links in `released/` are for the tests in `tests/local` and `tests/controller` that upgrade from e6d8419.
+The two links in `released/` are for the tests in `tests/backends/local` and `tests/controller` that upgrade from e6d8419.
 """
 
 import gzip

@@ -5,7 +5,7 @@ import os
 
 import pytest
 
-from bluegreen.backends.kubernetes.kinds import (
+from bluegreen.backends.kubernetes.client.kinds import (
     ANALYSIS_RUN,
     ANALYSIS_TEMPLATE,
     CONFIG_MAP,

@@ -10,7 +10,7 @@ from bluegreen.backends.local.proxy.caddy import Caddy
 from bluegreen.core.snapshot import Slot
 from bluegreen.core.spec import RevisionId
 
-RELEASED = Path(__file__).parents[2] / "compat" / "released" / "machine.tar.gz"
+RELEASED = Path(__file__).parents[2] / "compat" / "released" / "e6d8419" / "machine.tar.gz"
 Pools = Mapping[RevisionId, Sequence[str]]
 
 
