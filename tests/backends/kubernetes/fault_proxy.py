@@ -1,9 +1,9 @@
 """A proxy in front of an API server that misbehaves on demand. What is behind it is real.
 
 async with faulty(cluster.kubeconfig, tmp_path) as faults, connect(kubeconfig=str(faults.kubeconfig)) as api:
-    faults.trouble = ActionFailure(conflict_every=2)  # every second write is refused with 409
-    faults.trouble = ActionFailure(slow_s=0.5, busy_s=1)
-    faults.trouble = ActionFailure()  # all is well again
+    faults.trouble = Trouble(conflict_every=2)  # every second write is refused with 409
+    faults.trouble = Trouble(slow_s=0.5, busy_s=1)
+    faults.trouble = Trouble()  # all is well again
     faults.cut_watches()
     faults.expire()  # the token is refused until `log_in` writes another one into its file
 """
@@ -27,7 +27,7 @@ from bluegreen.backends.kubernetes.client.credentials import Credentials
 
 
 @frozen
-class ActionFailure:
+class Trouble:
     """What goes wrong at present. `every=2` means each second one; 0 none."""
 
     slow_s: float = 0.0
@@ -52,7 +52,7 @@ class Faults:
 
     kubeconfig: Path
     _upstream: Any
-    trouble: ActionFailure = ActionFailure()
+    trouble: Trouble = Trouble()
     watches: int = 0
     """How many were begun."""
     _token: int = 0
@@ -98,9 +98,9 @@ class Faults:
         headers = {key: request.headers[key] for key in ("Accept", "Content-Type") if key in request.headers}
         access, body = self._upstream.access, await request.read()
         url = URL(access.server + request.raw_path, encoded=True)
-        how = {"headers": {**headers, **access.headers}, "data": body, "ssl": access.tls or True}
+        how = {"headers": {**headers, **access.headers}, "data": body}
         try:
-            async with self._upstream._session.request(request.method, url, **how) as reply:
+            async with self._upstream._client.rest_client.pool_manager.request(request.method, url, **how) as reply:
                 if watches and reply.status == 200:
                     return await self._stream(request, reply, transport)
                 answer = web.Response(status=reply.status, body=await reply.read(), content_type=reply.content_type)

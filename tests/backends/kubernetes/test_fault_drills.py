@@ -20,7 +20,7 @@ from bluegreen.core.snapshot import Slot
 from bluegreen.engine.events import Event, Failed
 from bluegreen.errors import BackendError, Conflict, WaitTimedOut
 from tests.backends.kubernetes import shop
-from tests.backends.kubernetes.fault_proxy import ActionFailure, Faults, faulty
+from tests.backends.kubernetes.fault_proxy import Trouble, Faults, faulty
 from tests.backends.kubernetes.witness import SOON_S, expose, version, witness
 from tests.cluster.cluster import Cluster
 from tests.support.drill import no_time_limits
@@ -31,12 +31,12 @@ LASTS_S = 2.0
 """A trouble goes on for so long, unless the release is through before."""
 
 TROUBLES = {
-    "slow, and watches too old, as an event says": ActionFailure(slow_s=0.2, stale="event"),
-    "every second write refused": ActionFailure(conflict_every=2),
-    "too busy": ActionFailure(busy_s=1),
-    "errors, and answers that are lost": ActionFailure(error_every=4, reset_every=5),
-    "watches too old": ActionFailure(stale="status"),
-    "watches half open": ActionFailure(deaf=True),
+    "slow, and watches too old, as an event says": Trouble(slow_s=0.2, stale="event"),
+    "every second write refused": Trouble(conflict_every=2),
+    "too busy": Trouble(busy_s=1),
+    "errors, and answers that are lost": Trouble(error_every=4, reset_every=5),
+    "watches too old": Trouble(stale="status"),
+    "watches half open": Trouble(deaf=True),
 }
 
 
@@ -79,7 +79,7 @@ async def test_a_release_gets_through_every_trouble_with_the_server(
             await asyncio.wait([applying], timeout=LASTS_S)
             with suppress(WaitTimedOut):
                 await engine.wait_for(Healthy, timeout_s=LASTS_S)
-            faults.trouble = ActionFailure()
+            faults.trouble = Trouble()
             seen.note("the server is well again")
             released.append(await applying)
             await engine.wait_for(Healthy, timeout_s=SOON_S)

@@ -10,7 +10,7 @@ from bluegreen.backends.kubernetes.client.api import Api, connect
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Unauthorized
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP
 from bluegreen.errors import BackendError, Conflict
-from tests.backends.kubernetes.fault_proxy import ActionFailure, Faults, faulty
+from tests.backends.kubernetes.fault_proxy import Trouble, Faults, faulty
 from tests.cluster.cluster import Cluster
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
@@ -43,19 +43,19 @@ async def test_writes_fail_as_often_as_they_should_and_in_their_way(
         found, _ = await api.list(CONFIG_MAP, namespace)
         return {one["metadata"]["name"] for one in found} - {"kube-root-ca.crt"}
 
-    faults.trouble = ActionFailure(conflict_every=2)
+    faults.trouble = Trouble(conflict_every=2)
     assert [type(await create(name)) for name in "abcd"] == [type(None), Conflict, type(None), Conflict]
     assert await there() == {"a", "c"}
-    faults.trouble = ActionFailure(error_every=1)
+    faults.trouble = Trouble(error_every=1)
     assert "something went wrong" in str(await create("e"))
-    faults.trouble = ActionFailure(busy_s=7)
+    faults.trouble = Trouble(busy_s=7)
     busy = await create("f")
     assert isinstance(busy, BackendError)
     assert busy.retry_after_s == 7
     assert await there() == {"a", "c"}
-    faults.trouble = ActionFailure(reset_every=1)
-    assert "broke off before it had answered" in str(await create("g"))
-    faults.trouble = ActionFailure()
+    faults.trouble = Trouble(reset_every=1)
+    assert "closed the connection before the response was complete" in str(await create("g"))
+    faults.trouble = Trouble()
     assert isinstance(await create("g"), AlreadyExists)
 
 
@@ -74,7 +74,7 @@ async def test_an_expired_token_is_refused_until_somebody_logs_in(
 async def test_a_slow_server_is_slow_and_a_call_that_is_given_up_leaves_nothing(
     faults: Faults, disturbed: Api, namespace: str
 ) -> None:
-    faults.trouble = ActionFailure(slow_s=0.3)
+    faults.trouble = Trouble(slow_s=0.3)
     with pytest.raises(TimeoutError):
         async with asyncio.timeout(0.1):
             await disturbed.list(CONFIG_MAP, namespace)

@@ -1,4 +1,4 @@
-"""An object as an informer keeps it, and how two states of it are put in order."""
+"""The form in which an informer caches an object, and the ordering of resourceVersions."""
 
 from __future__ import annotations
 
@@ -37,18 +37,18 @@ INDEXED_LABELS: Final = {
     ANALYSIS_RUN: ROLLOUT_LABEL,
     ROLLOUT_POLICY: ROLLOUT_LABEL,
 }
-"""The label by which objects of a kind are found without looking at all of them."""
+"""The label by which the cache indexes each kind."""
 LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
 _DATA: Final = frozenset({"data", "binaryData"})
-"""Of ConfigMaps and Secrets. It is only read live."""
+"""The content fields of ConfigMaps and Secrets. They are never cached."""
 _POD_STATUS: Final = ("phase", "reason", "message", "podIP", "conditions", "containerStatuses", "initContainerStatuses")
 
 
 @frozen
 class CachedObject:
-    """An object as JSON text, which takes a tenth of the memory, and is read faster than the API server answers.
+    """An object stored as JSON text, which needs a tenth of the memory and decodes faster than an API request takes.
 
-    `label` is the value of its one indexed label, `version` its resourceVersion.
+    `label` is the value of its indexed label, and `version` is its resourceVersion.
     """
 
     namespace: str
@@ -59,24 +59,24 @@ class CachedObject:
 
     @property
     def body(self) -> Object:
-        """The object itself."""
-        found: Object = json_text.loads(self.text)
-        return found
+        """The decoded object."""
+        body: Object = json_text.loads(self.text)
+        return body
 
     @classmethod
-    def of(cls, kind: Kind, one: Object, indexed: str | None) -> CachedObject:
-        """What is kept of an object, which is changed by that. `indexed` is the label to find it by."""
-        metadata: Any = one["metadata"]
-        written = last_controller(one) if kind == ROLLOUT else []
+    def of(cls, kind: Kind, obj: Object, indexed: str | None) -> CachedObject:
+        """Build the cache entry for an object, modifying the object in the process. `indexed` is the index label."""
+        metadata: Any = obj["metadata"]
+        written = last_controller(obj) if kind == ROLLOUT else []
         metadata.pop("managedFields", None)
         metadata |= {"managedFields": written} if written else {}
-        if kind not in ROLLOUTS:  # without it, an update of the status ends kubectl's ownership in Kubernetes 1.22
+        if kind not in ROLLOUTS:  # in Kubernetes 1.22, a status update without it ends kubectl's field ownership
             (metadata.get("annotations") or {}).pop(LAST_APPLIED, None)
-        owner = _rollout_of(one) if kind == ANALYSIS_RUN else _policy_for(one) if kind == ROLLOUT_POLICY else None
-        if owner:  # no such label is on it: people write policies, and Argo's runs have none
+        owner = _rollout_of(obj) if kind == ANALYSIS_RUN else _policy_for(obj) if kind == ROLLOUT_POLICY else None
+        if owner:  # add the label in the cache only: policies that users write, and Argo's runs, do not have it
             metadata["labels"] = {**(metadata.get("labels") or {}), ROLLOUT_LABEL: owner}
         label = (metadata.get("labels") or {}).get(indexed) if indexed else None
-        part = _without_details(one) if kind == POD else {key: one[key] for key in one if key not in _DATA}
+        part = _without_details(obj) if kind == POD else {key: obj[key] for key in obj if key not in _DATA}
         text = json_text.dumps(part)
         namespace = sys.intern(metadata.get("namespace", ""))
         version = metadata.get("resourceVersion", "")
@@ -84,40 +84,42 @@ class CachedObject:
 
 
 def is_newer(version: str, seen: str) -> bool:
-    """Whether a resourceVersion comes after one that was seen; of those that are no numbers, each other one does."""
+    """Return True if `version` is later than `seen`. Non-numeric versions count as later whenever they differ."""
     if version.isdecimal() and (seen.isdecimal() or not seen):
         return int(version) > int(seen or 0)
     return version != seen
 
 
 def _without_details(pod: Object) -> Object:
-    """As much of a pod as says whether it answers, and why it does not."""
+    """Reduce a pod to the fields that show whether it is ready, and why not."""
     spec = pod.get("spec") or {}
     status = pod.get("status") or {}
     containers = {
-        group: [{"name": one["name"], "image": one.get("image", "")} for one in spec.get(group) or ()]
+        group: [{"name": container["name"], "image": container.get("image", "")} for container in spec.get(group) or ()]
         for group in ("initContainers", "containers")
     }
-    said = {key: status[key] for key in _POD_STATUS if key in status}
-    return {"metadata": pod["metadata"], "spec": containers, "status": said}
+    kept_status = {key: status[key] for key in _POD_STATUS if key in status}
+    return {"metadata": pod["metadata"], "spec": containers, "status": kept_status}
 
 
-def _rollout_of(one: Object) -> str | None:
-    """The name of the Rollout that owns an object."""
-    owners = (owner for owner in one["metadata"].get("ownerReferences") or () if owner.get("controller"))
+def _rollout_of(obj: Object) -> str | None:
+    """Return the name of the Rollout that owns an object, or None."""
+    owners = (owner for owner in obj["metadata"].get("ownerReferences") or () if owner.get("controller"))
     return next((owner["name"] for owner in owners if owner["kind"] == "Rollout"), None)
 
 
-def default_label(reach: str) -> str:
-    """The label's value by which policies are found that are the default for a `namespace`, or for the `cluster`: no
-    rollout has such a name."""
-    return f"_{reach}"
+def default_label(scope: str) -> str:
+    """Return the index value for the default policies of a `namespace` or the `cluster`.
+
+    The value is not a valid rollout name, so it cannot collide with one.
+    """
+    return f"_{scope}"
 
 
-def _policy_for(one: Object) -> str | None:
-    """The name of the Rollout that a RolloutPolicy is for, or whose default it is."""
-    spec = one.get("spec") or {}
-    if reach := spec.get("defaultFor"):
-        return default_label(str(reach))
+def _policy_for(obj: Object) -> str | None:
+    """Return a RolloutPolicy's index value: the name of its Rollout, or the `default_label` of its scope."""
+    spec = obj.get("spec") or {}
+    if scope := spec.get("defaultFor"):
+        return default_label(str(scope))
     reference = spec.get("rolloutRef")
     return str(reference.get("name", "")) if isinstance(reference, dict) else None

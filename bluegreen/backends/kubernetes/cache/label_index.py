@@ -1,4 +1,4 @@
-"""An informer's objects by the value of their one indexed label."""
+"""Indexes an informer's objects by the value of one label."""
 
 from __future__ import annotations
 
@@ -8,29 +8,29 @@ from bluegreen.backends.kubernetes.cache.entry import CachedObject
 
 
 class LabelIndex:
-    """Those without the label have the empty value. Adding and removing take the same time however many have one."""
+    """An index by label value, with constant-time add and remove. Objects without the label have the empty value."""
 
     def __init__(self) -> None:
         self._objects: dict[tuple[str, str], CachedObject | dict[str, CachedObject]] = {}
-        """By namespace and value. Most have one object, which is kept without a dict: there are thousands."""
+        """Keyed by namespace and value. Most of the thousands of keys have one object, stored without a dict."""
 
     def of(self, namespace: str, value: str) -> Iterable[CachedObject]:
-        """The objects with this value, in the order in which they were added."""
-        found = self._objects.get((namespace, value), {})
-        return (found,) if isinstance(found, CachedObject) else found.values()
+        """Return the objects with this label value, in insertion order."""
+        entry = self._objects.get((namespace, value), {})
+        return (entry,) if isinstance(entry, CachedObject) else entry.values()
 
-    def add(self, one: CachedObject) -> None:
-        """Adds an object that is not there."""
-        there = self._objects.setdefault(key := (one.namespace, one.label or ""), one)
-        if isinstance(there, dict):
-            there[one.name] = one
-        elif there is not one:
-            self._objects[key] = {there.name: there, one.name: one}
+    def add(self, cached: CachedObject) -> None:
+        """Add an object that is not in the index yet."""
+        entry = self._objects.setdefault(key := (cached.namespace, cached.label or ""), cached)
+        if isinstance(entry, dict):
+            entry[cached.name] = cached
+        elif entry is not cached:
+            self._objects[key] = {entry.name: entry, cached.name: cached}
 
-    def remove(self, one: CachedObject) -> None:
-        """Removes an object that is there."""
-        there = self._objects[key := (one.namespace, one.label or "")]
-        if isinstance(there, dict) and len(there) > 1:
-            del there[one.name]
+    def remove(self, cached: CachedObject) -> None:
+        """Remove an object that is in the index."""
+        entry = self._objects[key := (cached.namespace, cached.label or "")]
+        if isinstance(entry, dict) and len(entry) > 1:
+            del entry[cached.name]
         else:
             del self._objects[key]

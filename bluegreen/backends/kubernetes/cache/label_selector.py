@@ -1,4 +1,4 @@
-"""Label selectors, as the API server takes them, for objects that are in memory."""
+"""Evaluates Kubernetes label selectors against cached objects."""
 
 from __future__ import annotations
 
@@ -17,31 +17,31 @@ _TERM: Final = re.compile(
 
 @frozen
 class Term:
-    """One condition: the label has one of these values (None: any at all), or, when not `positive`, has not."""
+    """One selector requirement: the label has one of `values` (None: any value). `positive=False` negates it."""
 
     key: str
     values: frozenset[str] | None = None
     positive: bool = True
 
     def holds(self, labels: Mapping[str, str]) -> bool:
-        """Whether these labels fulfil it."""
+        """Return True if the labels satisfy this requirement."""
         has = self.key in labels if self.values is None else labels.get(self.key) in self.values
         return has is self.positive
 
 
 @lru_cache(maxsize=1024)
 def parse_selector(selector: str) -> tuple[Term, ...]:
-    """The conditions of a selector such as `app=shop,!old,color in (blue,green)`. Raises ValueError if it is none."""
-    found = list[Term]()
+    """Parse a selector such as `app=shop,!old,color in (blue,green)`. Raises `ValueError` if it is invalid."""
+    terms = list[Term]()
     at = 0
     while at < len(selector):
         if not (term := _TERM.match(selector, at)):
-            raise ValueError(f"no label selector: {selector!r}")
+            raise ValueError(f"invalid label selector: {selector!r}")
         at = term.end()
         values = None
         if term["equal"]:
             values = frozenset({term["value"]})
         elif term["among"]:
-            values = frozenset(one.strip() for one in term["values"].split(","))
-        found.append(Term(term["key"], values, not (term["no"] or term["equal"] == "!=" or term["among"] == "notin")))
-    return tuple(found)
+            values = frozenset(value.strip() for value in term["values"].split(","))
+        terms.append(Term(term["key"], values, not (term["no"] or term["equal"] == "!=" or term["among"] == "notin")))
+    return tuple(terms)

@@ -1,4 +1,4 @@
-"""What `metadata.managedFields` tells of the controller that wrote an object last."""
+"""Finds out from `metadata.managedFields` which controller wrote an object last."""
 
 from __future__ import annotations
 
@@ -7,20 +7,22 @@ from typing import Any, Final
 from bluegreen.backends.kubernetes.client.kinds import MANAGER, Object
 
 ARGO: Final = "rollouts-controller"
-"""The field manager of Argo Rollouts' controller: the name of its program. Its plugin and Argo CD have others."""
+"""The field manager of the Argo Rollouts controller. Argo's kubectl plugin and Argo CD use other names."""
 
 
-def written_by_argo(one: Object) -> str:
-    """When Argo Rollouts' controller wrote the object, by the clock of the API server; empty if it never did, or if
-    bluegreen has written it since."""
+def written_by_argo(obj: Object) -> str:
+    """Return the API server's timestamp of the last write by the Argo Rollouts controller.
+
+    The result is empty if Argo never wrote the object, or if bluegreen has written it since.
+    """
     last = {ARGO: "", MANAGER: ""}
-    for entry in one["metadata"].get("managedFields") or ():
+    for entry in obj["metadata"].get("managedFields") or ():
         if (manager := entry.get("manager")) in last:
             last[manager] = max(last[manager], str(entry.get("time", "")))
     return last[ARGO] if last[ARGO] >= last[MANAGER] else ""
 
 
-def last_controller(one: Object) -> list[Any]:
-    """As much of `managedFields` as `written_by_argo` needs."""
-    at = written_by_argo(one)
+def last_controller(obj: Object) -> list[Any]:
+    """Return `managedFields` reduced to what `written_by_argo` needs."""
+    at = written_by_argo(obj)
     return [{"manager": ARGO, "time": at}] if at else []

@@ -1,4 +1,4 @@
-"""The reflector: keeps a store up to date with a kind of object, by one list and one watch, whatever fails."""
+"""The reflector: keeps a store in sync with one kind of object by listing and watching, and recovers from failures."""
 
 from __future__ import annotations
 
@@ -15,45 +15,47 @@ from bluegreen.errors import BackendError
 
 FIRST_PAUSE_S = 0.1
 LAST_PAUSE_S = 10.0
-"""Between two watches, longer after each that did not last."""
+"""The first and the longest backoff between two watches, in seconds. It doubles after each short-lived watch."""
 REFUSED_PAUSE_S: Final = 30.0
-"""After a refusal that mostly takes a person to change."""
-LASTED_S: Final = 5.0
-"""A watch that went on for so long was a good one."""
+"""Seconds to wait after an error that usually needs an operator, such as a missing permission."""
+HEALTHY_WATCH_S: Final = 5.0
+"""A watch that lasts this many seconds resets the backoff."""
 RELIST_S: Final = 1800.0
-"""After so long everything is listed anew, for what a watch may have missed."""
+"""Seconds between full lists, which repair anything that a watch has missed."""
 
 T = TypeVar("T")
 log = logging.getLogger("bluegreen")
 
 
 class ReflectorStore(Protocol[T]):
-    """Where a reflector puts what the cluster has of a kind."""
+    """The store that a reflector keeps in sync with the cluster."""
 
-    def kept(self, one: Object) -> T:
-        """As much of an object as is kept. It may change the object."""
+    def kept(self, obj: Object, /) -> T:
+        """Convert an object to its stored form. The method may modify the object."""
         ...
 
-    def listed(self, found: list[T], version: str) -> None:
-        """All that is there in this resourceVersion; what was there before and is not among it has been deleted."""
+    def listed(self, items: list[T], version: str, /) -> None:
+        """Replace the content with the complete list at this resourceVersion. Other objects have been deleted."""
         ...
 
-    def changed(self, what: str, one: T, version: str) -> None:
-        """One object was `ADDED`, `MODIFIED` or `DELETED`."""
+    def changed(self, event_type: str, item: T, version: str, /) -> None:
+        """Apply an `ADDED`, `MODIFIED` or `DELETED` event."""
         ...
 
     def passed(self, version: str) -> None:
-        """Nothing else has happened up to this resourceVersion."""
+        """Record a bookmark: nothing else has changed up to this resourceVersion."""
         ...
 
     def failed(self, error: BackendError) -> None:
-        """The kind may not be watched, or is not installed. If that ever changes, `listed` is called."""
+        """Record that the kind is forbidden or not installed. `listed` is called if it becomes available."""
         ...
 
 
 async def reflect(api: Api, kind: Kind, namespace: str, store: ReflectorStore[T], *, labels: str = "") -> None:
-    """Lists and watches for ever. After a watch that failed everything is listed anew, and also every half hour, since
-    what is missed once would be missing for good."""
+    """List and watch until cancelled.
+
+    Everything is listed again after a failed watch, and every half hour, so that no missed event is lost for good.
+    """
     loop = asyncio.get_running_loop()
     failures = 0
     version = ""
@@ -63,34 +65,34 @@ async def reflect(api: Api, kind: Kind, namespace: str, store: ReflectorStore[T]
         began = loop.time()
         try:
             if not version or began - listed_at > RELIST_S:
-                found, version = await api.list(kind, namespace, labels=labels, keep=store.kept)
+                items, version = await api.list(kind, namespace, labels=labels, keep=store.kept)
                 listed_at = loop.time()
                 refused = False
-                store.listed(found, version)
+                store.listed(items, version)
             async with aclosing(api.watch(kind, namespace, version, labels=labels)) as events:
-                async for what, one in events:
-                    version = str(one["metadata"]["resourceVersion"])
-                    if what == "BOOKMARK":
+                async for event_type, obj in events:
+                    version = str(obj["metadata"]["resourceVersion"])
+                    if event_type == "BOOKMARK":
                         store.passed(version)
                     else:
-                        store.changed(what, store.kept(one), version)
-        except Exception as error:  # whatever it was: the store must not stay behind unnoticed
+                        store.changed(event_type, store.kept(obj), version)
+        except Exception as error:  # after any error, list again: the store must not fall behind unnoticed
             version = ""
             refused = _report_failure(kind, error, store, again=refused)
-        failures = 0 if loop.time() - began > LASTED_S else failures + 1
+        failures = 0 if loop.time() - began > HEALTHY_WATCH_S else failures + 1
         pause_s = REFUSED_PAUSE_S if refused else min(FIRST_PAUSE_S * 2 ** min(failures, 10), LAST_PAUSE_S)
         await asyncio.sleep(pause_s * random.uniform(0.5, 1))
 
 
 def _report_failure(kind: Kind, error: Exception, store: ReflectorStore[T], *, again: bool) -> bool:
-    """Whether a kind may not be watched, or is not installed: that is logged once, and always reported to the store."""
+    """Return True if the kind is forbidden or not installed. That is logged once, and always reported to the store."""
     if not isinstance(error, BackendError):
-        log.error("watching %s failed, and begins anew", kind.plural, exc_info=error)
+        log.error("the watch on %s failed and will be restarted", kind.plural, exc_info=error)
         return again
     if not error.permanent and not isinstance(error, NotInstalled):
         return again
     if isinstance(error, NotInstalled) and not again:
-        log.info("the cluster has no %s of %s; they are watched once it has", kind.plural, kind.group)
+        log.info("the cluster has no %s of %s; they will be watched once they are installed", kind.plural, kind.group)
     elif not again:
         log.warning("cannot watch %s, polling instead: %s", kind.plural, error)
     store.failed(error)

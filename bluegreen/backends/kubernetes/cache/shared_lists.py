@@ -1,8 +1,8 @@
-"""One live list for many who ask at about the same time.
+"""Batches concurrent uncached list requests into one.
 
-The API server answers a list with a selector by going through all objects of the namespace, and lets it wait for up to
-100 ms after another one. So while one list is under way, those who ask in the same namespace gather, and the next one
-has all their values in its selector. Each answer is of a list that was sent after it was asked for: it is live.
+To answer a list with a selector, the API server scans the whole namespace, and may delay it by up to 100 ms after
+another list. So while one list is in flight, other callers in the same namespace queue up, and the next request has
+all their label values in its selector. Every result comes from a request sent after the call, so it is never stale.
 """
 
 from __future__ import annotations
@@ -22,18 +22,18 @@ from bluegreen.backends.kubernetes.client.kinds import Kind, Object, labels_of
 from bluegreen.errors import BackendError
 
 VALUES_MAX: Final = 50
-"""In one selector. With 63 characters each they are within the 4 KiB that proxies take for a URL."""
+"""Maximum label values in one selector. At 63 characters each, the URL stays within the 4 KiB that proxies accept."""
 GATHER_S: Final = 0.25
-"""Nobody waits longer for a list that is under way: that one may never be answered."""
+"""Maximum seconds to queue behind a list that is in flight, since that list may hang."""
 Listed: TypeAlias = tuple[list[Object], str]
-"""Objects, and the resourceVersion of their list."""
-_Answer: TypeAlias = "asyncio.Future[Listed | None]"
-"""None: the shared list has failed."""
+"""The listed objects, and the resourceVersion of the list."""
+_Result: TypeAlias = "asyncio.Future[Listed | None]"
+"""The result is None if the shared request failed."""
 
 
 @frozen
 class _ListScope:
-    """What lists must have in common to be one."""
+    """The parameters that list requests must share to be batched."""
 
     api: Api
     kind: Kind
@@ -42,93 +42,95 @@ class _ListScope:
 
 
 @define
-class _Gathering:
-    """How many lists of a scope are under way, who waits for the next one with which value, and until when."""
+class _Batch:
+    """The state of one scope: requests in flight, queued callers with their label values, and the queue's timer."""
 
-    under_way: int = 0
-    waiting: dict[_Answer, str] = field(factory=dict)
+    in_flight: int = 0
+    waiting: dict[_Result, str] = field(factory=dict)
     timer: asyncio.TimerHandle | None = None
 
 
 class SharedLists:
-    """Those of one connection."""
+    """Batches the concurrent list requests of one connection."""
 
     def __init__(self) -> None:
-        self._gatherings: dict[_ListScope, _Gathering] = {}
+        self._batches: dict[_ListScope, _Batch] = {}
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def labelled(self, api: Api, kind: Kind, namespace: str, label: str, value: str) -> Listed:
-        """As `Api.list` with the selector `LABEL=VALUE`. What is urgent waits for nobody, and nobody gets an error
-        that is another's."""
+        """Return the same result as `Api.list` with the selector `LABEL=VALUE`.
+
+        Urgent calls are never queued. If a shared request fails, each caller retries alone, and gets its own error.
+        """
         scope = _ListScope(api, kind, namespace, label)
         if not api.live or is_urgent():
             return await _list(scope, [value])
-        if scope in self._gatherings:
+        if scope in self._batches:
             return await self._join(scope, value) or await _list(scope, [value])
-        self._gatherings[scope] = _Gathering(under_way=1)
+        self._batches[scope] = _Batch(in_flight=1)
         try:
             return await _list(scope, [value])
         finally:
             self._ended(scope)
 
     async def close(self) -> None:
-        """Cancels the lists that are under way for others. Who has waited for one asks alone."""
+        """Cancel the shared requests in flight. Their callers then send their own requests."""
         while self._tasks:
-            for one in self._tasks:
-                one.cancel()
+            for task in self._tasks:
+                task.cancel()
             await asyncio.wait(self._tasks)
 
-    def _join(self, scope: _ListScope, value: str) -> _Answer:
+    def _join(self, scope: _ListScope, value: str) -> _Result:
         loop = asyncio.get_running_loop()
-        gathering = self._gatherings[scope]
-        answer: _Answer = loop.create_future()
-        gathering.waiting[answer] = value
-        gathering.timer = gathering.timer or loop.call_later(GATHER_S, self._send, scope)
-        if len(gathering.waiting) == VALUES_MAX:
+        batch = self._batches[scope]
+        result: _Result = loop.create_future()
+        batch.waiting[result] = value
+        batch.timer = batch.timer or loop.call_later(GATHER_S, self._send, scope)
+        if len(batch.waiting) == VALUES_MAX:
             self._send(scope)
-        return answer
+        return result
 
     def _send(self, scope: _ListScope) -> None:
-        """Sends a list for all who wait: in a task of its own, since each of them may stop waiting."""
-        gathering = self._gatherings[scope]
-        if gathering.timer:
-            gathering.timer.cancel()
-        waiting = {answer: value for answer, value in gathering.waiting.items() if not answer.done()}
-        gathering.waiting = {}
-        gathering.timer = None
+        """Send one request for all queued callers. It runs in its own task, because any caller may be cancelled."""
+        batch = self._batches[scope]
+        if batch.timer:
+            batch.timer.cancel()
+        waiting = {result: value for result, value in batch.waiting.items() if not result.done()}
+        batch.waiting = {}
+        batch.timer = None
         if not waiting:
             return
 
         def ended(task: asyncio.Task[None]) -> None:
             self._tasks.discard(task)
-            for answer in waiting:
-                if not answer.done():
-                    answer.set_result(None)
+            for result in waiting:
+                if not result.done():
+                    result.set_result(None)
             self._ended(scope)
 
-        gathering.under_way += 1
+        batch.in_flight += 1
         task = asyncio.create_task(_share(scope, waiting), context=Context())
         self._tasks.add(task)
         task.add_done_callback(ended)
 
     def _ended(self, scope: _ListScope) -> None:
-        gathering = self._gatherings[scope]
-        gathering.under_way -= 1
+        batch = self._batches[scope]
+        batch.in_flight -= 1
         self._send(scope)
-        if not gathering.under_way:
-            del self._gatherings[scope]
+        if not batch.in_flight:
+            del self._batches[scope]
 
 
-async def _share(scope: _ListScope, waiting: Mapping[_Answer, str]) -> None:
-    """Gives each what has its value, and after a failure nothing."""
+async def _share(scope: _ListScope, waiting: Mapping[_Result, str]) -> None:
+    """Run a shared request, and give each caller the objects with its label value. On failure, set no results."""
     with suppress(BackendError):
-        found, version = await _list(scope, set(waiting.values()))
+        objects, version = await _list(scope, set(waiting.values()))
         by_value = defaultdict[str, list[Object]](list)
-        for one in found:
-            by_value[labels_of(one)[scope.label]].append(one)
-        for answer, value in waiting.items():
-            if not answer.done():
-                answer.set_result((list(by_value[value]), version))
+        for obj in objects:
+            by_value[labels_of(obj)[scope.label]].append(obj)
+        for result, value in waiting.items():
+            if not result.done():
+                result.set_result((list(by_value[value]), version))
 
 
 async def _list(scope: _ListScope, values: Collection[str]) -> Listed:

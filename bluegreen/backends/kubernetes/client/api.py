@@ -1,4 +1,4 @@
-"""The client of the API server: JSON in, JSON out, every status checked, every call bounded in time."""
+"""The API server client. It sends and returns plain JSON, checks every status, and times every request out."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ from bluegreen.backends.kubernetes.client.responses import (
     read_object,
     read_text,
 )
-from bluegreen.backends.kubernetes.client.transport import CONNECT_S, TIMEOUT_S, BorrowedTransport, Transport
+from bluegreen.backends.kubernetes.client.transport import CONNECT_S, TIMEOUT_S, Transport
 from bluegreen.errors import BackendError
 
 if TYPE_CHECKING:
@@ -43,19 +43,20 @@ if TYPE_CHECKING:
 __all__ = ["JSON_PATCH", "MERGE", "TIMEOUT_S", "Api", "RequestInterceptor", "connect"]
 
 LOG_BYTES: Final = 256 * 1024
-"""So much of a log is read at most."""
+"""Maximum number of bytes read from a pod's log."""
 PAGE: Final = 500
-"""A list is read in parts of so many objects."""
+"""Number of objects in one page of a list."""
 WATCH_S: Final = 300
-"""The server ends a watch after so long."""
+"""Seconds after which the server ends a watch."""
 SILENCE_S: Final = 150.0
-"""A watch has a bookmark every minute, or every other: one that is silent for so long is broken."""
-PATIENCE_S = 2.0
-TRIES = 3
-"""A read waits for a server that is busy, if that wants no more time than this, and asks so many times in all."""
+"""Seconds of silence after which a watch counts as broken. The server sends a bookmark every one or two minutes."""
+MAX_RETRY_AFTER_S = 2.0
+"""A read is retried if the server's Retry-After is at most this many seconds."""
+MAX_ATTEMPTS = 3
+"""Maximum number of attempts for one request."""
 QPS = 0.0
 BURST = 0
-"""No limit of our own: the server shares its time out by itself, and `FlowControl` heeds what it says."""
+"""There is no client-side rate limit by default: the server throttles clients, and `FlowControl` backs off."""
 WATCH_TIMEOUT: Final = ClientTimeout(sock_connect=CONNECT_S, sock_read=SILENCE_S)
 if not TYPE_CHECKING:
     __getattr__ = deprecated_names.attributes(__name__)
@@ -63,22 +64,22 @@ _Read = TypeVar("_Read")
 _Kept = TypeVar("_Kept")
 
 
-def keep_all(one: Object) -> Object:
-    """Keeps all of an object."""
-    return one
+def keep_all(obj: Object) -> Object:
+    """Return the object unchanged. This is the default `keep` function of `Api.list`."""
+    return obj
 
 
 def _ignore(*_: object) -> None:
-    """For answers that nobody wants to hear of."""
+    """Do nothing. This is the default callback."""
 
 
 class Api:
-    """One connection to a cluster. Every method raises a `BackendError` (see `api_errors`) when it fails."""
+    """A connection to a cluster. Every method raises a `BackendError` (see `client.errors`) when it fails."""
 
     on_answer: Callable[[Kind, Object], None] = staticmethod(_ignore)
-    """Called with each object that a live answer shows, as it is at that moment."""
+    """Called with each object that the API server returns."""
     live: ClassVar[bool] = True
-    """Whether it asks the server each time."""
+    """True if every read goes to the API server, and False if reads may come from a cache."""
 
     @deprecated_names.parameters(minded="interceptor")
     def __init__(
@@ -90,16 +91,16 @@ class Api:
         limit: RateLimiter | None = None,
         interceptor: RequestInterceptor | None = None,
     ) -> None:
-        self._transport = client if isinstance(client, Transport) else BorrowedTransport(client)
+        self._transport = client if isinstance(client, Transport) else Transport(client)
         self.namespace = namespace
-        """The namespace of the kubeconfig's context, or the pod's own."""
+        """The namespace of the kubeconfig context, or of the pod that this process runs in."""
         self._credentials = login
         self._flow = FlowControl()
         self._limit = limit
         self._interceptor = interceptor or RequestInterceptor()
 
     async def get(self, kind: Kind, namespace: str, name: str, part: str = "") -> Object:
-        """One object, read live."""
+        """Read one object from the API server. `part` names a subresource, such as `status`."""
         return await self._object(ApiRequest("get", kind, namespace, name, part))
 
     @overload
@@ -119,66 +120,66 @@ class Api:
         fields: str = "",
         keep: Callable[[Object], Any] = keep_all,
     ) -> tuple[list[Any], str]:
-        """All objects that match the selectors, read live, and the resourceVersion of the list.
+        """Return all objects that match the selectors, and the resourceVersion of the list.
 
-        `keep` is applied to each as it comes, so that what it leaves out takes no memory.
+        `keep` is applied to each object as it is decoded, so the parts that it drops use no memory.
         """
         query = {"labelSelector": labels, "fieldSelector": fields, "limit": str(PAGE)}
 
-        def page(which: dict[str, str]) -> Awaitable[tuple[list[Any], Object]]:
-            return self._call(ApiRequest("list", kind, namespace, query=query | which), partial(read_list, keep=keep))
+        def page(paging: dict[str, str]) -> Awaitable[tuple[list[Any], Object]]:
+            return self._call(ApiRequest("list", kind, namespace, query=query | paging), partial(read_list, keep=keep))
 
-        found, meta = await page({})
-        while rest := meta.get("continue"):
+        items, meta = await page({})
+        while continue_token := meta.get("continue"):
             try:
-                more, meta = await page({"continue": rest})
-            except Gone:  # the rest is too old by now: all of it anew, and at once
-                found.clear()
+                more, meta = await page({"continue": continue_token})
+            except Gone:  # the continue token has expired: list everything again, in one page
+                items.clear()
                 more, meta = await page({"limit": ""})
-            found += more
+            items += more
         if keep is keep_all:
-            for one in found:
-                self.on_answer(kind, one)
-        return found, meta["resourceVersion"]
+            for item in items:
+                self.on_answer(kind, item)
+        return items, meta["resourceVersion"]
 
     async def create(self, kind: Kind, namespace: str, body: Object) -> Object:
-        """A new object. Raises `AlreadyExists` when one of its name exists."""
+        """Create an object. Raises `AlreadyExists` if the name is taken."""
         return await self._object(ApiRequest("create", kind, namespace, body=_typed(kind, body)))
 
     async def patch(self, kind: Kind, namespace: str, name: str, body: Any, *, part: str = "") -> Object:
-        """Changes an object: by a merge patch, or by a JSON patch when `body` is a list.
+        """Change an object with a merge patch, or with a JSON patch if `body` is a list.
 
-        With `metadata.resourceVersion` in a merge patch it raises `Conflict` once the object has changed since.
+        If a merge patch contains `metadata.resourceVersion`, raises `Conflict` when the object has another version.
         """
         return await self._object(ApiRequest("patch", kind, namespace, name, part, body=body))
 
     async def update(self, kind: Kind, namespace: str, name: str, body: Object, *, part: str = "") -> Object:
-        """Replaces an object, or a part of it. Raises `Conflict` unless it still has the resourceVersion of `body`."""
+        """Replace an object or a subresource. Raises `Conflict` unless it still has the resourceVersion in `body`."""
         return await self._object(ApiRequest("update", kind, namespace, name, part, body=_typed(kind, body)))
 
     async def apply(self, kind: Kind, namespace: str, name: str, body: Object) -> Object:
-        """Makes an object as the manifest has it, server-side: what it does not name stays as others have it."""
+        """Create or update an object with server-side apply. Fields that `body` does not mention are kept."""
         return await self._object(ApiRequest("apply", kind, namespace, name, body=body))
 
     async def delete(
         self, kind: Kind, namespace: str, name: str, *, if_version: str = "", propagation: str = "Background"
     ) -> None:
-        """Deletes an object; `if_version` makes that conditional on its resourceVersion."""
+        """Delete an object. With `if_version`, delete it only if it still has that resourceVersion."""
         body: dict[str, Any] = {"propagationPolicy": propagation}
         if if_version:
             body["preconditions"] = {"resourceVersion": if_version}
         await self._call(ApiRequest("delete", kind, namespace, name, body=body), read_object)
 
     async def evict(self, namespace: str, pod: str, uid: str) -> None:
-        """Ends a pod, if it is still the one with this uid. `DisruptionBudgetExceeded`: not now."""
+        """Evict a pod if it still has this uid. Raises `DisruptionBudgetExceeded` if a budget forbids it for now."""
         named = {"metadata": {"name": pod, "namespace": namespace}, "deleteOptions": {"preconditions": {"uid": uid}}}
         body = {"apiVersion": "policy/v1", "kind": "Eviction", **named}
         await self._call(ApiRequest("create", POD, namespace, pod, "eviction", body=body), read_object)
 
     async def log(self, namespace: str, pod: str, *, container: str = "", lines: int | None = 20, **more: str) -> str:
-        """The last lines (None: all) of what a pod's container wrote; it has to be named where there are several.
+        """Return the last `lines` lines of a container's log, or all lines for None.
 
-        `more` are other options of the API, as in `timestamps="true"`.
+        `container` is required if the pod has several. `more` are further API options, such as `timestamps="true"`.
         """
         tail = {"tailLines": str(lines)} if lines is not None else {}
         query = {**tail, "container": container, "limitBytes": str(LOG_BYTES), **more}
@@ -187,16 +188,16 @@ class Api:
     async def watch(
         self, kind: Kind, namespace: str, version: str, *, labels: str = "", fields: str = ""
     ) -> AsyncGenerator[tuple[str, Object]]:
-        """What changes after this resourceVersion: (`ADDED`, `MODIFIED`, `DELETED` or `BOOKMARK`, the object).
+        """Yield each change after a resourceVersion, as (`ADDED`, `MODIFIED`, `DELETED` or `BOOKMARK`, object).
 
-        Ends when the server ends it, after some minutes; raises `Gone` when the version is too old to go on from, and
-        `BackendError` when nothing is heard for longer than a server is silent. Close it (`contextlib.aclosing`).
+        The server ends the watch after a few minutes. Raises `Gone` if the version is too old, and `BackendError`
+        if the server is silent for `SILENCE_S` seconds. Close the generator, for example with `contextlib.aclosing`.
         """
         selected = {"labelSelector": labels, "fieldSelector": fields}
         query = {"watch": "true", "resourceVersion": version, "allowWatchBookmarks": "true", **selected}
         request = ApiRequest("watch", kind, namespace, query={**query, "timeoutSeconds": str(WATCH_S)})
-        async with self._stream(request) as reply:
-            async for line in reply.content:
+        async with self._stream(request) as response:
+            async for line in response.content:
                 event = json_text.loads(line)
                 if event["type"] == "ERROR":
                     status = event["object"]
@@ -204,31 +205,36 @@ class Api:
                 yield event["type"], event["object"]
 
     async def _object(self, request: ApiRequest) -> Object:
-        one: Object = await self._call(request, read_object)
-        self.on_answer(request.kind, one)
-        return one
+        obj: Object = await self._call(request, read_object)
+        self.on_answer(request.kind, obj)
+        return obj
 
     async def _call(self, request: ApiRequest, read: Callable[[bytes], Awaitable[_Read]]) -> _Read:
-        """Retries with new credentials where the old ones are refused, and reads also while the server is busy."""
-        tries = TRIES
+        """Send a request. Retry with renewed credentials after a 401, and retry reads when the server is busy."""
+        attempts_left = MAX_ATTEMPTS
         while True:
-            tries -= 1
+            attempts_left -= 1
             if self._credentials:
                 await self._credentials.renew_if_due()
-            turn = self._credentials.turn if self._credentials else 0
+            generation = self._credentials.generation if self._credentials else 0
             try:
-                return await self._ask(request, read)
+                return await self._send(request, read)
             except Unauthorized:
-                if not tries or not self._credentials or not await self._credentials.renew(turn):
+                if not attempts_left or not self._credentials or not await self._credentials.renew(generation):
                     raise
-            except BackendError as busy:
-                wait_s = busy.retry_after_s
-                if not tries or request.verb not in ("get", "list") or wait_s is None or wait_s > PATIENCE_S:
+            except BackendError as error:
+                wait_s = error.retry_after_s
+                if (
+                    not attempts_left
+                    or request.verb not in ("get", "list")
+                    or wait_s is None
+                    or wait_s > MAX_RETRY_AFTER_S
+                ):
                     raise
                 await asyncio.sleep(wait_s)
 
-    async def _ask(self, request: ApiRequest, read: Callable[[bytes], Awaitable[_Read]]) -> _Read:
-        """One call, when its turn has come."""
+    async def _send(self, request: ApiRequest, read: Callable[[bytes], Awaitable[_Read]]) -> _Read:
+        """Send a request once, when flow control and the rate limit allow it."""
         await self._flow.enter(rank_of(request))
         began_s = monotonic()
         try:
@@ -236,12 +242,12 @@ class Api:
                 await self._limit.acquire()
                 began_s = monotonic()
             self._interceptor.sends(request)
-            with self._translated(request):
-                reply = await self._transport.call(request.as_http())
-                self._interceptor.answered(request, reply.status)
-                if reply.status > 299:
-                    raise await self._refusal(request, reply)
-                return await read(reply.body)
+            with self._translating_errors(request):
+                response = await self._transport.call(request.as_http())
+                self._interceptor.answered(request, response.status)
+                if response.status > 299:
+                    raise await self._error_for(request, response)
+                return await read(response.body)
         except BackendError as error:
             if error.retry_after_s and not isinstance(error, DisruptionBudgetExceeded):
                 self._flow.refused(error.retry_after_s)
@@ -251,30 +257,30 @@ class Api:
 
     @asynccontextmanager
     async def _stream(self, request: ApiRequest) -> AsyncGenerator[ClientResponse]:
-        """The server's answer if it is a success, else the error for it. The connection is always released."""
-        with self._translated(request):
-            async with await self._transport.send(request.as_http(), WATCH_TIMEOUT) as reply:
-                self._interceptor.answered(request, reply.status)
-                if reply.status > 299:
-                    raise await self._refusal(request, await Response.of(reply))
-                try:
-                    yield reply
-                finally:
-                    reply.close()
+        """Yield the unread response to a watch, or raise the error for its status. Always releases the connection."""
+        with self._translating_errors(request):
+            async with self._transport.stream(request.as_http(), WATCH_TIMEOUT) as response:
+                self._interceptor.answered(request, response.status)
+                if isinstance(response, Response):
+                    raise await self._error_for(request, response)
+                yield response
 
     @contextmanager
-    def _translated(self, request: ApiRequest) -> Iterator[None]:
+    def _translating_errors(self, request: ApiRequest) -> Iterator[None]:
         try:
             yield
         except (ClientError, OSError, ValueError, LookupError) as error:
             server = URL(self._transport.server)
             raise error_for_exception(f"{request.verb} {request.what}", f"{server.host}:{server.port}", error) from None
 
-    async def _refusal(self, request: ApiRequest, reply: Response) -> BackendError:
-        """A server that has just started does not know its roles yet: until it is ready, no refusal is for good."""
-        error = error_for_response(request, reply)
+    async def _error_for(self, request: ApiRequest, response: Response) -> BackendError:
+        """Return the error for a failed request.
+
+        A server that has just started does not know its RBAC roles yet, so no error is permanent until it is ready.
+        """
+        error = error_for_response(request, response)
         if error.permanent and (await self._transport.call(WireRequest("GET", "/readyz"))).status != 200:
-            return BackendError(f"{error}; but the server does not say that it is ready")
+            return BackendError(f"{error}; the API server is not ready, so this may be temporary")
         return error
 
 
@@ -293,12 +299,12 @@ async def connect(
     burst: int = BURST,
     interceptor: RequestInterceptor | None = None,
 ) -> AsyncGenerator[Api]:
-    """The cluster of a kubeconfig's context (`KUBECONFIG`, or ~/.kube/config), or the one that this runs in.
+    """Connect to the cluster of a kubeconfig context (`KUBECONFIG` or ~/.kube/config), or to the one this pod runs in.
 
-    `namespace` replaces the context's. `qps` limits how often the server is asked: so many calls a second, `burst` of
-    them at once (0: twice as many); with 0 only the server does. `interceptor` hears of each call, and may refuse
-    it. Raises
-    `PermanentBackendError` when there is no way in, `BackendError` when the login fails.
+    `namespace` overrides the context's namespace. `qps` limits the requests per second (0: no client-side limit), and
+    `burst` is how many may be sent at once (0: twice `qps`). `interceptor` sees each request and may reject it.
+
+    Raises `PermanentBackendError` if there is no usable kubeconfig, and `BackendError` if authentication fails.
     """
     login = Credentials(context, kubeconfig)
     transport = await login.transport()
@@ -307,5 +313,5 @@ async def connect(
         yield Api(transport, namespace or login.namespace, login=login, limit=limit, interceptor=interceptor)
     finally:
         await transport.close()
-        for _ in range(10):  # connections over TLS take a few turns of the loop to close, however busy the machine is
+        for _ in range(10):  # closing a TLS connection takes several event loop iterations, however long they last
             await asyncio.sleep(0.01)

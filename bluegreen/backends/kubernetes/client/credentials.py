@@ -1,7 +1,7 @@
-"""The credentials of a connection, renewed in time: it may outlive the token that it began with.
+"""Renews a connection's credentials, because the connection may outlive its first token.
 
-They are read anew when they are about to end, and whenever the server refuses them. So a login that another
-program renews (in a token file, or in the kubeconfig) is found without a restart.
+Credentials are reloaded shortly before they expire, and whenever the server rejects them. So a token that another
+program renews, in a token file or in the kubeconfig, is picked up without a restart.
 """
 
 from __future__ import annotations
@@ -15,105 +15,119 @@ from typing import Any, Final
 
 from attrs import evolve
 
+from bluegreen.backends.kubernetes.client.cluster_access import ClusterAccess
 from bluegreen.backends.kubernetes.client.exec_credentials import run_plugin
 from bluegreen.backends.kubernetes.client.kubeconfig import KubeContext, find_context
-from bluegreen.backends.kubernetes.client.transport import ClusterAccess, Transport
+from bluegreen.backends.kubernetes.client.transport import KubeconfigTransport
 from bluegreen.errors import BackendError, PermanentBackendError
 
-FILE_LASTS_S: Final = 60.0
-"""A token file is read again after so long."""
-USED_UP: Final = 0.8
-"""Credentials that end are renewed after this part of their life."""
-REST_S = 2.0
-FRUITLESS_REST_S = 30.0
-"""The shortest time between two renewals, and after a plugin's that changed nothing: it may well open a browser."""
+TOKEN_FILE_TTL_S: Final = 60.0
+"""Seconds after which a token file is read again."""
+RENEW_AT_FRACTION: Final = 0.8
+"""Credentials that expire are renewed after this fraction of their lifetime."""
+COOLDOWN_S = 2.0
+"""Minimum time between two renewals, in seconds."""
+PLUGIN_COOLDOWN_S = 30.0
+"""Seconds to wait after an exec plugin returned nothing new. Running the plugin may open a browser."""
 
 
 class Credentials:
-    """The credentials of one connection. Making one raises `PermanentBackendError` when there are none to be found."""
+    """The credentials of one connection. The constructor raises `PermanentBackendError` if it finds none."""
 
     def __init__(self, context: str | None = None, kubeconfig: str | None = None) -> None:
         self._kubeconfig = kubeconfig
         self._context = find_context(context, kubeconfig)
         self.namespace = self._context.namespace
-        """The namespace of the context, or the pod's own."""
-        self.turn = 0
-        """How often the credentials were renewed."""
+        """The namespace of the kubeconfig context, or of the pod that this process runs in."""
+        self.generation = 0
+        """How many times the credentials have been renewed."""
         self._lock = asyncio.Lock()
-        self._ends_at: float | None = None
-        self._rested_at = 0.0
-        self._transport: Transport | None = None
+        self._renew_at: float | None = None
+        self._cooldown_until = 0.0
+        self._transport: KubeconfigTransport | None = None
 
-    async def transport(self) -> Transport:
-        """Connections with these credentials, and with those that replace them. Raises `BackendError`."""
-        self._transport = Transport(await self._access(self._context))
+    async def transport(self) -> KubeconfigTransport:
+        """Return a transport that uses these credentials and their renewals. Raises `BackendError`."""
+        access = await self._access(self._context)
+        with _translating_errors(self._context):
+            self._transport = KubeconfigTransport(access)
         return self._transport
 
     async def renew_if_due(self) -> None:
-        """Renews what is about to end. Where that fails, the old credentials serve for as long as they are accepted."""
-        if self._ends_at is not None and monotonic() >= self._ends_at and not self._lock.locked():
+        """Renew credentials that are about to expire. If that fails, keep using the old ones."""
+        if self._renew_at is not None and monotonic() >= self._renew_at and not self._lock.locked():
             with suppress(BackendError):
-                await self.renew(self.turn)
+                await self.renew(self.generation)
 
-    async def renew(self, turn: int) -> bool:
-        """Reads the credentials anew, unless others are there since this `turn`. Says whether it is worth another try.
+    async def renew(self, generation: int) -> bool:
+        """Reload the credentials, unless they were renewed after `generation`. Return True if a retry may succeed.
 
-        Raises `BackendError`, never a permanent one: logging in again mends it.
+        Raises `BackendError`. The error is always transient, because logging in again fixes it.
         """
         async with self._lock:
-            if self.turn != turn:
+            if self.generation != generation:
                 return True
-            if self._transport is None or monotonic() < self._rested_at:
+            if self._transport is None or monotonic() < self._cooldown_until:
                 return False
-            self._rested_at = monotonic() + (FRUITLESS_REST_S if "exec" in self._context.user else REST_S)
+            self._cooldown_until = monotonic() + (PLUGIN_COOLDOWN_S if "exec" in self._context.user else COOLDOWN_S)
             try:
-                context = find_context(self._context.name, self._kubeconfig)
-                if context.cluster.get("server") != self._context.cluster.get("server"):
-                    raise BackendError(f"{context} leads to another server now: connect anew")
-                new = await self._access(context)
+                if not await self._reload(self._transport):
+                    return False
             except PermanentBackendError as error:
                 raise BackendError(str(error)) from None
-            old = self._transport.access
-            if new.headers == old.headers and not new.certified:
-                return False
-            self._transport.access = new if new.certified else evolve(old, headers=new.headers)  # the connections stay
-            self.turn += 1
-            self._rested_at = monotonic() + REST_S
+            self.generation += 1
+            self._cooldown_until = monotonic() + COOLDOWN_S
             return True
 
+    async def _reload(self, transport: KubeconfigTransport) -> bool:
+        """Give the transport the current credentials. Return False if they are known to be unchanged."""
+        context = find_context(self._context.name, self._kubeconfig)
+        if context.cluster.get("server") != self._context.cluster.get("server"):
+            raise BackendError(f"{context} now points to another server: reconnect")
+        new = await self._access(context)
+        if new.tls and new.tls.has_client_certificate:
+            with _translating_errors(context):
+                transport.access = new
+            return True
+        old = transport.access
+        transport.access = evolve(old, headers=new.headers)  # a new token needs no new connections
+        return new.headers != old.headers
+
     async def _access(self, context: KubeContext) -> ClusterAccess:
-        user, lasts_s = await _user_fields(context)
-        self._ends_at = None if lasts_s is None else monotonic() + max(lasts_s, REST_S)
+        user, ttl_s = await _user_fields(context)
+        self._renew_at = None if ttl_s is None else monotonic() + max(ttl_s, COOLDOWN_S)
         with _translating_errors(context):
             return ClusterAccess.of(context.cluster, user)
 
 
 async def _user_fields(context: KubeContext) -> tuple[dict[str, Any], float | None]:
-    """The user's fields, its login done, and for how many seconds they are good (None: until they are refused)."""
+    """Log in, and return the user's kubeconfig fields and the seconds until renewal (None: when rejected)."""
     user = dict(context.user)
-    if odd := sorted(key for key in user if key == "as" or key.startswith("as-")):
-        remedy = "use a context of that account's own"
-        raise PermanentBackendError(f"{context} impersonates ({odd[0]}), which we do not", remedy=remedy)
+    if impersonation := sorted(key for key in user if key == "as" or key.startswith("as-")):
+        remedy = "use a context with that account's own credentials"
+        message = f"{context} uses impersonation ({impersonation[0]}), which is not supported"
+        raise PermanentBackendError(message, remedy=remedy)
     if "exec" in user:
-        found, lasts_s = await run_plugin(context)
-        return found, None if lasts_s is None else lasts_s * USED_UP
+        fields, ttl_s = await run_plugin(context)
+        return fields, None if ttl_s is None else ttl_s * RENEW_AT_FRACTION
     if path := user.pop("tokenFile", None):
         with _translating_errors(context):
-            return {**user, "token": Path(path).read_text().strip()}, FILE_LASTS_S
+            return {**user, "token": Path(path).read_text().strip()}, TOKEN_FILE_TTL_S
     if provider := user.pop("auth-provider", None):
         if not (token := (provider.get("config") or {}).get("id-token")):
-            remedy = "use its exec plugin"
-            raise PermanentBackendError(f"{context} has a login that kubectl dropped", remedy=remedy)
+            remedy = "use the provider's exec plugin"
+            message = f"{context} uses an auth-provider that kubectl no longer supports"
+            raise PermanentBackendError(message, remedy=remedy)
         user["token"] = token
     return user, None
 
 
 @contextmanager
 def _translating_errors(context: KubeContext) -> Generator[None]:
-    """Translates what the kubeconfig's content may cause: no exception's text is shown that might have some of it."""
+    """Translate errors caused by the kubeconfig's content. Their text is dropped, because it may contain secrets."""
     try:
         yield
     except (ValueError, TypeError, LookupError, OSError) as error:  # SSLError is an OSError
         missing = f"{error.filename} cannot be read" if isinstance(error, OSError) and error.filename else ""
-        why = missing or "its certificates, keys or addresses are not what they should be"
+        why = missing or "it has an invalid certificate, key or address"
         raise PermanentBackendError(f"{context} cannot be used: {why}", remedy="log in again") from None

@@ -1,4 +1,4 @@
-"""Exec credential plugins: a kubeconfig names a program that prints credentials (`aws eks get-token`, `kubelogin`)."""
+"""Runs exec credential plugins, such as `aws eks get-token` or `kubelogin`, that a kubeconfig names."""
 
 from __future__ import annotations
 
@@ -19,37 +19,36 @@ from bluegreen.backends.kubernetes.client.kubeconfig import KubeContext
 from bluegreen.errors import BackendError, PermanentBackendError
 
 TIMEOUT_S: Final = 60.0
-"""So long a plugin may take: a person may have to log in, in a browser."""
+"""Timeout for a plugin, in seconds. It is long because the user may have to log in with a browser."""
 _CLUSTER_FIELDS: Final = (
     *("server", "tls-server-name", "insecure-skip-tls-verify", "certificate-authority-data"),
     *("proxy-url", "disable-compression"),
 )
-"""What a cluster has in a kubeconfig and in client-go's `clientauthentication/v1` alike."""
+"""Cluster fields that have the same name in a kubeconfig and in client-go's `clientauthentication/v1`."""
 _PLUGIN_EXTENSION: Final = "client.authentication.k8s.io/exec"
 _LIKE_A_SECRET: Final = re.compile(r"[\w+/=.~-]{32,}")
 
 
 async def run_plugin(context: KubeContext) -> tuple[dict[str, str], float | None]:
-    """The credentials that the context's plugin prints, as a kubeconfig's user fields, and for how many seconds they
-    are valid (None: for ever).
+    """Run the context's plugin. Return kubeconfig user fields, and their lifetime in seconds (None: unlimited).
 
-    Raises `BackendError`, which shows the last line of what the plugin complained of, and nothing like a secret in it.
+    Raises `BackendError` with the last line of the plugin's stderr, masking anything that looks like a secret.
     """
     plugin = context.user["exec"]
     command = str(plugin["command"])
     if os.sep in command:
         command = str(context.folder / command)
     try:
-        printed = await _run([command, *map(str, plugin.get("args") or ())], _environment(context))
+        stdout = await _run([command, *map(str, plugin.get("args") or ())], _environment(context))
     except FileNotFoundError:
-        hint = " ".join(str(plugin.get("installHint") or "install it, or mend the kubeconfig").split())
-        raise BackendError(f"the login needs {plugin['command']}, which is not here ({hint})") from None
+        hint = " ".join(str(plugin.get("installHint") or "install it, or correct the kubeconfig").split())
+        raise BackendError(f"the credential plugin {plugin['command']} was not found ({hint})") from None
     except TimeoutError:
-        raise BackendError(f"the login by {plugin['command']} took longer than {TIMEOUT_S:.0f} s") from None
+        raise BackendError(f"the credential plugin {plugin['command']} timed out after {TIMEOUT_S:.0f} s") from None
     try:
-        return _credentials(json.loads(printed)["status"])
+        return _credentials(json.loads(stdout)["status"])
     except (ValueError, LookupError, TypeError, AttributeError):
-        raise BackendError(f"the login by {plugin['command']} printed no credentials") from None
+        raise BackendError(f"the credential plugin {plugin['command']} printed no credentials") from None
 
 
 async def _run(argv: list[str], environment: Mapping[str, str]) -> bytes:
@@ -57,16 +56,16 @@ async def _run(argv: list[str], environment: Mapping[str, str]) -> bytes:
     process = await asyncio.create_subprocess_exec(*argv, env=environment, stdin=stdin, stdout=PIPE, stderr=PIPE)
     try:
         async with asyncio.timeout(TIMEOUT_S):
-            printed, complaints = await process.communicate()
+            stdout, stderr = await process.communicate()
     finally:
         if process.returncode is None:
             process.kill()
             await process.wait()
     if process.returncode:
-        last = complaints.decode(errors="replace").strip().rpartition("\n")[2]
-        said = _LIKE_A_SECRET.sub("...", last)[:300] or f"it ended with {process.returncode}"
-        raise BackendError(f"the login by {Path(argv[0]).name} failed: {said} (log in again)")
-    return printed
+        last = stderr.decode(errors="replace").strip().rpartition("\n")[2]
+        reason = _LIKE_A_SECRET.sub("...", last)[:300] or f"it exited with code {process.returncode}"
+        raise BackendError(f"the credential plugin {Path(argv[0]).name} failed: {reason} (log in again)")
+    return stdout
 
 
 def _environment(context: KubeContext) -> dict[str, str]:
@@ -75,23 +74,25 @@ def _environment(context: KubeContext) -> dict[str, str]:
     if plugin.get("provideClusterInfo"):
         spec["cluster"] = _cluster_info(context)
     info = {"apiVersion": plugin.get("apiVersion"), "kind": "ExecCredential", "spec": spec}
-    given = {one["name"]: str(one["value"]) for one in plugin.get("env") or ()}
-    return {**os.environ, **given, "KUBERNETES_EXEC_INFO": json.dumps(info)}
+    variables = {variable["name"]: str(variable["value"]) for variable in plugin.get("env") or ()}
+    return {**os.environ, **variables, "KUBERNETES_EXEC_INFO": json.dumps(info)}
 
 
 def _cluster_info(context: KubeContext) -> dict[str, Any]:
-    """The cluster in the fields of `ExecCredential`: its certificate is always data there, and what the kubeconfig has
-    for plugins is `config`."""
+    """Return the `cluster` field of an `ExecCredential`.
+
+    It always has the CA certificate inline, and has the kubeconfig's plugin extension as `config`.
+    """
     cluster = context.cluster
     info = {key: cluster[key] for key in _CLUSTER_FIELDS if cluster.get(key)}
     if (path := cluster.get("certificate-authority")) and "certificate-authority-data" not in info:
         try:
             info["certificate-authority-data"] = b64encode(Path(path).read_bytes()).decode()
         except OSError as error:
-            raise PermanentBackendError(f"{path} cannot be read: {error.strerror}", remedy=f"mend {context}") from None
-    for one in cluster.get("extensions") or ():
-        if one["name"] == _PLUGIN_EXTENSION:
-            info["config"] = one["extension"]
+            raise PermanentBackendError(f"{path} cannot be read: {error.strerror}", remedy=f"check {context}") from None
+    for extension in cluster.get("extensions") or ():
+        if extension["name"] == _PLUGIN_EXTENSION:
+            info["config"] = extension["extension"]
     return info
 
 
@@ -104,5 +105,5 @@ def _credentials(status: Mapping[str, str]) -> tuple[dict[str, str], float | Non
         user["client-key-data"] = b64encode(status["clientKeyData"].encode()).decode()
     if not user:
         raise ValueError("neither a token nor a certificate")
-    ends = status.get("expirationTimestamp")
-    return user, datetime.fromisoformat(ends).timestamp() - time.time() if ends else None
+    expires = status.get("expirationTimestamp")
+    return user, datetime.fromisoformat(expires).timestamp() - time.time() if expires else None

@@ -1,8 +1,7 @@
-"""How often, and how many at once, a connection asks the API server: as much as that answers promptly, and what cannot
-wait first.
+"""Limits how many requests a connection has in flight, and sends urgent requests first.
 
-The server shares its time out by itself (API Priority and Fairness), and refuses with 429 what is too much for it. Here
-the calls in flight are bounded. The bound grows while answers are prompt, and shrinks when they are slow or refused.
+The API server throttles clients itself (API Priority and Fairness), and returns 429 when it is overloaded. The limit
+here grows while responses are fast, and shrinks when they are slow or throttled.
 """
 
 from __future__ import annotations
@@ -19,126 +18,125 @@ from typing import Final
 from bluegreen.backends.kubernetes.client.kinds import LEASE, SERVICE
 from bluegreen.backends.kubernetes.client.request_info import ApiRequest
 
-LEAST = 4
-FIRST = 16
-MOST = 64
-"""The bound of calls in flight: the smallest, the one that a connection begins with, and the largest."""
+MIN_IN_FLIGHT = 4
+INITIAL_IN_FLIGHT = 16
+MAX_IN_FLIGHT = 64
+"""The smallest, initial and largest limit on requests in flight."""
 SLOW_S: Final = 1.0
-"""An answer that takes longer says that the server has too much to do. Mostly it takes milliseconds."""
-SHRINKS: Final = 0.7
+"""A response slower than this many seconds indicates an overloaded server. Most take milliseconds."""
+SHRINK_FACTOR: Final = 0.7
 READS: Final = frozenset({"get", "list", "watch"})
 TRAFFIC_GROUPS: Final = frozenset({"networking.istio.io", "gateway.networking.k8s.io"})
 _urgent: ContextVar[bool] = ContextVar("urgent", default=False)
 
 
 class Rank(IntEnum):
-    """What goes first when calls have to wait."""
+    """The priority of a request that has to wait. Lower values are sent first."""
 
     URGENT = 0
-    """The Lease, what moves traffic, and all that an abort needs."""
+    """Lease requests, traffic switches, and all requests of an abort."""
     WRITE = 1
     READ = 2
 
 
-def rank_of(ask: ApiRequest) -> Rank:
-    """The rank of a request."""
-    if _urgent.get() or ask.kind is LEASE:
+def rank_of(request: ApiRequest) -> Rank:
+    """Return the priority of a request."""
+    if _urgent.get() or request.kind is LEASE:
         return Rank.URGENT
-    if ask.verb in READS:
+    if request.verb in READS:
         return Rank.READ
-    return Rank.URGENT if ask.kind is SERVICE or ask.kind.group in TRAFFIC_GROUPS else Rank.WRITE
+    return Rank.URGENT if request.kind is SERVICE or request.kind.group in TRAFFIC_GROUPS else Rank.WRITE
 
 
 def is_urgent() -> bool:
-    """Whether the calls of this task go first."""
+    """Return True if the current task's requests are sent before others."""
     return _urgent.get()
 
 
 @contextmanager
 def urgent(wanted: bool = True) -> Iterator[None]:
-    """All calls of this block, and of the tasks that it starts, go first."""
-    before = _urgent.set(wanted)
+    """Send requests made in this block, and in tasks that it starts, before others."""
+    token = _urgent.set(wanted)
     try:
         yield
     finally:
-        _urgent.reset(before)
+        _urgent.reset(token)
 
 
 class FlowControl:
-    """Bounds the calls in flight of one connection. `enter` before a call, and `leave` after it, whatever became of
-    it."""
+    """Limits one connection's requests in flight. Call `enter` before each request, and always `leave` after it."""
 
     def __init__(self) -> None:
-        self.bound = float(FIRST)
+        self.bound = float(INITIAL_IN_FLIGHT)
         self.in_flight = 0
         self._waiting = tuple(deque[asyncio.Future[None]]() for _ in Rank)
         self._paused_until_s = self._shrunk_at_s = -inf
 
     async def enter(self, rank: Rank) -> None:
-        """Returns when the call may be sent."""
+        """Wait until a request of this priority may be sent."""
         if self._has_room(rank) and not any(self._waiting[: rank + 1]):
             self.in_flight += 1
             return
-        turn = asyncio.get_running_loop().create_future()
-        self._waiting[rank].append(turn)
+        admitted = asyncio.get_running_loop().create_future()
+        self._waiting[rank].append(admitted)
         try:
-            await turn
+            await admitted
         except asyncio.CancelledError:
-            if turn.done() and not turn.cancelled():  # its turn came at the same moment
+            if admitted.done() and not admitted.cancelled():  # admitted and cancelled at the same moment
                 self.in_flight -= 1
-                self._let_in()
+                self._admit_waiters()
             raise
 
     def leave(self, took_s: float) -> None:
-        """The call is over, after so many seconds."""
+        """Record that a request ended after `took_s` seconds, and adjust the limit."""
         if took_s > SLOW_S:
             self._shrink()
         elif self.in_flight >= int(self.bound):
-            self.bound = min(self.bound + 1 / self.bound, MOST)
+            self.bound = min(self.bound + 1 / self.bound, MAX_IN_FLIGHT)
         self.in_flight -= 1
-        self._let_in()
+        self._admit_waiters()
 
     def refused(self, retry_after_s: float) -> None:
-        """The server has too much to do, and wants to be left alone for so long. What is urgent is sent even so."""
+        """Back off for `retry_after_s` seconds because the server is overloaded. Urgent requests are still sent."""
         loop = asyncio.get_running_loop()
         self._shrink()
         self._paused_until_s = max(self._paused_until_s, loop.time() + retry_after_s)
-        loop.call_at(self._paused_until_s, self._let_in)
+        loop.call_at(self._paused_until_s, self._admit_waiters)
 
     def _shrink(self) -> None:
-        """At most once in the time that a slow answer takes: calls that were in flight together tell the same."""
+        """Lower the limit, at most once per `SLOW_S`, because concurrent requests all report the same overload."""
         now_s = asyncio.get_running_loop().time()
         if now_s >= self._shrunk_at_s + SLOW_S:
-            self.bound = max(self.bound * SHRINKS, LEAST)
+            self.bound = max(self.bound * SHRINK_FACTOR, MIN_IN_FLIGHT)
             self._shrunk_at_s = now_s
 
     def _has_room(self, rank: Rank) -> bool:
         paused = rank is not Rank.URGENT and asyncio.get_running_loop().time() < self._paused_until_s
         return self.in_flight < int(self.bound) and not paused
 
-    def _let_in(self) -> None:
+    def _admit_waiters(self) -> None:
         for rank in Rank:
             waiting = self._waiting[rank]
             while waiting and self._has_room(rank):
-                if not (turn := waiting.popleft()).done():
+                if not (admitted := waiting.popleft()).done():
                     self.in_flight += 1
-                    turn.set_result(None)
+                    admitted.set_result(None)
 
 
 class RateLimiter:
-    """A token bucket: `burst` calls at once, then `per_second`; first come, first served."""
+    """A token bucket that allows `burst` requests at once, then `per_second`, in order of arrival."""
 
     def __init__(self, per_second: float, burst: int) -> None:
-        self._each_s = 1 / per_second
+        self._interval_s = 1 / per_second
         self._burst_s = burst / per_second
         self._queue = asyncio.Lock()
         self._full_at = 0.0
-        """When the bucket will be full again, on the loop's clock: what was taken is still to come."""
+        """The event loop time at which the bucket will be full again."""
 
     async def acquire(self) -> None:
-        """Returns when the next call may be made: without a pause while fewer were made than are allowed."""
+        """Wait until the rate limit allows another request."""
         loop = asyncio.get_running_loop()
         async with self._queue:
-            if (wait_s := self._full_at + self._each_s - self._burst_s - loop.time()) > 0:
+            if (wait_s := self._full_at + self._interval_s - self._burst_s - loop.time()) > 0:
                 await asyncio.sleep(wait_s)
-            self._full_at = max(self._full_at, loop.time()) + self._each_s
+            self._full_at = max(self._full_at, loop.time()) + self._interval_s

@@ -1,6 +1,6 @@
-"""The API server's JSON, read and written by orjson where that is installed, since it is faster.
+"""Encodes and decodes the API server's JSON, with the faster orjson if it is installed.
 
-Only for what the server has sent. What is hashed or stored is written by `json`: orjson writes NaN as null.
+Use it only for data that came from the server. Use `json` for anything hashed or stored: orjson writes NaN as null.
 """
 
 from __future__ import annotations
@@ -17,20 +17,20 @@ except ImportError:
 
 
 def loads(text: str | bytes) -> Any:
-    """As `json.loads`."""
+    """Decode JSON like `json.loads`."""
     if _FAST:
         try:
             return orjson.loads(text)
-        except ValueError:  # half a character, for one, which `json` takes
+        except ValueError:  # for example an unpaired surrogate, which `json` accepts
             pass
     return json.loads(text)
 
 
 def dumps(value: Any) -> str:
-    """As `json.dumps`, without spaces and escapes that can be spared."""
+    """Encode JSON like `json.dumps`, without optional spaces and escapes."""
     if _FAST:
         try:
             return orjson.dumps(value).decode()
-        except TypeError:  # more than 254 levels, for one, which anybody may write where a kind has no schema
+        except TypeError:  # for example more than 254 levels of nesting, which a kind without a schema allows
             pass
     return json.dumps(value, separators=(",", ":"), ensure_ascii=False)

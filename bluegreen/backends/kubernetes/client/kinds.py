@@ -1,4 +1,4 @@
-"""The kinds of objects that are read and written, and where the API server has them."""
+"""The Kubernetes kinds that bluegreen reads and writes, their API paths, and common labels."""
 
 from __future__ import annotations
 
@@ -9,23 +9,25 @@ from typing import Any, Final, TypeAlias
 from attrs import frozen
 
 Object: TypeAlias = Mapping[str, Any]
-"""An object of the cluster, as JSON has it."""
+"""A Kubernetes object, as decoded JSON."""
 
 HASH_LABEL: Final = "rollouts-pod-template-hash"
-"""On ReplicaSets, their pods and the Services' selectors: which revision they belong to. Argo's name for it."""
+"""Argo's label for the revision ID. It is set on ReplicaSets, on their pods, and in Service selectors."""
+ROLLOUT_LABEL: Final = "bluegreen.dev/rollout"
+"""The label that holds the rollout's name, on every object that the rollout created or adopted."""
 SERVICE_LABEL: Final = "kubernetes.io/service-name"
 """The label of an EndpointSlice that names its Service."""
 INSTANCE: Final = "argo-rollouts.argoproj.io/controller-instance-id"
-"""The label that says which of several controllers an object belongs to; without it, to the one that has no name."""
+"""The label that assigns an object to a controller instance. Unlabelled objects belong to the unnamed instance."""
 MANAGER: Final = "bluegreen"
-"""The field manager under which every write is made."""
+"""The field manager name for all of bluegreen's writes."""
 WRITE: Final = "bluegreen.dev/write"
-"""An annotation with a new value at every write of ours: without a change an object would keep its resourceVersion."""
+"""An annotation that gets a new value with each write, so that even an unchanged object gets a new resourceVersion."""
 
 
 @frozen(cache_hash=True)
 class Kind:
-    """A kind of object: its `group/version` (`v1` for the core group), its name, and its plural in paths."""
+    """A Kubernetes kind: its `group/version` (`v1` for the core group), its name, and the plural used in API paths."""
 
     version: str
     name: str
@@ -33,31 +35,33 @@ class Kind:
 
     @property
     def group(self) -> str:
-        """The API group, as a Role names it: empty for the core group."""
+        """The API group as written in a Role. It is empty for the core group."""
         return self.version.rpartition("/")[0]
 
     def path(self, namespace: str, name: str = "", part: str = "") -> str:
-        """Where the objects of a namespace are (all namespaces for an empty one), one of them, or a part of it
-        (`status`, `scale`, `log`)."""
+        """Return the API path of a collection, an object, or a subresource (`part`) such as `status` or `log`.
+
+        An empty namespace means all namespaces.
+        """
         root = f"/api/{self.version}" if "/" not in self.version else f"/apis/{self.version}"
         inside = f"/namespaces/{namespace}" if namespace else ""
         return root + inside + "/".join(filter(None, (f"/{self.plural}", name, part)))
 
 
-def labels_of(one: Object) -> Mapping[str, str]:
-    """The labels of an object, or of a pod template."""
-    found: Mapping[str, str] | None = (one.get("metadata") or {}).get("labels")
-    return found or {}
+def labels_of(obj: Object) -> Mapping[str, str]:
+    """Return the labels of an object or a pod template."""
+    labels: Mapping[str, str] | None = (obj.get("metadata") or {}).get("labels")
+    return labels or {}
 
 
-def annotations_of(one: Object) -> Mapping[str, str]:
-    """The annotations of an object."""
-    found: Mapping[str, str] | None = one["metadata"].get("annotations")
-    return found or {}
+def annotations_of(obj: Object) -> Mapping[str, str]:
+    """Return the annotations of an object."""
+    annotations: Mapping[str, str] | None = obj["metadata"].get("annotations")
+    return annotations or {}
 
 
 def new_write() -> dict[str, str]:
-    """The annotation `bluegreen.dev/write` with a new value."""
+    """Return the annotation `bluegreen.dev/write` with a new random value."""
     return {WRITE: secrets.token_hex(8)}
 
 
@@ -85,7 +89,3 @@ EXPERIMENT: Final = Kind("argoproj.io/v1alpha1", "Experiment", "experiments")
 OWN_ROLLOUT: Final = Kind("bluegreen.dev/v1alpha1", "Rollout", "rollouts")
 ROLLOUTS: Final = (ROLLOUT, OWN_ROLLOUT)
 ROLLOUT_POLICY: Final = Kind("bluegreen.dev/v1alpha1", "RolloutPolicy", "rolloutpolicies")
-
-
-ROLLOUT_LABEL: Final = "bluegreen.dev/rollout"
-"""On every object that a rollout has made or adopted: the rollout's name."""

@@ -1,6 +1,9 @@
-"""What a kubeconfig says, or the account of the pod that this runs in: which cluster, which user, which namespace.
+"""Finds the cluster, user and namespace in a kubeconfig, or in the service account of the pod this process runs in.
 
-The files hold secrets, and so may the texts of the exceptions that reading them raises: none of those is shown.
+The loader of `kubernetes_asyncio` is not used. With `KUBECONFIG=a:b` it takes the wrong current context, and it
+ignores impersonation. Either could release to the wrong cluster, or as the wrong user.
+
+Kubeconfig files contain secrets, and so may the exceptions raised while parsing them. Their text is never shown.
 """
 
 from __future__ import annotations
@@ -17,15 +20,15 @@ from attrs import field, frozen
 from bluegreen.errors import PermanentBackendError
 
 ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
-"""Where a pod finds the token, the certificate and the namespace of its account."""
+"""The directory where a pod finds its service account's token, CA certificate and namespace."""
 _PATHS: Final = ("certificate-authority", "client-certificate", "client-key", "tokenFile")
 
 
 @frozen
 class KubeContext:
-    """One context of a kubeconfig: its namespace, and its cluster and user as they are there, paths made absolute.
+    """One kubeconfig context: its namespace, and its cluster and user entries with paths made absolute.
 
-    The account of a pod has no name. `folder` is where the user's other relative paths begin.
+    `name` is empty for a pod's service account. `folder` is the base for the user's other relative paths.
     """
 
     name: str
@@ -35,23 +38,26 @@ class KubeContext:
     folder: Path
 
     def __str__(self) -> str:
-        return f"the context {self.name!r}" if self.name else "the pod's account"
+        return f"the context {self.name!r}" if self.name else "the pod's service account"
 
 
 def find_context(context: str | None = None, kubeconfig: str | None = None) -> KubeContext:
-    """The named context, or the current one, of `kubeconfig`, of the files that `KUBECONFIG` names, or of
-    ~/.kube/config; with none of these, the account of the pod. Raises `PermanentBackendError`."""
-    own = os.path.expanduser("~/.kube/config")  # unlike Path.home() it does not mind who has none
-    named = kubeconfig or os.environ.get("KUBECONFIG") or own
-    files = [Path(os.path.expanduser(one)).absolute() for one in named.split(os.pathsep) if one]
-    there = [one for one in files if one.is_file()]
-    if there:
-        return _select_context(context, there)
+    """Return the named context, or the current one.
+
+    The file is `kubeconfig`, or those in `KUBECONFIG`, or ~/.kube/config. If none exists, the pod's service account
+    is used. Raises `PermanentBackendError`.
+    """
+    default = os.path.expanduser("~/.kube/config")  # unlike Path.home(), this works for a user without a home
+    search_path = kubeconfig or os.environ.get("KUBECONFIG") or default
+    files = [Path(os.path.expanduser(path)).absolute() for path in search_path.split(os.pathsep) if path]
+    existing = [file for file in files if file.is_file()]
+    if existing:
+        return _select_context(context, existing)
     if not kubeconfig and not context and os.environ.get("KUBERNETES_SERVICE_HOST") and ACCOUNT.is_dir():
         return _in_cluster_context()
     raise PermanentBackendError(
         f"there is no kubeconfig at {' or '.join(map(str, files))}",
-        remedy="log in to the cluster, or name the file in KUBECONFIG",
+        remedy="log in to the cluster, or set KUBECONFIG to the file's path",
     )
 
 
@@ -65,22 +71,23 @@ def _in_cluster_context() -> KubeContext:
 
 
 def _select_context(context: str | None, files: list[Path]) -> KubeContext:
-    """As kubectl merges them: of several entries of one name, the first counts."""
+    """Merge the files as kubectl does, where the first entry of each name wins, and return the context."""
     where = " and ".join(map(str, files))
-    found: dict[str, dict[str, tuple[Path, Mapping[str, Any]]]] = {"clusters": {}, "users": {}, "contexts": {}}
+    sections: dict[str, dict[str, tuple[Path, Mapping[str, Any]]]] = {"clusters": {}, "users": {}, "contexts": {}}
     for file in files:
         tree = _read(file)
         context = context or tree.get("current-context")
-        for section, entries in found.items():
-            for one in tree.get(section) or ():
-                entries.setdefault(one["name"], (file.parent, one.get(section[:-1]) or {}))
+        for section, entries in sections.items():
+            for entry in tree.get(section) or ():
+                entries.setdefault(entry["name"], (file.parent, entry.get(section[:-1]) or {}))
     if not context:
-        known = ", ".join(found["contexts"]) or "none"
-        raise PermanentBackendError(f"{where}: no context is chosen", remedy=f"name one of: {known}")
-    _, chosen = _entry(found["contexts"], context, f"{where}: there is no context")
-    told = f"{where}: the context {context!r} needs what is not there, the"
-    cluster_folder, cluster = _entry(found["clusters"], chosen.get("cluster", ""), f"{told} cluster")
-    user_folder, user = _entry(found["users"], chosen["user"], f"{told} user") if chosen.get("user") else (Path(), {})
+        known = ", ".join(sections["contexts"]) or "none"
+        raise PermanentBackendError(f"{where}: no current context is set", remedy=f"choose one of: {known}")
+    _, chosen = _entry(sections["contexts"], context, f"{where}: there is no context")
+    error = f"{where}: the context {context!r} refers to a missing"
+    cluster_folder, cluster = _entry(sections["clusters"], chosen.get("cluster", ""), f"{error} cluster")
+    user_name = chosen.get("user")
+    user_folder, user = _entry(sections["users"], user_name, f"{error} user") if user_name else (Path(), {})
     namespace = chosen.get("namespace") or "default"
     return KubeContext(
         context, namespace, _absolute(cluster, cluster_folder), _absolute(user, user_folder), user_folder
@@ -91,13 +98,13 @@ def _read(file: Path) -> Mapping[str, Any]:
     try:
         tree = yaml.safe_load(file.read_text()) or {}
         sections = [tree.get(section) or [] for section in ("clusters", "users", "contexts")]
-        if all(isinstance(one["name"], str) for section in sections for one in section):
+        if all(isinstance(entry["name"], str) for section in sections for entry in section):
             return dict(tree)
     except OSError as error:
-        raise PermanentBackendError(f"{file} cannot be read: {error.strerror}", remedy="mend it") from None
+        raise PermanentBackendError(f"{file} cannot be read: {error.strerror}", remedy="check the file") from None
     except (yaml.YAMLError, ValueError, TypeError, LookupError, AttributeError):
         pass
-    raise PermanentBackendError(f"{file} is no kubeconfig", remedy="kubectl config view says what is wrong")
+    raise PermanentBackendError(f"{file} is not a valid kubeconfig", remedy="run kubectl config view for details")
 
 
 def _entry(
@@ -106,7 +113,7 @@ def _entry(
     if name in entries:
         return entries[name]
     near = get_close_matches(name, entries, 1)
-    remedy = f"did you mean {near[0]}?" if near else f"there are: {', '.join(entries) or 'none'}"
+    remedy = f"did you mean {near[0]}?" if near else f"available: {', '.join(entries) or 'none'}"
     raise PermanentBackendError(f"{missing} {name!r}", remedy=remedy)
 
 

@@ -1,4 +1,4 @@
-"""One request to the API server, as data: what it is sent as, and how an error names it."""
+"""Describes one request to the API server: its HTTP form, and how error messages name it."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _METHODS: Final = {"create": "POST", "patch": "PATCH", "apply": "PATCH", "update
 
 @frozen
 class WireRequest:
-    """A request as it is sent. `body` is JSON, None where there is none."""
+    """An HTTP request. `body` is a JSON value, or None for no body."""
 
     method: str
     path: str
@@ -29,7 +29,7 @@ class WireRequest:
 
 @frozen
 class ApiRequest:
-    """A verb of Kubernetes (get, list, watch, create, update, patch, delete) on a kind, an object, or a part of one."""
+    """A Kubernetes verb (get, list, watch, create, update, patch, delete) on a collection, object or subresource."""
 
     verb: str
     kind: Kind
@@ -41,7 +41,7 @@ class ApiRequest:
 
     @property
     def what(self) -> str:
-        """What is asked for, for a person: `Service default/shop`, or `pods of namespace default`."""
+        """The request's target, for messages: `Service default/shop`, or `pods of namespace default`."""
         part = f" ({self.part})" if self.part else ""
         if self.name:
             return f"{self.kind.name} {self.namespace}/{self.name}{part}"
@@ -49,14 +49,14 @@ class ApiRequest:
 
     @property
     def permission(self) -> str:
-        """The rule that a Role needs for it."""
+        """The RBAC rule that allows this request, as JSON."""
         resource = f"{self.kind.plural}/{self.part}" if self.part else self.kind.plural
         verb = "patch" if self.verb == "apply" else self.verb
         rule = {"apiGroups": [self.kind.group], "resources": [resource], "verbs": [verb]}
         return json.dumps(rule)
 
     def as_http(self) -> WireRequest:
-        """What it is sent as."""
+        """Return the HTTP request for this API request."""
         query = {key: value for key, value in self.query.items() if value}
         if self.verb in ("create", "patch", "apply", "update"):
             query["fieldManager"] = MANAGER
@@ -70,10 +70,10 @@ class ApiRequest:
 
 
 class RequestInterceptor:
-    """Hears of each request of a connection, and may refuse it. By itself it lets everything pass."""
+    """Observes each request of a connection, and may reject it. This base class allows everything."""
 
     def sends(self, ask: ApiRequest) -> None:
-        """Called just before each request is sent. Raises a `BackendError` to refuse it."""
+        """Called just before each request is sent. Raise a `BackendError` to reject the request."""
 
     def answered(self, ask: ApiRequest, status: int) -> None:
-        """Called with the status of each answer."""
+        """Called with the HTTP status of each response."""

@@ -1,4 +1,4 @@
-"""Responses of the API server: lists of any size, refusals, and broken connections."""
+"""Decodes API server responses: lists of any size, error statuses and connection failures."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ from bluegreen.backends.kubernetes.client.request_info import ApiRequest
 from bluegreen.errors import BackendError, PermanentBackendError
 
 SLICE_S: Final = 0.005
-"""Other tasks wait no longer than this for a list to be decoded. (In a thread it would keep the interpreter's lock.)"""
+"""Seconds that decoding a list may block the event loop. A thread would not help, because it would hold the GIL."""
 AT_ONCE_BYTES: Final = 256 * 1024
-"""A longer list is decoded object by object: as a whole it would take many times its size in memory."""
+"""A longer list is decoded one object at a time. Decoded whole, it would use many times its size in memory."""
 MESSAGE_LENGTH: Final = 500
 _DECODER: Final = json.JSONDecoder()
 _Kept = TypeVar("_Kept")
@@ -37,33 +37,33 @@ _Kept = TypeVar("_Kept")
 
 @frozen
 class Response:
-    """A whole answer. `retry_after` is that header of a refusal, empty where there is none."""
+    """A complete HTTP response. `retry_after` is the Retry-After header, or empty."""
 
     status: int
     body: bytes
     retry_after: str = ""
 
     @staticmethod
-    async def of(reply: ClientResponse) -> Response:
-        """Reads it to its end, and releases its connection. Raises what aiohttp does."""
+    async def of(response: ClientResponse) -> Response:
+        """Read an aiohttp response to its end and release its connection. Raises aiohttp's errors."""
         try:
-            return Response(reply.status, await reply.read(), reply.headers.get("Retry-After", ""))
+            return Response(response.status, await response.read(), response.headers.get("Retry-After", ""))
         finally:
-            reply.close()
+            response.close()
 
 
 async def read_object(body: bytes) -> Any:
-    """What an answer says. Raises ValueError for what is no JSON."""
+    """Decode a response body. Raises `ValueError` if it is not JSON."""
     return json_text.loads(body)
 
 
 async def read_text(body: bytes) -> str:
-    """An answer as text, whatever bytes it has: a log may be cut in the middle of a character."""
+    """Decode a response body as text. Invalid bytes are replaced, because a log may be cut in mid-character."""
     return body.decode(errors="replace")
 
 
 async def read_list(text: str | bytes, keep: Callable[[Object], _Kept]) -> tuple[list[_Kept], Mapping[str, Any]]:
-    """The items of a list, each as `keep` returns it, and the list's metadata. Raises ValueError for what is none."""
+    """Return a list's items, each passed through `keep`, and its metadata. Raises `ValueError` if it is not a list."""
     items: list[_Kept] = []
     meta: Mapping[str, Any] = {}
     began = monotonic()
@@ -81,16 +81,16 @@ async def read_list(text: str | bytes, keep: Callable[[Object], _Kept]) -> tuple
 
 
 def _members_at_once(text: str | bytes) -> Iterator[tuple[str, Any]]:
-    """As `_members`, and faster, for what is small."""
-    found = json_text.loads(text)
-    if not isinstance(found, dict) or not isinstance(items := found.get("items") or [], list):
-        raise ValueError("no list")
-    yield "metadata", found.get("metadata", {})
-    yield from (("items", one) for one in items)
+    """Yield the same members as `_members`. This is faster for a small list."""
+    decoded = json_text.loads(text)
+    if not isinstance(decoded, dict) or not isinstance(items := decoded.get("items") or [], list):
+        raise ValueError("not a list")
+    yield "metadata", decoded.get("metadata", {})
+    yield from (("items", item) for item in items)
 
 
 def _members(sent: str | bytes) -> Iterator[tuple[str, Any]]:
-    """The members of a JSON object one after the other, and those of its `items` one by one."""
+    """Yield the members of a JSON object as they are decoded, with each element of `items` separately."""
     text = sent if isinstance(sent, str) else sent.decode()
     at = _skip("{", text, 0)
     while text[at : at + 1] != "}":
@@ -112,7 +112,7 @@ def _members(sent: str | bytes) -> Iterator[tuple[str, Any]]:
 def _skip(mark: str, text: str, at: int) -> int:
     at = _skip_spaces(text, at)
     if text[at : at + 1] != mark:
-        raise ValueError(f"no {mark} at {at}")
+        raise ValueError(f"expected {mark} at position {at}")
     return _skip_spaces(text, at + 1)
 
 
@@ -122,16 +122,18 @@ def _skip_spaces(text: str, at: int) -> int:
     return at
 
 
-def error_for_response(request: ApiRequest, reply: Response) -> BackendError:
-    """What an answer that is no success means for what was asked."""
-    said, after_s = parse_refusal(reply.body.decode(errors="replace"))
-    after_s = float(reply.retry_after) if reply.retry_after.isdecimal() else after_s
-    said = said or responses.get(reply.status, "")
-    return error_for_status(reply.status, request.verb, request.what, said, after_s, permission=request.permission)
+def error_for_response(request: ApiRequest, response: Response) -> BackendError:
+    """Return the error for a response whose status is not 2xx."""
+    message, after_s = parse_refusal(response.body.decode(errors="replace"))
+    after_s = float(response.retry_after) if response.retry_after.isdecimal() else after_s
+    message = message or responses.get(response.status, "")
+    return error_for_status(
+        response.status, request.verb, request.what, message, after_s, permission=request.permission
+    )
 
 
 def parse_refusal(text: str) -> tuple[str, float | None]:
-    """What the server says of its refusal, and after how many seconds it wants to be asked again."""
+    """Return the message of an error response, and the seconds that the server asks the client to wait."""
     try:
         status = json.loads(text)
         return str(status["message"]), (status.get("details") or {}).get("retryAfterSeconds")
@@ -139,24 +141,24 @@ def parse_refusal(text: str) -> tuple[str, float | None]:
         return " ".join(text.split())[:MESSAGE_LENGTH], None
 
 
-def error_for_exception(asked: str, server: str, error: Exception) -> BackendError:
-    """What an exception of the connection to `server` (host and port) means for what was asked."""
+def error_for_exception(action: str, server: str, error: Exception) -> BackendError:
+    """Return the error for a connection failure. `action` describes the request, and `server` is host and port."""
     match error:
         case ClientConnectorCertificateError():
-            remedy = "certificate-authority of the cluster in the kubeconfig has to name its authority"
-            return PermanentBackendError(f"{asked}: {server} shows a certificate that is not trusted", remedy=remedy)
+            remedy = "set certificate-authority in the kubeconfig to the cluster's CA"
+            return PermanentBackendError(f"{action}: the certificate of {server} is not trusted", remedy=remedy)
         case ClientConnectorDNSError():
-            said = f"{server} cannot be found: no such host"
+            message = f"{server} cannot be found: no such host"
         case ClientSSLError():
-            said = f"{server} does not speak TLS as it should"
+            message = f"the TLS handshake with {server} failed"
         case ClientConnectorError():
-            said = f"{server} cannot be reached: {error.os_error.strerror or 'no connection'}"
+            message = f"{server} cannot be reached: {error.os_error.strerror or 'no connection'}"
         case TimeoutError():
-            said = f"{server} did not answer in time"
+            message = f"{server} did not answer in time"
         case ClientPayloadError() | ServerDisconnectedError() | OSError():
-            said = f"{server} broke off before it had answered"
+            message = f"{server} closed the connection before the response was complete"
         case ValueError():
-            said = f"{server} answered something that is not an API server's JSON"
+            message = f"{server} sent a response that is not Kubernetes API JSON"
         case _:
-            said = f"{server} cannot be asked: {type(error).__name__}"
-    return BackendError(f"{asked}: {said}")
+            message = f"the request to {server} failed: {type(error).__name__}"
+    return BackendError(f"{action}: {message}")

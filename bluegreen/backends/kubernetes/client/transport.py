@@ -1,229 +1,133 @@
-"""HTTP to the API server: what a kubeconfig's cluster and user come to, and the connections that are made with it.
+"""Sends requests to the API server through the `ApiClient` of `kubernetes_asyncio`.
 
-Watches go by aiohttp's client, and calls by `connection_pool` where that can make them. The client of
-`kubernetes_asyncio` takes some 30 MB to import, for classes that JSON does not need.
+Requests and responses are plain JSON. The library's model classes are not used: they are ten times slower to decode,
+and drop the nulls that a patch needs.
 """
 
 from __future__ import annotations
 
-import asyncio
-import json
-import ssl
-from base64 import b64decode, b64encode
-from collections.abc import Generator, Mapping
-from contextlib import contextmanager
-from datetime import date
-from tempfile import NamedTemporaryFile
+from collections import Counter
+from collections.abc import AsyncGenerator, Mapping
+from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, Final
-from urllib.parse import quote, urlencode
-from urllib.request import getproxies, proxy_bypass
+from urllib.parse import quote
 
-from aiohttp import ClientResponse, ClientSession, ClientTimeout, DummyCookieJar, TCPConnector
-from attrs import field, frozen
-from yarl import URL
+from aiohttp import ClientResponse, ClientTimeout
 
-from bluegreen.backends.kubernetes.client import json_text
-from bluegreen.backends.kubernetes.client.connection_pool import ConnectionPool, is_plain
+from bluegreen.backends.kubernetes.client.cluster_access import ClusterAccess, new_client
 from bluegreen.backends.kubernetes.client.request_info import WireRequest
 from bluegreen.backends.kubernetes.client.responses import Response
+from bluegreen.errors import PermanentBackendError
 
 if TYPE_CHECKING:
     from kubernetes_asyncio.client import ApiClient
 
 TIMEOUT_S: Final = 8.0
-"""How long one call may take."""
+"""Timeout for one request, in seconds."""
 CONNECT_S: Final = 4.0
-_TIMEOUT: Final = ClientTimeout(total=TIMEOUT_S, sock_connect=CONNECT_S)
-BUFFER_BYTES: Final = 2**21
-"""A watch sends an object as one line, and etcd takes objects of up to 1.5 MiB."""
-
-
-@frozen
-class ClusterAccess:
-    """Where the API server is, and how to get in. `tls` is None for plain HTTP."""
-
-    server: str
-    headers: Mapping[str, str] = field(repr=False)
-    tls: ssl.SSLContext | None = None
-    certified: bool = False
-    """Whether `tls` has a certificate of the user's."""
-    server_name: str | None = None
-    proxy: str | None = field(default=None, repr=False)
-
-    @classmethod
-    def of(cls, cluster: Mapping[str, Any], user: Mapping[str, Any]) -> ClusterAccess:
-        """From the fields of a kubeconfig. Raises ValueError, TypeError, LookupError or OSError for what cannot be
-        used; their texts may have secrets in them."""
-        url = URL(str(cluster["server"]))
-        if not url.host:
-            raise ValueError("no host")
-        # SnapshotTaken up once: aiohttp's `trust_env` would do so at each call, which takes longer than the call.
-        proxy = cluster.get("proxy-url") or (None if proxy_bypass(url.host) else getproxies().get(url.scheme))
-        tls = _tls(cluster, user) if url.scheme == "https" else None
-        certified = tls is not None and _has(user, "client-certificate")
-        return cls(str(url).rstrip("/"), _login(user), tls, certified, cluster.get("tls-server-name"), proxy)
+"""Timeout for opening a connection, in seconds."""
 
 
 class Transport:
-    """The connections to one API server. When `access` is replaced, calls go with the new one, on new connections if
-    its certificate is another, while those under way finish."""
+    """Sends requests through an `ApiClient` that the caller owns, with that client's credentials."""
+
+    def __init__(self, client: ApiClient) -> None:
+        self._client = client
+        self._headers: Mapping[str, str] = {}
+
+    @property
+    def server(self) -> str:
+        """The API server's URL."""
+        return str(self._client.configuration.host)
+
+    async def call(self, request: WireRequest) -> Response:
+        """Send a request and read the complete response within `TIMEOUT_S`. Raises the same errors as `stream`."""
+        async with self.stream(request, ClientTimeout(total=TIMEOUT_S, sock_connect=CONNECT_S)) as response:
+            return response if isinstance(response, Response) else await Response.of(response)
+
+    @asynccontextmanager
+    async def stream(self, request: WireRequest, limits: ClientTimeout) -> AsyncGenerator[ClientResponse | Response]:
+        """Send a request. Yield the unread aiohttp response on success, or a complete `Response` for any other status.
+
+        Raises aiohttp's errors, `OSError` and `ValueError`.
+        """
+        response = await self._send(request, limits)
+        if isinstance(response, Response):
+            yield response
+            return
+        try:
+            yield await Response.of(response) if response.status > 299 else response
+        finally:
+            response.close()
+
+    async def _send(self, request: WireRequest, limits: ClientTimeout) -> ClientResponse | Response:
+        from kubernetes_asyncio.client import ApiException
+
+        if not {".", ".."}.isdisjoint(request.path.split("/")):
+            # The client normalises URLs, so the request would reach the parent object, such as the namespace.
+            raise PermanentBackendError(f"invalid path {request.path}", remedy='a name cannot be "." or ".."')
+        options: dict[str, Any] = {"_preload_content": False, "_request_timeout": limits}
+        try:
+            response: ClientResponse = await self._client.call_api(
+                quote(request.path),
+                request.method,
+                query_params=list(request.query.items()),
+                header_params={**request.headers, **self._headers},
+                body=request.body,
+                auth_settings=["BearerToken"],
+                **options,
+            )
+        except ApiException as error:
+            # Versions 34 to 37 return every status of an unread response. Do not depend on that: it is a known bug.
+            headers: Mapping[str, str] = error.headers or {}
+            return Response(int(error.status or 500), str(error.body or "").encode(), headers.get("Retry-After", ""))
+        return response
+
+
+class KubeconfigTransport(Transport):
+    """A transport with its own client, whose credentials can be replaced while it is in use.
+
+    An `ApiClient` loads its certificates once, so new TLS settings need a new client. The old client is closed when
+    its last request or watch has ended.
+    """
 
     def __init__(self, access: ClusterAccess) -> None:
-        self._pool: ConnectionPool | None = None
-        self.access = access
-        self._session = ClientSession(
-            connector=TCPConnector(limit=0),  # each watch keeps a connection: they must not use up those of the calls
-            cookie_jar=DummyCookieJar(),
-            read_bufsize=BUFFER_BYTES,
-            response_class=_Response,
-        )
+        super().__init__(new_client(access))
+        self._access = access
+        self._headers = access.headers
+        self._open_requests = Counter({self._client: 0})
 
     @property
     def access(self) -> ClusterAccess:
-        """What calls go with from now on."""
+        """The address and credentials for new requests. Setting it raises the same errors as `new_client`."""
         return self._access
 
     @access.setter
     def access(self, access: ClusterAccess) -> None:
+        if (access.tls, access.proxy) != (self._access.tls, self._access.proxy):
+            self._client = new_client(access)
+            self._open_requests[self._client] = 0
+        self._client.configuration.host = access.server
         self._access = access
-        self._headers = {"User-Agent": "bluegreen", **access.headers}
-        place = URL(access.server, encoded=True), access.tls, access.server_name
-        plain = access.proxy is None and is_plain(place[0], self._headers)
-        if self._pool and not (plain and self._pool.place == place):
-            self._pool.close()
-            self._pool = None
-        if plain and self._pool is None:
-            self._pool = ConnectionPool(*place)
+        self._headers = access.headers
 
-    @property
-    def server(self) -> str:
-        """The API server's URL."""
-        return self.access.server
-
-    async def call(self, request: WireRequest) -> Response:
-        """The whole answer, within `TIMEOUT_S`. Raises what aiohttp does, `OSError` and `ValueError`."""
-        async with asyncio.timeout(TIMEOUT_S):
-            pool = self._pool
-            headers = {**request.headers, **self._headers}
-            found = pool and await pool.call(request.method, _target(request), headers, _body(request))
-            return found or await Response.of(await self.send(request, _TIMEOUT))
-
-    async def send(self, request: WireRequest, within: ClientTimeout) -> ClientResponse:
-        """The answer, with its body still to be read. Raises what aiohttp does."""
-        access = self.access
-        return await self._session.request(
-            request.method,
-            URL(access.server + _target(request), encoded=True),
-            headers={**request.headers, **self._headers},
-            data=_body(request),
-            timeout=within,
-            ssl=access.tls or True,
-            server_hostname=access.server_name if access.tls else None,
-            proxy=access.proxy,
-        )
+    @asynccontextmanager
+    async def stream(self, request: WireRequest, limits: ClientTimeout) -> AsyncGenerator[ClientResponse | Response]:
+        """Send a request as `Transport.stream` does, and afterwards close replaced clients that are idle."""
+        client = self._client
+        self._open_requests[client] += 1
+        try:
+            async with super().stream(request, limits) as response:
+                yield response
+        finally:
+            self._open_requests[client] -= 1
+            idle = [old for old, count in self._open_requests.items() if not count and old is not self._client]
+            for old in idle:
+                self._open_requests.pop(old)
+            for old in idle:
+                await old.close()
 
     async def close(self) -> None:
-        """Closes all connections."""
-        if self._pool:
-            self._pool.close()
-        await self._session.close()
-
-
-@frozen
-class BorrowedTransport:
-    """Sends by a client of `kubernetes_asyncio` that a program has already."""
-
-    client: ApiClient
-
-    @property
-    def server(self) -> str:
-        """The API server's URL."""
-        return str(self.client.configuration.host)
-
-    async def call(self, request: WireRequest) -> Response:
-        """As `Transport.call`."""
-        return await Response.of(await self.send(request, _TIMEOUT))
-
-    async def send(self, request: WireRequest, within: ClientTimeout) -> ClientResponse:
-        """As `Transport.send`."""
-        how: dict[str, Any] = {"auth_settings": ["BearerToken"], "_preload_content": False, "_request_timeout": within}
-        reply: ClientResponse = await self.client.call_api(
-            request.path,
-            request.method,
-            query_params=list(request.query.items()),
-            header_params=dict(request.headers),
-            body=request.body,
-            **how,
-        )
-        return reply
-
-
-class _Response(ClientResponse):
-    """An answer that is not read to its end breaks its connection off: over TLS, closing one waits for the server."""
-
-    def close(self) -> None:
-        if self.connection and self.connection.transport:
-            self.connection.transport.abort()
-        super().close()
-
-
-def _as_text(value: object) -> str:
-    """YAML reads a time without quotes as one."""
-    if isinstance(value, date):
-        return value.isoformat()
-    raise TypeError(f"a {type(value).__name__} is no JSON")
-
-
-_ENCODER: Final = json.JSONEncoder(separators=(",", ":"), default=_as_text)
-
-
-def _target(request: WireRequest) -> str:
-    return f"{quote(request.path)}?{urlencode(request.query)}" if request.query else quote(request.path)
-
-
-def _body(request: WireRequest) -> bytes | None:
-    """What replaces an object is made of what the server has sent, and is large: that is for `json_text`."""
-    if request.body is None:
-        return None
-    return (json_text.dumps if request.method == "PUT" else _ENCODER.encode)(request.body).encode()
-
-
-def _login(user: Mapping[str, Any]) -> dict[str, str]:
-    if token := user.get("token"):
-        return {"Authorization": f"Bearer {token}"}
-    if "username" in user and "password" in user:
-        return {"Authorization": "Basic " + b64encode(f"{user['username']}:{user['password']}".encode()).decode()}
-    return {}
-
-
-def _tls(cluster: Mapping[str, Any], user: Mapping[str, Any]) -> ssl.SSLContext:
-    with _file(cluster, "certificate-authority") as authority:
-        context = ssl.create_default_context(cafile=authority)
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # many clusters' own authorities are not strict
-    if cluster.get("insecure-skip-tls-verify"):
-        context.check_hostname = False
-        context.verify_mode = ssl.CERT_NONE
-    with _file(user, "client-certificate") as certificate, _file(user, "client-key") as key:
-        if certificate:
-            context.load_cert_chain(certificate, key)
-    return context
-
-
-def _has(entry: Mapping[str, Any], name: str) -> bool:
-    return bool(entry.get(f"{name}-data") or entry.get(name))
-
-
-@contextmanager
-def _file(entry: Mapping[str, Any], name: str) -> Generator[str | None]:
-    """The path of what a kubeconfig has as `NAME-data`, or else in the file `NAME`. `ssl` reads keys from files alone:
-    one that is made for that is its owner's, and is gone after the block."""
-    if data := entry.get(f"{name}-data"):
-        with NamedTemporaryFile() as made:
-            made.write(b64decode(data))
-            made.flush()
-            yield made.name
-    elif path := entry.get(name):
-        with open(path, "rb"):  # the error of `ssl` would not name it
-            yield path
-    else:
-        yield None
+        """Close all connections."""
+        for client in list(self._open_requests):
+            await client.close()

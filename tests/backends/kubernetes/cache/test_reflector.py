@@ -13,7 +13,7 @@ from bluegreen.backends.kubernetes.client import api as transport
 from bluegreen.backends.kubernetes.client.api import Api, connect
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotInstalled
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, ROLLOUT_LABEL, SERVICE, Kind
-from tests.backends.kubernetes.fault_proxy import ActionFailure, Faults, faulty
+from tests.backends.kubernetes.fault_proxy import Trouble, Faults, faulty
 from tests.backends.kubernetes.shop import WITHIN_S, eventually
 from tests.cluster.cluster import Cluster
 
@@ -88,9 +88,9 @@ async def test_what_went_while_nothing_could_be_watched_is_noticed(
     assert await rung(maps.newer("0", namespace, name="one"))
     _, seen = await api.list(CONFIG_MAP, namespace)
     waiting = asyncio.create_task(maps.newer(seen, namespace, name="one"))
-    faults.trouble = ActionFailure(deaf=True)  # it goes before the watch is cut: a list before that would ring as well
+    faults.trouble = Trouble(deaf=True)  # it goes before the watch is cut: a list before that would ring as well
     await api.delete(CONFIG_MAP, namespace, "one")
-    faults.trouble = ActionFailure(stale="status" if stale == "status" else "event")
+    faults.trouble = Trouble(stale="status" if stale == "status" else "event")
     faults.cut_watches()
     assert await rung(waiting)
     assert maps.get(namespace, "one") is None
@@ -103,7 +103,7 @@ async def test_a_watch_that_is_half_open_is_noticed_and_begun_anew(
     maps = disturbed.of(CONFIG_MAP, namespace)
     assert await rung(maps.newer("", namespace))
     _, seen = await api.list(CONFIG_MAP, namespace)
-    faults.trouble = ActionFailure(deaf=True)
+    faults.trouble = Trouble(deaf=True)
     waiting = asyncio.create_task(maps.newer(seen, namespace, name="one"))
     await api.create(CONFIG_MAP, namespace, {"metadata": {"name": "one"}})
     assert await rung(waiting)
@@ -113,7 +113,7 @@ async def test_a_watch_that_is_half_open_is_noticed_and_begun_anew(
 async def test_a_watch_that_keeps_failing_is_begun_more_and_more_rarely(
     faults: Faults, disturbed: Informers, namespace: str
 ) -> None:
-    faults.trouble = ActionFailure(stale="status")
+    faults.trouble = Trouble(stale="status")
     disturbed.of(CONFIG_MAP, namespace)
     await asyncio.sleep(2)
     assert faults.watches < 8

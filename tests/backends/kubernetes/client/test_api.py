@@ -64,7 +64,7 @@ async def test_a_long_list_comes_in_parts_and_anew_when_the_rest_is_too_old(tmp_
         found, version = await api.list(POD, "default", labels="app=shop", keep=lambda one: one["metadata"])
     assert [one["name"] for one in found] == [f"pod-{number}" for number in range(1, 6)]
     assert version == "9"
-    assert [f"continue={page}" in one.path for page, one in zip(("more", "even"), server.asked[1:3], strict=True)]
+    assert all(f"continue={page}" in one.path for page, one in zip(("more", "even"), server.asked[1:3], strict=True))
     assert all("labelSelector=app%3Dshop" in one.path for one in server.asked)
 
 
@@ -96,14 +96,14 @@ LACKS = 'lacks {"apiGroups": ["apps"], "resources": ["replicasets"], "verbs": ["
         (403, RBAC, Forbidden, LACKS),
         (403, 'User "system:anonymous" cannot list', Unauthorized, "no credentials were sent"),
         (403, "exceeded quota: small, used: pods=4, limited: pods=4", OverQuota, "used: pods=4, limited: pods=4"),
-        (403, 'violates PodSecurity "restricted"', Refused, 'violates PodSecurity "restricted" (a rule of the cluster'),
+        (403, 'violates PodSecurity "restricted"', Refused, 'violates PodSecurity "restricted" (a cluster policy'),
         (403, "because it is being terminated", Refused, "the namespace is being deleted"),
         (404, 'services "x" not found', NotFound, 'services "x" not found'),
         (404, "404 page not found", NotInstalled, "install it"),
         (409, "the object has been modified", Conflict, "has been modified"),
         (409, 'services "x" already exists', AlreadyExists, "already exists"),
         (410, "too old resource version", Gone, "too old"),
-        (422, "spec.replicas: Invalid value: -1", Refused, "spec.replicas: Invalid value: -1 (the declaration"),
+        (422, "spec.replicas: Invalid value: -1", Refused, "spec.replicas: Invalid value: -1 (correct the manifest"),
         (500, "etcdserver: request timed out", BackendError, "etcdserver: request timed out"),
     ],
 )
@@ -165,9 +165,9 @@ async def test_what_is_no_answer_is_told_in_words(tmp_path: Path) -> None:
 
     async with answered(tmp_path, answer) as (api, server):
         for name, said in (
-            ("cut", "broke off before it had answered"),
-            ("half", "broke off before it had answered"),
-            ("html", "answered something that is not an API server's JSON"),
+            ("cut", "closed the connection before the response was complete"),
+            ("half", "closed the connection before the response was complete"),
+            ("html", "sent a response that is not Kubernetes API JSON"),
         ):
             with pytest.raises(BackendError) as failed:
                 await api.get(SERVICE, "shop", name)

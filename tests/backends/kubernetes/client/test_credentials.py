@@ -103,7 +103,7 @@ async def test_a_plugins_token_that_is_refused_is_renewed_in_the_same_connection
 async def test_a_plugins_token_is_renewed_before_it_ends(
     door: Door, server: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(credentials, "REST_S", 0)
+    monkeypatch.setattr(credentials, "COOLDOWN_S", 0)
     ends = datetime.now(UTC) + timedelta(seconds=1)
     door.open_to = {"one", "two"}
     write_kubeconfig(
@@ -142,8 +142,8 @@ async def test_a_pods_account_is_used_where_there_is_no_kubeconfig_and_its_token
 async def test_whoever_logs_in_again_beside_us_mends_the_connection(
     door: Door, server: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(credentials, "FRUITLESS_REST_S", 0)
-    monkeypatch.setattr(credentials, "REST_S", 0)
+    monkeypatch.setattr(credentials, "PLUGIN_COOLDOWN_S", 0)
+    monkeypatch.setattr(credentials, "COOLDOWN_S", 0)
     write_kubeconfig(tmp_path / "config", server.url, {"token": "one"})
     async with connect(kubeconfig=str(tmp_path / "config")) as api:
         door.open_to = {"two"}
@@ -154,7 +154,7 @@ async def test_whoever_logs_in_again_beside_us_mends_the_connection(
         assert await who(api) == "two"
         write_kubeconfig(tmp_path / "config", "http://127.0.0.1:1", {"token": "three"})
         door.open_to = {"three"}
-        with pytest.raises(BackendError, match="leads to another server now"):
+        with pytest.raises(BackendError, match="now points to another server"):
             await who(api)
 
 
@@ -177,11 +177,11 @@ async def test_a_login_that_fails_says_why_and_shows_no_secret(server: Server, t
     missing = {"exec": {"command": "no-such-login", "installHint": "get it\nfrom us"}}
     for user, said in (
         (fails, r"failed: the session \.\.\. has ended \(log in again\)"),
-        (missing, r"needs no-such-login, which is not here \(get it from us\)"),
+        (missing, r"plugin no-such-login was not found \(get it from us\)"),
         (plugin(tmp_path, secret=secret), "printed no credentials"),
         ({"as": "admin", "token": secret}, r"impersonates \(as\)"),
         ({"tokenFile": "nowhere"}, "nowhere cannot be read"),
-        ({"auth-provider": {"name": "gcp"}}, "use its exec plugin"),
+        ({"auth-provider": {"name": "gcp"}}, "use the provider's exec plugin"),
     ):
         write_kubeconfig(tmp_path / "config", server.url, user)
         with pytest.raises(BackendError, match=said) as failed:
@@ -221,11 +221,11 @@ def test_what_is_wrong_with_a_kubeconfig_is_told_without_its_content(
     good = file.read_text()
     for text, context, said in (
         (good, "hear", "no context 'hear' .did you mean here?"),
-        (good.replace("current-context: here", ""), None, "no context is chosen .name one of: here"),
-        (good.replace("user: here", "user: me"), None, "'here' needs what is not there, the user 'me'"),
-        ("users: [{name: u, user: {token: secret}}\nx: : 1", None, "is no kubeconfig"),
-        ("users: {token: secret}", None, "is no kubeconfig"),
-        ("secret", None, "is no kubeconfig"),
+        (good.replace("current-context: here", ""), None, "no current context is set .choose one of: here"),
+        (good.replace("user: here", "user: me"), None, "'here' refers to a missing user 'me'"),
+        ("users: [{name: u, user: {token: secret}}\nx: : 1", None, "is not a valid kubeconfig"),
+        ("users: {token: secret}", None, "is not a valid kubeconfig"),
+        ("secret", None, "is not a valid kubeconfig"),
     ):
         file.write_text(text)
         with pytest.raises(PermanentBackendError, match=said) as wrong:

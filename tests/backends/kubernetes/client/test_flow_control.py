@@ -6,7 +6,15 @@ import asyncio
 
 import pytest
 
-from bluegreen.backends.kubernetes.client.flow_control import FIRST, LEAST, MOST, FlowControl, Rank, rank_of, urgent
+from bluegreen.backends.kubernetes.client.flow_control import (
+    INITIAL_IN_FLIGHT,
+    MAX_IN_FLIGHT,
+    MIN_IN_FLIGHT,
+    FlowControl,
+    Rank,
+    rank_of,
+    urgent,
+)
 from bluegreen.backends.kubernetes.client.kinds import LEASE, POD, ROLLOUT, SERVICE, VIRTUAL_SERVICE, Kind
 from bluegreen.backends.kubernetes.client.request_info import ApiRequest
 from bluegreen.testing import virtual_time
@@ -52,7 +60,7 @@ def test_beyond_the_bound_calls_wait_and_the_urgent_ones_are_let_in_first() -> N
         tasks[1].cancel()
         while tasks[0] not in (await asyncio.wait(tasks, timeout=0.1))[0]:
             flow.leave(2.0)  # slow: the bound shrinks, and more than one has to leave before the next may enter
-        assert flow.in_flight <= flow.bound < FIRST
+        assert flow.in_flight <= flow.bound < INITIAL_IN_FLIGHT
         return order
 
     assert virtual_time.run(main()) == ["abort", "write", "read"]
@@ -66,15 +74,15 @@ def test_the_bound_grows_while_answers_are_prompt_and_shrinks_once_when_they_are
             flow.leave(0.01)
             while flow.in_flight < int(flow.bound):
                 await flow.enter(Rank.READ)
-        assert flow.bound == MOST
+        assert flow.bound == MAX_IN_FLIGHT
         for _ in range(flow.in_flight):
             flow.leave(3.0)
-        assert LEAST < flow.bound < MOST
+        assert MIN_IN_FLIGHT < flow.bound < MAX_IN_FLIGHT
         for _ in range(20):
             await asyncio.sleep(10)
             await flow.enter(Rank.READ)
             flow.leave(3.0)
-        assert flow.bound == LEAST
+        assert flow.bound == MIN_IN_FLIGHT
 
     virtual_time.run(main())
 
@@ -83,7 +91,7 @@ def test_a_server_that_refuses_is_left_alone_for_as_long_as_it_wants_but_for_wha
     async def main() -> None:
         flow, loop = FlowControl(), asyncio.get_running_loop()
         flow.refused(5.0)
-        assert flow.bound < FIRST
+        assert flow.bound < INITIAL_IN_FLIGHT
         await flow.enter(Rank.URGENT)
         assert loop.time() == pytest.approx(0, abs=0.1)
         await flow.enter(Rank.WRITE)

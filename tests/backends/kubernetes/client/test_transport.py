@@ -8,6 +8,7 @@ from base64 import b64encode
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
+from urllib.parse import parse_qs
 
 import pytest
 import yaml
@@ -94,11 +95,15 @@ async def test_a_server_under_another_name_is_trusted_only_as_the_kubeconfig_say
 @pytest.mark.parametrize(
     ("user", "cluster", "said"),
     [
-        ({"client-certificate-data": data("hunter2"), "client-key-data": data("hunter2")}, {}, "not what they should"),
-        ({"client-certificate-data": "hunter2"}, {}, "not what they should"),
-        ({"client-certificate-data": ["hunter2"]}, {}, "not what they should"),
+        (
+            {"client-certificate-data": data("hunter2"), "client-key-data": data("hunter2")},
+            {},
+            "invalid certificate, key or address",
+        ),
+        ({"client-certificate-data": "hunter2"}, {}, "invalid certificate, key or address"),
+        ({"client-certificate-data": ["hunter2"]}, {}, "invalid certificate, key or address"),
         ({"token": "hunter2"}, {"certificate-authority": "nowhere"}, "nowhere cannot be read"),
-        ({"token": "hunter2"}, {"server": "hunter2"}, "not what they should"),
+        ({"token": "hunter2"}, {"server": "hunter2"}, "invalid certificate, key or address"),
     ],
 )
 async def test_what_cannot_be_used_is_refused_without_being_shown(
@@ -119,7 +124,7 @@ async def test_a_server_may_be_below_a_path_and_names_stay_text(tmp_path: Path) 
             await api.create(SERVICE, "shop", {"at": datetime(2026, 1, 31, tzinfo=UTC)})
     got, listed, created = server.asked
     assert got.path == "/k8s/clusters/c-1/api/v1/namespaces/shop/services/a%3Fb%23c"
-    assert listed.path.endswith("/pods?labelSelector=app+in+%28a%2Cb%29&limit=500")
+    assert parse_qs(listed.path.partition("/pods?")[2]) == {"labelSelector": ["app in (a,b)"], "limit": ["500"]}
     assert created.body["at"] == "2026-01-31T00:00:00+00:00"
     assert {one.headers["Authorization"] for one in server.asked} == {f"Basic {data('ci:pw')}"}
 
@@ -142,17 +147,18 @@ async def test_a_program_may_bring_a_client_of_kubernetes_asyncio() -> None:
     assert (asked.headers["Authorization"], asked.body["kind"]) == ("Bearer one", "Service")
 
 
-def test_nobody_else_pays_for_importing_it(tmp_path: Path) -> None:
+def test_the_library_is_imported_only_when_a_connection_is_opened(tmp_path: Path) -> None:
     program = """
 import asyncio, sys
 from bluegreen.controller.manager import connect
 async def main():
+    print("kubernetes_asyncio" in sys.modules)
     async with connect(kubeconfig=sys.argv[1]):
         print("kubernetes_asyncio" in sys.modules)
 asyncio.run(main())
 """
     command = [sys.executable, "-c", program, kubeconfig(tmp_path, "https://127.0.0.1:1", {}, {})]
-    assert subprocess.check_output(command, text=True) == "False\n"
+    assert subprocess.check_output(command, text=True) == "False\nTrue\n"
 
 
 @pytest.mark.parametrize("fast", [True, False])
