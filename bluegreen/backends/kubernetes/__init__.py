@@ -1,34 +1,33 @@
-"""The Kubernetes backend: a ReplicaSet for each revision, and Services (or what the policy names) that switch traffic.
+"""The Kubernetes backend: one ReplicaSet for each revision, and Services or other routers to switch traffic.
 
     async with kubernetes.connect(rollout) as backend, Engine(rollout, backend) as engine:
 
-It needs no CRD and no controller: the record is a ConfigMap beside the pods. To drive many rollouts, open one
-`connection`, and make a backend for each with `backend_for`.
+It needs no CRD and no controller, because the record is stored in a ConfigMap. To run many rollouts, open one
+`connection`, and create a backend for each rollout with `backend_for`.
 
-What always holds
+Invariants
     - A revision is the ReplicaSet `ROLLOUT-REVISION`. Its pods have the label `rollouts-pod-template-hash: REVISION`.
-    - The Service's selector is the switch: traffic moves by one write of that label into it.
-    - A write that moves traffic or scales down names the version that it was decided on. If the object has changed
-      since, that is a `Conflict`, and the engine looks again. It also sets `bluegreen.dev/write` anew, so that the
-      version changes even where nothing else does.
-    - Such a write needs a decision on live reads (`shared_lists` makes one list of many). The informer cache tells when
-      to look again, and spares the controller the other reads.
-    - What the API server refuses is an error of `api_errors`, which names the object, the verb and the remedy.
+    - Traffic moves with a single write of that label into the Service's selector.
+    - A write that moves traffic or scales down is conditional on the resourceVersion that the decision was based on.
+      If the object has changed, the write raises `Conflict` and the engine observes again. The write also changes
+      the annotation `bluegreen.dev/write`, so the resourceVersion changes even if nothing else does.
+    - Such a write needs a decision based on uncached reads, which `cache.shared_lists` batches. The informer cache
+      signals when to observe again, and serves the controller's other reads.
+    - A request that the API server rejects raises an error from `client.errors`, with the object, verb and remedy.
 
-How a release travels through
-    1. `ReplicaSets.observe` reads the ReplicaSets and the declared template. The engine that drives the rollout
-       also brings them up to date (`replicaset_metadata`): pods of a Deployment are adopted, labels and annotations
-       follow.
-    2. `ReplicaSets.ensure` makes the ReplicaSet of a new revision.
-    3. `ServiceRouter.point` leads the preview Service to it; hooks and measurements may be Jobs (`jobs`).
-    4. Once every gate said yes, `point` leads the active Service to it. Its EndpointSlices tell when that is in force.
-       With Istio, `IstioRouter.prepare` makes the revision a subset first, and `point` switches the routes.
-    5. `ReplicaSets.retire` scales the old revision down after its time, and `forget` deletes it when it is too old.
-    `ConfigMapRecords` has saved the record before each of these writes.
+The steps of a release
+    1. `ReplicaSets.observe` reads the ReplicaSets and the declared template. The engine that runs the rollout also
+       adopts a Deployment's pods, and updates labels and annotations (`workloads.replicaset_metadata`).
+    2. `ReplicaSets.ensure` creates the new revision's ReplicaSet.
+    3. `ServiceRouter.point` routes the preview Service to it. Hooks and measurements may run as Jobs.
+    4. When every gate has passed, `point` routes the active Service to it, and its EndpointSlices show when that has
+       propagated. With Istio, `IstioRouter.prepare` first adds a subset, and `point` switches the routes.
+    5. `ReplicaSets.retire` scales the old revision down after the delay, and `forget` deletes it when it leaves the
+       revision history.
+    `ConfigMapRecords` saves the record before each of these writes.
 
-Where to read on: `kinds`, `api` (and `request_info`, `responses`, `credentials`, `transport` below it), `revisions` and
-`pod_template`, `replicasets`, `service_router`, `informer` and `reflector`; then `adoption`, `workload_ref`, `istio`
-and `jobs`.
+The packages, from the bottom up: `client` (requests and credentials), `cache` (informers), `workloads` (ReplicaSets),
+then `routers` and `jobs`.
 """
 
 from __future__ import annotations
@@ -76,7 +75,7 @@ __all__ = [
 
 @frozen
 class Connection:
-    """One connection to a cluster, for one rollout or for hundreds: the client, and the informers that watch by it."""
+    """A connection to a cluster that any number of rollouts can share: the API client and its informers."""
 
     api: Api
     caches: Informers
@@ -92,10 +91,10 @@ async def connection(
     burst: int | None = None,
     interceptor: RequestInterceptor | None = None,
 ) -> AsyncGenerator[Connection]:
-    """A connection to the cluster of a kubeconfig's context, or to the one that this runs in.
+    """Connect to the cluster of a kubeconfig context, or to the cluster that this process runs in.
 
-    With `qps` it asks the API server so many times a second at most, and `burst` times at once (None: twice as often);
-    `interceptor` hears of each request, and may refuse it.
+    `qps` limits the requests per second, and `burst` is how many may be sent at once (None: twice `qps`).
+    `interceptor` sees each request and may reject it.
     """
     opening = connect_api(context=context, kubeconfig=kubeconfig, qps=qps, burst=burst or 0, interceptor=interceptor)
     async with opening as api, Informers(api) as caches:
@@ -113,7 +112,7 @@ async def connect(
     secrets: Secrets | None = None,
     gates: Sequence[Gate] = (),
 ) -> AsyncGenerator[Backend]:
-    """A backend over a cluster, with a connection of its own; the rest is as in `backend_for`."""
+    """Open a connection and yield a backend for one rollout. See `backend_for` for the arguments."""
     async with (
         connection(context=context, kubeconfig=kubeconfig) as opened,
         backend_for(rollout, opened, metrics=metrics, hooks=hooks, secrets=secrets, gates=gates) as backend,
@@ -134,14 +133,15 @@ async def backend_for(
     owner: Object | None = None,
     drive: bool = True,
 ) -> AsyncGenerator[Backend]:
-    """The backend of one rollout, over a connection that may serve others too.
+    """Yield the backend for one rollout, on a connection that may be shared.
 
-    With `drive`, each look also brings the workloads up to date (see `replicaset_metadata`). Without, a look changes
-    nothing, and reports the addresses of all replicas.
+    With `drive`, each observation also updates the workloads' metadata (see `workloads.replicaset_metadata`).
+    Without it, observations change nothing, and include the addresses of all replicas.
 
-    `hooks` None runs Jobs alone, `secrets` None takes the cluster's own, `records` None a ConfigMap; `gates` are those
-    written in code, and `owner` is the object that the ReplicaSets go with. Raises `SpecError` with all that is wrong
-    with the policy's routers.
+    By default, `hooks` runs only Jobs, `secrets` reads the cluster's Secrets, and `records` uses a ConfigMap. `gates`
+    are the gates defined in code. `owner` becomes the ReplicaSets' owner reference.
+
+    Raises `SpecError` with every problem in the policy's routers.
     """
     api = opened.api
     caches = opened.caches
@@ -160,30 +160,31 @@ async def backend_for(
 
 
 async def addresses(opened: Connection, rollout: Rollout) -> dict[str, str]:
-    """The base URL of each Service of the rollout, for metrics that ask one: where `policy.local.listen` says, or else
-    its cluster IP, which is reached from within the cluster alone."""
-    found = dict[str, str]()
+    """Return the base URL of each of the rollout's Services, for metric providers that send requests to them.
+
+    The address comes from `policy.local.listen`, or else is the cluster IP, which is reachable only in the cluster.
+    """
+    urls = dict[str, str]()
     for name in filter(None, (rollout.strategy.active_service, rollout.strategy.preview_service)):
         with suppress(NotFound):
             spec = (await opened.api.get(SERVICE, rollout.namespace, name))["spec"]
             host = spec.get("clusterIP", "None")
             if host != "None" and spec.get("ports"):
-                found[name] = f"http://{f'[{host}]' if ':' in host else host}:{spec['ports'][0]['port']}"
-    return found | {name: f"http://{address}" for name, address in rollout.policy.local.listen.items()}
+                urls[name] = f"http://{f'[{host}]' if ':' in host else host}:{spec['ports'][0]['port']}"
+    return urls | {name: f"http://{address}" for name, address in rollout.policy.local.listen.items()}
 
 
 async def delete(opened: Connection, rollout: str, namespace: str) -> None:
-    """Stops all pods of a rollout, live traffic included, and forgets it. The Services it pointed stay, with nothing
-    behind.
+    """Delete a rollout's pods and record. This stops live traffic: the user's Services remain, without endpoints.
 
-    The record goes last, so that it can be called again after an interruption.
+    The record is deleted last, so an interrupted call can be repeated.
     """
     for kind in (REPLICA_SET, SERVICE, JOB, CONFIG_MAP):
-        with suppress(Forbidden):  # who may not see them has not made any
-            found, _ = await opened.api.list(kind, namespace, labels=f"{ROLLOUT_LABEL}={rollout}")
-            for one in found:
+        with suppress(Forbidden):  # an account that cannot list a kind has not created any of it
+            objects, _ = await opened.api.list(kind, namespace, labels=f"{ROLLOUT_LABEL}={rollout}")
+            for obj in objects:
                 with suppress(NotFound):
-                    await opened.api.delete(kind, namespace, one["metadata"]["name"])
+                    await opened.api.delete(kind, namespace, obj["metadata"]["name"])
     with suppress(NotFound):
         await opened.api.delete(CONFIG_MAP, namespace, record_name(rollout))
 

@@ -1,4 +1,4 @@
-"""The record and the applied Rollout, side by side in a ConfigMap named `bluegreen-ROLLOUT`."""
+"""Stores the record and the applied Rollout together in a ConfigMap named `bluegreen-ROLLOUT`."""
 
 from __future__ import annotations
 
@@ -19,21 +19,20 @@ from bluegreen.errors import Conflict, PermanentBackendError, RecordConflict, Re
 from bluegreen.ports import Stored
 
 RECORD_LABEL: Final = "bluegreen.dev/record"
-"""On each such ConfigMap: the name of its rollout."""
+"""The label on each record ConfigMap that holds the rollout's name."""
 BYTES_MAX: Final = 1024 * 1024
-"""A ConfigMap holds no more."""
+"""Kubernetes' size limit for a ConfigMap, in bytes."""
 _NO_VERSION: Final = "none"
-"""The version of what is not there yet."""
+"""The version reported while the ConfigMap does not exist."""
 _NULL: Final = "null"
-"""In the place of a record or a Rollout that there is none of: no text at all would be a damaged one."""
+"""Stored in place of a missing record or Rollout. An empty string would count as damaged."""
 
 
 class ConfigMapRecords:
-    """Keeps the promises of `Records`, for the rollout of this name.
+    """Implements `Records` for one rollout, in a ConfigMap.
 
-    A version is the ConfigMap's resourceVersion, which no object has twice, deleted and made again or not.
-
-    `gates` are the gates written in code, which the stored Rollout names.
+    The version is the ConfigMap's resourceVersion, which never repeats, even if the ConfigMap is recreated.
+    `gates` are the gates defined in code that the stored Rollout refers to.
     """
 
     def __init__(self, api: Api, caches: Informers, rollout: str, namespace: str, gates: Sequence[Gate] = ()) -> None:
@@ -44,16 +43,16 @@ class ConfigMapRecords:
         self._name = record_name(rollout)
         self._gates = tuple(gates)
         self._seen = LastLook(("", ""))
-        """The version that was loaded, and the one of the whole namespace at that moment."""
+        """The version that was last loaded, and the resourceVersion of the list that returned it."""
 
     async def load(self) -> Stored:
-        # A list of one, since a list has a resourceVersion even when it is empty.
-        found, seen = await self._api.list(CONFIG_MAP, self._namespace, fields=f"metadata.name={self._name}")
-        version = found[0]["metadata"]["resourceVersion"] if found else _NO_VERSION
+        # Use a list, because a list has a resourceVersion even when it is empty.
+        configmaps, seen = await self._api.list(CONFIG_MAP, self._namespace, fields=f"metadata.name={self._name}")
+        version = configmaps[0]["metadata"]["resourceVersion"] if configmaps else _NO_VERSION
         self._seen.look((version, seen))
-        if not found:
+        if not configmaps:
             return Stored(version)
-        texts = found[0].get("data") or {}
+        texts = configmaps[0].get("data") or {}
         if not {"record", "rollout"} <= set(texts):
             raise RecordDamaged(f"ConfigMap {self._namespace}/{self._name} lacks its record or its rollout")
         record = load_record(texts["record"]) if texts["record"] != _NULL else None
@@ -66,41 +65,42 @@ class ConfigMapRecords:
             "rollout": dump_rollout(rollout) if rollout else _NULL,
         }
         self._check_size(data)
-        notes = new_write()
+        annotations = new_write()
         try:
             if if_version == _NO_VERSION:
                 labels = {RECORD_LABEL: self._rollout, MANAGED_BY: MANAGER}
-                metadata: dict[str, Any] = {"name": self._name, "labels": labels, "annotations": notes}
-                made = await self._api.create(CONFIG_MAP, self._namespace, {"metadata": metadata, "data": data})
+                metadata: dict[str, Any] = {"name": self._name, "labels": labels, "annotations": annotations}
+                saved = await self._api.create(CONFIG_MAP, self._namespace, {"metadata": metadata, "data": data})
             else:
-                metadata = {"resourceVersion": if_version, "annotations": notes}
+                metadata = {"resourceVersion": if_version, "annotations": annotations}
                 body = {"metadata": metadata, "data": data}
-                made = await self._api.patch(CONFIG_MAP, self._namespace, self._name, body)
+                saved = await self._api.patch(CONFIG_MAP, self._namespace, self._name, body)
         except (Conflict, AlreadyExists, NotFound) as error:
-            raise RecordConflict("the record was saved by somebody else since it was read") from error
-        version: str = made["metadata"]["resourceVersion"]
+            raise RecordConflict("another process saved the record after it was read") from error
+        version: str = saved["metadata"]["resourceVersion"]
         if self._seen.value[0] == if_version:
             self._seen.value = version, version
         return version
 
     async def changed(self) -> None:
-        """Returns when somebody else has saved."""
+        """Wait until another process has saved."""
         await self._caches.newer(CONFIG_MAP, self._namespace, self._seen.wait()[1], name=self._name)
 
     def _check_size(self, data: dict[str, str]) -> None:
         sizes = {name: len(text.encode()) for name, text in data.items()}
         if sum(sizes.values()) >= BYTES_MAX:
-            said = " and ".join(f"the {name} {size // 1024} KiB" for name, size in sizes.items())
-            message = f"ConfigMap {self._namespace}/{self._name} holds 1024 KiB, and {said}: nothing was saved"
-            raise PermanentBackendError(message, remedy="keep fewer analysis runs, or a smaller pod template")
+            summary = " and ".join(f"the {name} needs {size // 1024} KiB" for name, size in sizes.items())
+            where = f"ConfigMap {self._namespace}/{self._name}"
+            message = f"{where} is limited to 1024 KiB, but {summary}: nothing was saved"
+            raise PermanentBackendError(message, remedy="keep fewer analysis runs, or use a smaller pod template")
 
 
 def record_name(rollout: str) -> str:
-    """The name of the ConfigMap that has this rollout's record."""
+    """Return the name of the ConfigMap that stores this rollout's record."""
     return f"bluegreen-{rollout}"
 
 
 async def all_records(api: Api, namespace: str) -> list[str]:
-    """The names of the rollouts that have a record in this namespace, sorted."""
-    found, _ = await api.list(CONFIG_MAP, namespace, labels=RECORD_LABEL)
-    return sorted(one["metadata"]["labels"][RECORD_LABEL] for one in found)
+    """Return the sorted names of the rollouts that have a record in this namespace."""
+    configmaps, _ = await api.list(CONFIG_MAP, namespace, labels=RECORD_LABEL)
+    return sorted(configmap["metadata"]["labels"][RECORD_LABEL] for configmap in configmaps)

@@ -1,6 +1,6 @@
-"""One driver at a time: a Lease that is renewed while a process drives a rollout, and released at its end.
+"""A Lease that a process holds while it runs a rollout, so that only one process does so at a time.
 
-Nothing rests on it that must be true: two engines at once do no harm. It keeps them from measuring everything twice.
+Safety does not depend on it: two engines at once do no harm. It only keeps them from measuring everything twice.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ RELEASE_TRIES: Final = 3
 
 
 def identity() -> str:
-    """Who this process is to others: its user, machine and number."""
+    """Return this process's holder identity: its user, host name and process ID."""
     try:
         user = getpass.getuser()
     except (OSError, KeyError):
@@ -34,36 +34,36 @@ def identity() -> str:
 
 
 def lease_spec(holder: str, lasts_s: int) -> dict[str, Any]:
-    """The spec of a Lease that this holder renews now."""
+    """Return the spec of a Lease that `holder` renews now, for `lasts_s` seconds."""
     now = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
     return {"holderIdentity": holder, "leaseDurationSeconds": lasts_s, "renewTime": now}
 
 
 async def release_lease(api: Api, namespace: str, name: str, holder: str) -> None:
-    """Releases the Lease if this holder has it, so that another can take it at once. Raises `BackendError`."""
+    """Release the Lease if `holder` has it, so that another process can take it at once. Raises `BackendError`."""
     for _ in range(RELEASE_TRIES):
-        found = await api.get(LEASE, namespace, name)
-        if (found.get("spec") or {}).get("holderIdentity") != holder:
+        lease = await api.get(LEASE, namespace, name)
+        if (lease.get("spec") or {}).get("holderIdentity") != holder:
             return
-        with suppress(Conflict):  # a renewal that was given up may still have arrived
-            unchanged = {"resourceVersion": found["metadata"]["resourceVersion"]}
-            nobody = {"holderIdentity": None, "renewTime": None}
-            await api.patch(LEASE, namespace, name, {"metadata": unchanged, "spec": nobody})
+        with suppress(Conflict):  # a cancelled renewal may still have been applied
+            unchanged = {"resourceVersion": lease["metadata"]["resourceVersion"]}
+            vacant = {"holderIdentity": None, "renewTime": None}
+            await api.patch(LEASE, namespace, name, {"metadata": unchanged, "spec": vacant})
             return
 
 
 class DriverLease:
-    """The Lease of one rollout. Its time is judged by clocks: where they differ, two may drive for a while."""
+    """The Lease of one rollout. Expiry uses local clocks, so with clock skew two processes may hold it for a while."""
 
     def __init__(self, api: Api, rollout: str, namespace: str) -> None:
         self._api = api
         self._rollout = rollout
         self._namespace = namespace
         self._name = f"bluegreen-{rollout}"
-        self._me = identity()
+        self._identity = identity()
 
     async def holder(self) -> str | None:
-        """Who drives now; None when nobody does. A holder that died counts for as long as their Lease lasts."""
+        """Return the current holder, or None. A holder that has crashed is reported until its Lease expires."""
         with suppress(NotFound):
             spec = (await self._api.get(LEASE, self._namespace, self._name)).get("spec") or {}
             if spec.get("holderIdentity") and not _is_expired(spec):
@@ -72,7 +72,7 @@ class DriverLease:
 
     @asynccontextmanager
     async def held(self) -> AsyncGenerator[None]:
-        """Holds it for as long as the block lasts. Raises `DriverBusy` when somebody else has it, be it later on."""
+        """Hold the Lease during the block. Raises `DriverBusy` if another process has it, or takes it meanwhile."""
         version = await self._acquire()
         try:
             async with asyncio.TaskGroup() as group:
@@ -83,42 +83,47 @@ class DriverLease:
             raise errors.exceptions[0] from None
         finally:
             with suppress(BackendError):
-                await release_lease(self._api, self._namespace, self._name, self._me)
+                await release_lease(self._api, self._namespace, self._name, self._identity)
 
     async def _acquire(self) -> str:
         try:
-            found = await self._api.get(LEASE, self._namespace, self._name)
+            lease = await self._api.get(LEASE, self._namespace, self._name)
         except NotFound:
             with suppress(AlreadyExists):
-                made = await self._api.create(
-                    LEASE, self._namespace, {"metadata": {"name": self._name}, "spec": lease_spec(self._me, LASTS_S)}
+                created = await self._api.create(
+                    LEASE,
+                    self._namespace,
+                    {"metadata": {"name": self._name}, "spec": lease_spec(self._identity, LASTS_S)},
                 )
-                return str(made["metadata"]["resourceVersion"])
-            found = await self._api.get(LEASE, self._namespace, self._name)
-        holder = (found.get("spec") or {}).get("holderIdentity")
-        if holder and holder != self._me and not _is_expired(found["spec"]):
+                return str(created["metadata"]["resourceVersion"])
+            lease = await self._api.get(LEASE, self._namespace, self._name)
+        holder = (lease.get("spec") or {}).get("holderIdentity")
+        if holder and holder != self._identity and not _is_expired(lease["spec"]):
             raise self._busy(holder)
         try:
-            return await self._write(found["metadata"]["resourceVersion"])
+            return await self._write(lease["metadata"]["resourceVersion"])
         except Conflict:
             raise self._busy(await self.holder()) from None
 
     async def _renew(self, version: str) -> None:
-        """Raises `DriverBusy` once somebody else has it. While the API server is away nobody can take it either."""
+        """Renew the Lease until another process has it, then raise `DriverBusy`.
+
+        Other errors are ignored: while the API server is unreachable, no other process can take the Lease either.
+        """
         while True:
             await asyncio.sleep(RENEW_S)
             try:
                 version = await self._write(version)
             except Conflict:
-                found = await self._api.get(LEASE, self._namespace, self._name)
-                if (found.get("spec") or {}).get("holderIdentity") != self._me:
+                lease = await self._api.get(LEASE, self._namespace, self._name)
+                if (lease.get("spec") or {}).get("holderIdentity") != self._identity:
                     raise self._busy(await self.holder()) from None
-                version = found["metadata"]["resourceVersion"]
+                version = lease["metadata"]["resourceVersion"]
             except BackendError:
                 continue
 
     async def _write(self, version: str) -> str:
-        body = {"metadata": {"resourceVersion": version}, "spec": lease_spec(self._me, LASTS_S)}
+        body = {"metadata": {"resourceVersion": version}, "spec": lease_spec(self._identity, LASTS_S)}
         return str((await self._api.patch(LEASE, self._namespace, self._name, body))["metadata"]["resourceVersion"])
 
     def _busy(self, holder: str | None) -> DriverBusy:
@@ -126,6 +131,6 @@ class DriverLease:
 
 
 def _is_expired(spec: Object) -> bool:
-    """Its time is up, by this machine's clock."""
+    """Return True if the Lease has expired by this machine's clock."""
     renewed = datetime.fromisoformat(str(spec.get("renewTime") or "1970-01-01T00:00:00Z"))
     return datetime.now(UTC) - renewed > timedelta(seconds=int(spec.get("leaseDurationSeconds") or LASTS_S))

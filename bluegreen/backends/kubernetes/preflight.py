@@ -1,4 +1,4 @@
-"""Checks before a release: what cannot run in a cluster, and what the rules of `bluegreen.lint` warn of there."""
+"""Checks a rollout before a release on Kubernetes: errors that prevent it, and warnings from `bluegreen.lint`."""
 
 from __future__ import annotations
 
@@ -24,101 +24,112 @@ from bluegreen.errors import Problem
 from bluegreen.lint import Finding, Part, Surroundings, allowed_rules, name_of, warnings_of
 
 _Named: TypeAlias = Mapping[tuple[str | None, str], Object]
-_LAYERS: Final = (
+_ROUTE_KINDS: Final = (
     *(VIRTUAL_SERVICE.name, DESTINATION_RULE.name, HTTP_ROUTE.name, GRPC_ROUTE.name, SERVICE_PROFILE.name),
     *ingress_weights.KINDS,
 )
 LABEL_MAX: Final = 63
-"""The value of a label has so many letters at most."""
+"""Maximum length of a label value."""
 
 
 def in_series(rollout: Rollout, documents: Collection[Object]) -> list[Problem]:
-    """What keeps the routes among these documents from being layers of the rollout: that they lead to a Service which
-    another layer switches, for one. Paths begin with the object's kind and name."""
-    found = list[Problem]()
-    objects = {(one.get("kind"), one["metadata"]["name"]): one for one in documents if one.get("metadata")}
+    """Return the problems that keep the routes in `documents` from serving as the rollout's routers.
+
+    An example is a route to a Service that another router switches. Each path starts with the object's kind and name.
+    """
+    problems = list[Problem]()
+    objects = {(doc.get("kind"), doc["metadata"]["name"]): doc for doc in documents if doc.get("metadata")}
     for spec in rollout.policy.routers:
-        if look := _ROUTES.get(spec.kind):
-            found += look(RouterContext(spec.name, rollout, spec.options), objects)
-    return found
+        if check_route := _ROUTE_CHECKS.get(spec.kind):
+            problems += check_route(RouterContext(spec.name, rollout, spec.options), objects)
+    return problems
 
 
-def _virtual_service(layer: RouterContext, objects: _Named) -> list[Problem]:
-    options = istio.read(layer)
+def _check_virtual_service(router: RouterContext, objects: _Named) -> list[Problem]:
+    options = istio.read(router)
     rule = objects.get((DESTINATION_RULE.name, options.destination_rule))
-    root = istio.root_of(rule, layer.rollout.namespace) if rule else None
-    there = objects.get(place := (VIRTUAL_SERVICE.name, options.virtual_service))
-    wrong = istio.problems(there, layer.rollout, options, root) if there else []
-    return [evolve(one, path=(*place, *one.path)) for one in wrong]
+    root = istio.root_of(rule, router.rollout.namespace) if rule else None
+    service = objects.get(key := (VIRTUAL_SERVICE.name, options.virtual_service))
+    problems = istio.problems(service, router.rollout, options, root) if service else []
+    return [evolve(problem, path=(*key, *problem.path)) for problem in problems]
 
 
-def _gateway_route(layer: RouterContext, objects: _Named) -> list[Problem]:
-    options = gateway_api.read(layer)
-    profiles = [one for (kind, _), one in objects.items() if kind == SERVICE_PROFILE.name]
-    there = objects.get(place := (options.kind.name, options.route))
-    wrong = gateway_api.problems(there, layer.rollout, options, profiles) if there else []
-    return [evolve(one, path=(*place, *one.path)) for one in wrong]
+def _check_gateway_route(router: RouterContext, objects: _Named) -> list[Problem]:
+    options = gateway_api.read(router)
+    profiles = [obj for (kind, _), obj in objects.items() if kind == SERVICE_PROFILE.name]
+    route = objects.get(key := (options.kind.name, options.route))
+    problems = gateway_api.problems(route, router.rollout, options, profiles) if route else []
+    return [evolve(problem, path=(*key, *problem.path)) for problem in problems]
 
 
-def _service_fields(layer: RouterContext, objects: _Named) -> list[Problem]:
-    places = {one.where for one in ingress_weights.read(layer).fields.values()}
+def _check_service_fields(router: RouterContext, objects: _Named) -> list[Problem]:
+    keys = {field.where for field in ingress_weights.read(router).fields.values()}
     return [
-        evolve(wrong, path=(*place, *wrong.path))
-        for place in sorted(places & objects.keys())
-        for wrong in ingress_weights.problems(objects[place], layer)
+        evolve(problem, path=(*key, *problem.path))
+        for key in sorted(keys & objects.keys())
+        for problem in ingress_weights.problems(objects[key], router)
     ]
 
 
-_ROUTES: Final[Mapping[str, Callable[[RouterContext, _Named], list[Problem]]]] = {
-    "istio": _virtual_service,
-    "gatewayApi": _gateway_route,
-    "ingressWeights": _service_fields,
+_ROUTE_CHECKS: Final[Mapping[str, Callable[[RouterContext, _Named], list[Problem]]]] = {
+    "istio": _check_virtual_service,
+    "gatewayApi": _check_gateway_route,
+    "ingressWeights": _check_service_fields,
 }
-"""Looks at the object that a layer of this kind switches."""
+"""For each router kind, the function that checks the object that the router switches."""
 
 
 def check(rollout: Rollout) -> tuple[list[Problem], list[Problem]]:
-    """All that forbids running the rollout in a cluster, and all that is well known to lose requests there."""
+    """Return the errors that prevent running the rollout in a cluster, and warnings about known risks there."""
     problems = problems_of(rollout)
     if len(rollout.name) > LABEL_MAX:
-        message = f"a name of {len(rollout.name)} letters: {LABEL_MAX} are the most for a rollout in a cluster"
-        remedy = "write a shorter one: what belongs to the rollout has it as a label"
+        message = f"the name has {len(rollout.name)} characters, and the limit on Kubernetes is {LABEL_MAX}"
+        remedy = "use a shorter name: it becomes a label value on the rollout's objects"
         problems.append(Problem(("metadata", "name"), message, remedy))
     for index, hook in enumerate(rollout.policy.hooks):
         if hook.kind == "command":
-            message = f"hook {hook.name} runs a program of whatever machine drives the rollout"
-            remedy = "write job: {spec: ...}, which runs in the cluster, or webhook"
+            message = f"hook {hook.name} is a command, which would run on whichever machine runs the rollout"
+            remedy = "use job: {spec: ...}, which runs in the cluster, or webhook"
             problems.append(Problem(("spec", "policy", "hooks", index), message, remedy))
-    problems += _without_image(rollout.template.get("spec") or {})
-    warnings = [one.problem for one in warnings_of(Surroundings(rollout))]
+    problems += _missing_images(rollout.template.get("spec") or {})
+    warnings = [finding.problem for finding in warnings_of(Surroundings(rollout))]
     if rollout.restart_at is not None:
-        message = "only the controller restarts pods: a command ignores it"
+        message = "only the controller restarts pods: the CLI ignores this field"
         warnings.append(Problem(("spec", "restartAt"), message, rule="ignored"))
     return problems, warnings
 
 
 def check_around(rollout: Rollout, objects: Sequence[JSON]) -> tuple[list[Finding], list[Finding]]:
-    """What the objects around a rollout do to it: all that forbids running it, and all that is warned of."""
+    """Check the rollout against the other objects in its manifests. Return the errors and the warnings."""
     around = Surroundings(rollout, objects, complete=True)
-    layers = [one.value for one in around.beside(*_LAYERS)]
-    named = {(one["kind"], name_of(Part(one))): one for one in layers}
-    found = list[Problem]()
-    with suppress(LookupError, TypeError, AttributeError):  # of no known shape: the layer tells of it when it looks
-        found = in_series(rollout, layers)
-    wrong = [Finding(evolve(one, path=one.path[2:]), named[str(one.path[0]), str(one.path[1])]) for one in found]
-    return wrong, list(warnings_of(around))
+    routes = [part.value for part in around.beside(*_ROUTE_KINDS)]
+    named = {(route["kind"], name_of(Part(route))): route for route in routes}
+    problems = list[Problem]()
+    with suppress(LookupError, TypeError, AttributeError):  # the router reports a malformed object when it observes it
+        problems = in_series(rollout, routes)
+    errors = [
+        Finding(evolve(problem, path=problem.path[2:]), named[str(problem.path[0]), str(problem.path[1])])
+        for problem in problems
+    ]
+    return errors, list(warnings_of(around))
 
 
-def _without_image(spec: Mapping[str, Any]) -> list[Problem]:
-    """The containers that only one machine could run, where a command is enough."""
-    found = [(key, at, one) for key in ("containers", "initContainers") for at, one in enumerate(spec.get(key) or ())]
-    message = "missing: a cluster runs images"
+def _missing_images(spec: Mapping[str, Any]) -> list[Problem]:
+    """Return a problem for each container without an image. Only the local backend can run such a container."""
+    message = "missing: Kubernetes needs an image"
     remedy = "write image: NAME:TAG"
-    place = ("spec", "template", "spec")
-    return [Problem((*place, key, at, "image"), message, remedy) for key, at, one in found if not one.get("image")]
+    return [
+        Problem(("spec", "template", "spec", key, index, "image"), message, remedy)
+        for key in ("containers", "initContainers")
+        for index, container in enumerate(spec.get(key) or ())
+        if not container.get("image")
+    ]
 
 
 def object_warnings(rollout: Rollout, declared: JSON, objects: Sequence[Object]) -> list[Finding]:
-    """What is warned of in these objects, unless they or `declared`, the Rollout object, allow it."""
-    found = warnings_of(Surroundings(rollout, objects))
-    return [one for one in found if one.owner and one.problem.rule not in allowed_rules(declared, one.owner)]
+    """Return the warnings about these objects, except those that the object or `declared` (the Rollout) allows."""
+    return [
+        finding
+        for finding in warnings_of(Surroundings(rollout, objects))
+        if finding.owner and finding.problem.rule not in allowed_rules(declared, finding.owner)
+    ]

@@ -1,4 +1,4 @@
-"""The RBAC manifest of an account: what it needs to release some rollouts, and no more."""
+"""Generates the minimal RBAC manifest for an account that releases given rollouts."""
 
 from __future__ import annotations
 
@@ -33,55 +33,57 @@ from bluegreen.core.placeholders import secret_refs
 from bluegreen.core.spec import Analysis, Rollout
 
 Rights: TypeAlias = Mapping[Kind, str]
-"""For each kind the verbs that are used, a colon, and what for."""
+"""For each kind, a string with the required verbs, a colon, and their purpose."""
 POD_LOG: Final = Kind("v1", "Pod", "pods/log")
 POD_TEMPLATE: Final = Kind("v1", "PodTemplate", "podtemplates")
 
 RIGHTS: Final[Mapping[str, Rights]] = {
     "": {
-        REPLICA_SET: "get list watch create patch delete: one for each revision",
-        POD: "list patch: why a revision is not ready; its label, activeMetadata and previewMetadata",
-        SERVICE: "get list watch patch: which revision has the live traffic, and which the preview",
-        ENDPOINT_SLICE: "list watch: whether a Service leads to the revision that it selects",
+        REPLICA_SET: "get list watch create patch delete: run each revision",
+        POD: "list patch: explain why a revision is not ready; set its label, activeMetadata and previewMetadata",
+        SERVICE: "get list watch patch: switch the active and preview Services",
+        ENDPOINT_SLICE: "list watch: verify that a Service routes to the revision that it selects",
     },
     "alone": {
-        CONFIG_MAP: "get list watch create patch delete: the record, and which Jobs were begun",
-        LEASE: "get create patch: one driver at a time",
-        ROLLOUT: "get patch: a Rollout that the controller has driven",
-        SERVICE: "create: one that is missing",
+        CONFIG_MAP: "get list watch create patch delete: store the record, and which Jobs were started",
+        LEASE: "get create patch: let only one process run a rollout",
+        ROLLOUT: "get patch: hand a release to the controller, if it manages the Rollout",
+        SERVICE: "create: create a missing Service",
     },
     "istio": {
-        VIRTUAL_SERVICE: "list watch patch: routes to a revision",
-        DESTINATION_RULE: "list watch patch: a subset for each revision",
-        SERVICE: "create delete: with rootService, one for each revision",
+        VIRTUAL_SERVICE: "list watch patch: route to a revision",
+        DESTINATION_RULE: "list watch patch: keep a subset for each revision",
+        SERVICE: "create delete: with rootService, keep a Service for each revision",
     },
     "gatewayApi": {
-        **dict.fromkeys((HTTP_ROUTE, GRPC_ROUTE), "list watch patch: routes to a revision"),
-        **dict.fromkeys((GATEWAY, GATEWAY_CLASS), "get: who follows a route"),
-        SERVICE_PROFILE: "list watch: whether Linkerd heeds a route",
-        SERVICE: "create delete: one for each revision",
+        **dict.fromkeys((HTTP_ROUTE, GRPC_ROUTE), "list watch patch: route to a revision"),
+        **dict.fromkeys((GATEWAY, GATEWAY_CLASS), "get: identify the implementation that serves a route"),
+        SERVICE_PROFILE: "list watch: check that Linkerd honours a route",
+        SERVICE: "create delete: keep a Service for each revision",
     },
     "ingressWeights": {
-        **{kind: "list watch patch: routes to a revision" for kind, _ in KINDS.values()},
-        SERVICE: "create delete: one for each revision",
+        **{kind: "list watch patch: route to a revision" for kind, _ in KINDS.values()},
+        SERVICE: "create delete: keep a Service for each revision",
     },
     "job": {
-        JOB: "get list watch create patch delete: a Job for each hook and measurement",
-        POD_LOG: "get: what they have printed",
+        JOB: "get list watch create patch delete: run a Job for each hook and measurement",
+        POD_LOG: "get: read the output of Jobs",
     },
-    "Deployment": {DEPLOYMENT: "get list watch patch: the template that workloadRef names; scaling it down"},
-    "PodTemplate": {POD_TEMPLATE: "get list watch: the template that workloadRef names"},
+    "Deployment": {DEPLOYMENT: "get list watch patch: read the workloadRef template, and scale the Deployment down"},
+    "PodTemplate": {POD_TEMPLATE: "get list watch: read the workloadRef template"},
 }
-"""The verbs that are used on each kind: always (`""`), without a controller (`alone`), by a router, by a hook or
-metric, and by what `workloadRef` names."""
+"""The required permissions for each feature.
+
+The keys are `""` (always), `alone` (without a controller), a router kind, `job`, and the kinds of `workloadRef`.
+"""
 
 
 def manifest(rollouts: Collection[Rollout], namespace: str, account: str = "bluegreen") -> str:
-    """A ServiceAccount, and the Role and RoleBinding that let it release these rollouts in this namespace, in YAML."""
-    features = dict.fromkeys(one for rollout in rollouts for one in ("", "alone", *_features(rollout)))
-    unused = {kind for kind, _ in KINDS.values()} - {kind for one in rollouts for kind in _switched(one)}
+    """Return YAML for a ServiceAccount, Role and RoleBinding that can release these rollouts in this namespace."""
+    features = dict.fromkeys(feature for rollout in rollouts for feature in ("", "alone", *_features(rollout)))
+    unused = {kind for kind, _ in KINDS.values()} - {kind for rollout in rollouts for kind in _switched(rollout)}
     rights = (RIGHTS.get(feature, {}) for feature in features)
-    rules = rules_of(*({kind: one for kind, one in some.items() if kind not in unused} for some in rights))
+    rules = rules_of(*({kind: right for kind, right in table.items() if kind not in unused} for table in rights))
     if names := sorted({name for rollout in rollouts for name in _secrets(rollout)}):
         rules.append({**_rule(SECRET, ["get"]), "resourceNames": names})
     group = "rbac.authorization.k8s.io"
@@ -102,18 +104,19 @@ def manifest(rollouts: Collection[Rollout], namespace: str, account: str = "blue
 
 
 def rules_of(*rights: Rights) -> list[dict[str, Any]]:
-    """The rules of a Role that has all of these rights, one for each kind."""
-    together: dict[Kind, dict[str, None]] = {}
-    for some in rights:
-        for kind, right in some.items():
-            together.setdefault(kind, {}).update(dict.fromkeys(right.partition(":")[0].split()))
-    return [_rule(kind, verbs) for kind, verbs in together.items()]
+    """Merge permission tables into the rules of a Role, with one rule for each kind."""
+    verbs_by_kind: dict[Kind, dict[str, None]] = {}
+    for table in rights:
+        for kind, right in table.items():
+            verbs_by_kind.setdefault(kind, {}).update(dict.fromkeys(right.partition(":")[0].split()))
+    return [_rule(kind, verbs) for kind, verbs in verbs_by_kind.items()]
 
 
 def to_yaml(documents: Iterable[Object | Sequence[Object]]) -> str:
-    """The objects in YAML, one after the other, as kubectl applies them."""
+    """Return the objects as a multi-document YAML string, for `kubectl apply`."""
     return "---\n".join(
-        yaml.dump(one, Dumper=_WithoutAliases, sort_keys=False, default_flow_style=None, width=120) for one in documents
+        yaml.dump(document, Dumper=_WithoutAliases, sort_keys=False, default_flow_style=None, width=120)
+        for document in documents
     )
 
 
@@ -122,7 +125,7 @@ def _rule(kind: Kind, verbs: Collection[str]) -> dict[str, Any]:
 
 
 def _features(rollout: Rollout) -> Iterator[str]:
-    """What of `RIGHTS` a rollout needs beside what all need."""
+    """Yield the keys of `RIGHTS` for the optional features that a rollout uses."""
     yield from (router.kind for router in rollout.policy.routers)
     yield from (hook.kind for hook in rollout.policy.hooks)
     for analysis in _analyses(rollout):
@@ -132,15 +135,15 @@ def _features(rollout: Rollout) -> Iterator[str]:
 
 
 def _switched(rollout: Rollout) -> Iterator[Kind]:
-    """The kinds of objects in which the layers of a rollout write the name of a Service."""
+    """Yield the kinds of the objects that the rollout's `ingressWeights` routers edit."""
     for router in rollout.policy.routers:
         if router.kind == "ingressWeights":
-            names = (str(one.get("kind")) for one in (router.options, router.options.get("preview") or {}))
+            names = (str(options.get("kind")) for options in (router.options, router.options.get("preview") or {}))
             yield from (KINDS[name][0] for name in names if name in KINDS)
 
 
 def _secrets(rollout: Rollout) -> Iterator[str]:
-    """The names of the Secrets that the engine reads itself. Those that pods use are not among them."""
+    """Yield the names of the Secrets that the engine itself reads. Secrets that only pods use are not included."""
     for hook in rollout.policy.hooks:
         yield from (ref.name for ref in hook.secrets.values())
     for analysis in _analyses(rollout):
@@ -155,7 +158,7 @@ def _analyses(rollout: Rollout) -> Iterator[Analysis]:
 
 
 class _WithoutAliases(yaml.SafeDumper):
-    """Writes no YAML aliases: what is the same in two places is written twice."""
+    """A YAML dumper that repeats shared values instead of writing aliases."""
 
     def ignore_aliases(self, data: object) -> bool:
         return True

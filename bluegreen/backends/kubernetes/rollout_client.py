@@ -1,4 +1,4 @@
-"""A client for a Rollout object that a controller owns: it is applied and watched, and never driven from here."""
+"""Applies and watches a Rollout object that a controller manages, without running the release in this process."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ HEALTHY: Final = "Healthy"
 
 @frozen
 class RolloutStatus:
-    """The status that the controller wrote. `seen`: it is about the current spec, not about the one before."""
+    """The status that the controller wrote. `seen` is True if it describes the current generation of the spec."""
 
     phase: str
     message: str
@@ -24,14 +24,14 @@ class RolloutStatus:
 
 
 class RolloutClient:
-    """The Rollout object of this name."""
+    """A client for the Rollout object that has the same name and namespace as `rollout`."""
 
     def __init__(self, api: Api, rollout: Rollout) -> None:
         self._api = api
         self._rollout = rollout
 
     async def exists(self) -> bool:
-        """Whether there is one. Without its CRD there is none."""
+        """Return True if the object exists. Return False if it, or the Rollout CRD, does not."""
         try:
             await self._api.get(ROLLOUT, self._rollout.namespace, self._rollout.name)
         except NotFound:
@@ -39,13 +39,13 @@ class RolloutClient:
         return True
 
     async def declare(self, document: Object) -> None:
-        """Applies the manifest, server-side: fields that others own and it does not name stay as they are."""
+        """Apply the manifest server-side. Fields that it omits and other managers own are kept."""
         metadata = {**document["metadata"], "namespace": self._rollout.namespace}
         await self._api.apply(ROLLOUT, self._rollout.namespace, self._rollout.name, {**document, "metadata": metadata})
 
     async def status(self) -> RolloutStatus:
-        """Its current status."""
-        found = await self._api.get(ROLLOUT, self._rollout.namespace, self._rollout.name)
-        said = found.get("status") or {}
-        seen = str(said.get("observedGeneration", "")) == str(found["metadata"]["generation"])
-        return RolloutStatus(str(said.get("phase", "")), str(said.get("message", "")), seen)
+        """Read the Rollout's current status."""
+        obj = await self._api.get(ROLLOUT, self._rollout.namespace, self._rollout.name)
+        status = obj.get("status") or {}
+        seen = str(status.get("observedGeneration", "")) == str(obj["metadata"]["generation"])
+        return RolloutStatus(str(status.get("phase", "")), str(status.get("message", "")), seen)

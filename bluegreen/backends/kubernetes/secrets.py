@@ -1,4 +1,4 @@
-"""Secrets of the cluster. Each is read when it is needed, and not kept."""
+"""Reads Kubernetes Secrets on demand. Values are never cached."""
 
 from __future__ import annotations
 
@@ -16,32 +16,33 @@ _NAME: Final = re.compile(r"[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?")
 
 
 class KubernetesSecrets:
-    """Reads the Secrets of one namespace. Keeps the `Secrets` port."""
+    """Implements the `Secrets` port for the Secrets of one namespace."""
 
     def __init__(self, api: Api, namespace: str) -> None:
         self._api = api
         self._namespace = namespace
 
     async def read(self, name: str, key: str) -> str:
-        """The text under this key, without the line end that closes it, as `DirectorySecrets` has it.
+        """Return the value of a Secret's key without its trailing newline, as `DirectorySecrets` does.
 
-        Raises `PermanentBackendError` when there is no such Secret or key, or it is no text, and `Forbidden`, which
-        names the permission, when it may not be read.
+        Raises `PermanentBackendError` if the Secret or key does not exist, or the value is not UTF-8. Raises
+        `Forbidden`, which names the missing permission, if the account may not read it.
         """
         where = f"{self._namespace}/{name}"
-        if not _NAME.fullmatch(name):  # it becomes part of an address
+        if not _NAME.fullmatch(name):  # the name becomes part of a URL
             raise PermanentBackendError(
-                f"{name!r} is no name of a Secret", remedy="write lower-case letters, digits, - and ."
+                f"{name!r} is not a valid Secret name", remedy="use only lower-case letters, digits, - and ."
             )
         try:
-            found = (await self._api.get(SECRET, self._namespace, name)).get("data") or {}
+            data = (await self._api.get(SECRET, self._namespace, name)).get("data") or {}
         except NotFound:
-            raise PermanentBackendError(f"there is no Secret {where}", remedy="create it, or mend the name") from None
-        if key not in found:
-            near = get_close_matches(key, found, n=1)
-            remedy = f"did you mean {near[0]}?" if near else f"there are: {', '.join(sorted(found)) or 'none'}"
+            raise PermanentBackendError(f"there is no Secret {where}", remedy="create it, or fix the name") from None
+        if key not in data:
+            near = get_close_matches(key, data, n=1)
+            remedy = f"did you mean {near[0]}?" if near else f"available: {', '.join(sorted(data)) or 'none'}"
             raise PermanentBackendError(f"the Secret {where} has no key {key}", remedy=remedy)
         try:
-            return base64.b64decode(found[key]).decode().removesuffix("\n").removesuffix("\r")
-        except ValueError:  # which would show what it could not decode
-            raise PermanentBackendError(f"{key} of the Secret {where} is no text", remedy="write UTF-8") from None
+            return base64.b64decode(data[key]).decode().removesuffix("\n").removesuffix("\r")
+        except ValueError:  # its message would contain the value
+            message = f"the key {key} of the Secret {where} is not text"
+            raise PermanentBackendError(message, remedy="store it as UTF-8") from None

@@ -20,7 +20,7 @@ from bluegreen.core.snapshot import Slot
 from bluegreen.engine.events import Event, Failed
 from bluegreen.errors import BackendError, Conflict, WaitTimedOut
 from tests.backends.kubernetes import shop
-from tests.backends.kubernetes.fault_proxy import Trouble, Faults, faulty
+from tests.backends.kubernetes.fault_proxy import Faults, Trouble, faulty
 from tests.backends.kubernetes.witness import SOON_S, expose, version, witness
 from tests.cluster.cluster import Cluster
 from tests.support.drill import no_time_limits

@@ -10,7 +10,7 @@ from bluegreen.backends.kubernetes.client.api import Api, connect
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Unauthorized
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP
 from bluegreen.errors import BackendError, Conflict
-from tests.backends.kubernetes.fault_proxy import Trouble, Faults, faulty
+from tests.backends.kubernetes.fault_proxy import Faults, Trouble, faulty
 from tests.cluster.cluster import Cluster
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]

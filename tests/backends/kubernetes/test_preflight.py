@@ -20,8 +20,8 @@ def test_a_virtual_service_before_a_service_that_moves_too_is_told_with_what_to_
     rollout = evolve(shop.rollout("default"), policy=policy)
     (problem,) = kubernetes.in_series(rollout, [routed_to("shop")])
     assert problem.path == ("VirtualService", "edge", "spec", "http", 0)
-    assert "whose selector the layer `service` switches already" in problem.message
-    assert "needs no layer of its own" in problem.remedy
+    assert "whose selector the `service` router already switches" in problem.message
+    assert "does not need" in problem.remedy
     assert "host: shop-all" in problem.remedy
     assert kubernetes.in_series(rollout, [routed_to("shop-all")]) == []
 
@@ -32,9 +32,11 @@ def test_all_that_cannot_run_in_a_cluster_is_told_at_once() -> None:
     rollout = evolve(shop.rollout("default"), policy=RolloutPolicy(routers, hooks=(hook,)))
     problems, warnings = kubernetes.check(rollout)
     said = [str(one) for one in problems]
-    assert said[0].startswith("spec.policy.routers.1.haproxi: no router is called haproxi")
+    assert said[0].startswith("spec.policy.routers.1.haproxi: unknown router haproxi")
     assert "they have no port" in said[1]
-    assert said[2].startswith("spec.policy.hooks.0: hook migrate runs a program of whatever machine drives")
+    assert said[2].startswith(
+        "spec.policy.hooks.0: hook migrate is a command, which would run on whichever machine runs"
+    )
     assert len(said) == 3
     assert "no preStop" in warnings[0].message
 
@@ -52,5 +54,5 @@ def test_a_container_without_an_image_is_for_one_machine_only() -> None:
     bare = {"spec": {"containers": [{"name": "shop", "command": ["./shop"]}]}}
     problems, _ = kubernetes.check(evolve(shop.rollout("default"), template=bare))
     assert [(one.path[-3:], one.message) for one in problems] == [
-        (("containers", 0, "image"), "missing: a cluster runs images")
+        (("containers", 0, "image"), "missing: Kubernetes needs an image")
     ]

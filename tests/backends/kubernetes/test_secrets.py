@@ -28,10 +28,10 @@ async def test_a_secret_is_read_anew_each_time(api: Api, namespace: str) -> None
     [
         ("dbs", "password", r"there is no Secret .*/dbs \(create it"),
         ("db", "pasword", r"has no key pasword \(did you mean password\?"),
-        ("db", "token", r"has no key token \(there are: icon, password"),
-        ("db", "icon", "icon of the Secret .*/db is no text"),
-        ("../configmaps/db", "password", "is no name of a Secret"),
-        ("", "password", "is no name of a Secret"),
+        ("db", "token", r"has no key token \(available: icon, password"),
+        ("db", "icon", "icon of the Secret .*/db is not text"),
+        ("../configmaps/db", "password", "is not a valid Secret name"),
+        ("", "password", "is not a valid Secret name"),
     ],
 )
 async def test_what_is_not_there_is_told_without_a_value(

@@ -1,4 +1,4 @@
-"""Kubernetes Jobs of a release: as a hook (`Jobs`), and as a measurement (`JobMetric`).
+"""Runs Kubernetes Jobs during a release, as hooks (`Jobs`) and as measurements (`JobMetric`).
 
     job:
       metadata: {annotations: {team: shop}}
@@ -9,10 +9,10 @@
             containers:
             - {name: migrate, image: "shop:v2", command: [./migrate, --forward]}
 
-Both are written as in Argo's provider `job`. A hook's Job is created once under its key, and never again, even when it
-is long gone; each measurement is a new Job.
+Both use the format of Argo's `job` provider. A hook's Job is created only once for its key, even if it has since been
+deleted. Each measurement creates a new Job.
 
-To read: `manifest` (what is valid, and what is added), `completion` (how a Job ends), `hooks`, `metric`.
+`manifest` validates a Job and adds defaults, `completion` waits for its result, and `hooks` and `metric` build on them.
 """
 
 from __future__ import annotations

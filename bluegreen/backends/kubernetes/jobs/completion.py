@@ -1,4 +1,4 @@
-"""How a Job ends, what keeps it from running, and how it is stopped."""
+"""Waits for a Job's result, explains why its pod cannot start, and stops it."""
 
 from __future__ import annotations
 
@@ -16,26 +16,30 @@ from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import JOB, POD, Object, annotations_of
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError
 
-LOOK_S: Final = 2.0
-"""A Job is looked at whenever it changes, and so often otherwise: its pods may be stuck."""
+POLL_S: Final = 2.0
+"""A Job is checked whenever it changes, and otherwise at this interval in seconds, because its pods may be stuck."""
 STOPPED: Final = "bluegreen.dev/stopped"
-"""An annotation that says why a Job was stopped."""
+"""The annotation that records why a Job was stopped."""
 JOB_NAME: Final = "job-name"
-"""The label of a Job's pods. Since Kubernetes 1.27 they have `batch.kubernetes.io/job-name` as well."""
+"""The label on a Job's pods. Since Kubernetes 1.27 they also have `batch.kubernetes.io/job-name`."""
 LOG_LINES = 20
 LOG_CHARACTERS = 2000
-"""So much of the end of its log is reported."""
+"""The maximum number of lines and characters reported from the end of a Job's log."""
 IMAGE_S = 60.0
+"""Seconds to wait for an image pull or container creation to recover before the Job is stopped."""
 ROOM_S = 300.0
-"""So long a registry may be out of order, and a cluster may take to grow, before a Job that waits for it is stopped."""
+"""Seconds to wait for a Job's pod to be created and scheduled, which may need a cluster scale-up."""
 _IMAGE: Final = frozenset({"ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName"})
 _CONTAINER: Final = frozenset({"CreateContainerConfigError", "CreateContainerError", "RunContainerError"})
 
 
 @frozen
 class JobResult:
-    """How a Job ended. `error` is empty when it went well, `log` has the last lines of its newest pod. `prevented`:
-    something kept it from running, and it was given up."""
+    """The result of a Job.
+
+    `error` is empty on success, and `log` is the end of the newest pod's log. `prevented` is True if the Job could
+    not run and was stopped.
+    """
 
     started_at: datetime
     finished_at: datetime
@@ -45,35 +49,35 @@ class JobResult:
 
 
 class JobWatcher:
-    """Waits for the Jobs of one namespace, each by its name."""
+    """Waits for Jobs in one namespace, by name."""
 
     def __init__(self, api: Api, caches: Informers, namespace: str) -> None:
         self._api = api
         self._caches = caches
         self._namespace = namespace
         self._stuck: dict[str, tuple[float, str]] = {}
-        """Since when a Job cannot run, and why."""
+        """For each Job whose pod cannot start: since when, and why."""
 
     async def result(self, name: str) -> JobResult | None:
-        """How a Job ended; None when it has not within two seconds. Raises `NotFound` when there is no such Job.
+        """Return a Job's result, or None if it does not finish within two seconds or the API server is unreachable.
 
-        One that cannot run for too long is stopped. A cluster that does not answer says nothing of how a Job ended.
+        A Job whose pod is stuck for too long is stopped. Raises `NotFound` if the Job does not exist.
         """
         try:
-            return await self._look(name)
+            return await self._poll(name)
         except (PermanentBackendError, NotFound):
             raise
         except BackendError:
-            await asyncio.sleep(LOOK_S)
+            await asyncio.sleep(POLL_S)
             return None
 
     async def stop(self, name: str, why: str) -> None:
-        """Stops a Job unless it has ended: its pods are deleted, and it stays, so that nobody begins it anew.
+        """Stop an unfinished Job. Its pods are deleted, but the Job is kept so that it is not started again.
 
-        Raises `NotFound` when there is no such Job.
+        Raises `NotFound` if the Job does not exist.
         """
         while not _end_condition(job := await self._api.get(JOB, self._namespace, name)):
-            if _stop_reason(job):  # its pods go, which is no other reason
+            if _stop_reason(job):  # already stopped: keep the original reason
                 return
             metadata = {"resourceVersion": job["metadata"]["resourceVersion"], "annotations": {STOPPED: why}}
             change = {"metadata": metadata, "spec": {"activeDeadlineSeconds": 0}}
@@ -81,7 +85,7 @@ class JobWatcher:
                 await self._api.patch(JOB, self._namespace, name, change)
                 return
 
-    async def _look(self, name: str) -> JobResult | None:
+    async def _poll(self, name: str) -> JobResult | None:
         job = await self._api.get(JOB, self._namespace, name)
         if not _end_condition(job):
             await self._wait_for_change(job)
@@ -96,51 +100,51 @@ class JobWatcher:
         name = job["metadata"]["name"]
         version = job["metadata"]["resourceVersion"]
         with suppress(TimeoutError):
-            async with asyncio.timeout(LOOK_S):
+            async with asyncio.timeout(POLL_S):
                 try:
                     await self._caches.newer(JOB, self._namespace, version, name=name)
-                except BackendError:  # it may not be watched
-                    await asyncio.sleep(LOOK_S)
+                except BackendError:  # Jobs cannot be watched, so poll
+                    await asyncio.sleep(POLL_S)
 
     async def _stuck_too_long(self, job: Object) -> str:
-        """Why a Job is waited for no longer; empty while it runs, or may yet."""
+        """Return why the Job should be stopped, or an empty string while it runs or may still start."""
         name = job["metadata"]["name"]
         now = asyncio.get_running_loop().time()
         why = ""
-        patience_s = 0.0
+        grace_s = 0.0
         if not job["spec"].get("suspend") and not job.get("status", {}).get("ready"):
-            why, patience_s = _start_problem(await self._newest_pod(name))
+            why, grace_s = _start_problem(await self._newest_pod(name))
         if not why:
             self._stuck.pop(name, None)
             return ""
         since, _ = self._stuck.get(name, (now, why))
         self._stuck[name] = since, why
-        return why if now - since >= patience_s else ""
+        return why if now - since >= grace_s else ""
 
     async def _result(self, job: Object) -> JobResult:
         name = job["metadata"]["name"]
         end = _end_condition(job)
         times = job["status"].get("startTime") or job["metadata"]["creationTimestamp"], end["lastTransitionTime"]
-        started_at, finished_at = (datetime.fromisoformat(one) for one in times)
+        started_at, finished_at = (datetime.fromisoformat(timestamp) for timestamp in times)
         pod = await self._newest_pod(name)
         container, why = _failed_container(pod) if pod else ("", "")
         log = await self._log(pod, container) if pod else ""
-        _, problem = self._stuck.get(name, (0, ""))  # for good: what is said once is said again
+        _, problem = self._stuck.get(name, (0, ""))  # not removed: a repeated call must return the same result
         if end["type"] == "Complete":
             return JobResult(started_at, finished_at, log=log)
         stopped = _stop_reason(job)  # Kubernetes 1.22 counts its deleted pods as failed, and gives that as the reason
         if not stopped and end.get("reason") != "DeadlineExceeded":
             return JobResult(started_at, finished_at, why or f"{end.get('reason')}: {end.get('message')}", log=log)
-        limit = f"it did not end within {job['spec'].get('activeDeadlineSeconds')} s (activeDeadlineSeconds)"
+        limit = f"it did not finish within {job['spec'].get('activeDeadlineSeconds')} s (activeDeadlineSeconds)"
         why = stopped or ": ".join(filter(None, (limit, problem)))
         return JobResult(started_at, finished_at, why, bool(stopped or problem), log)
 
     async def _newest_pod(self, job: str) -> Object | None:
-        found, _ = await self._api.list(POD, self._namespace, labels=f"{JOB_NAME}={job}")
-        return max(found, key=lambda one: str(one["metadata"]["creationTimestamp"]), default=None)
+        pods, _ = await self._api.list(POD, self._namespace, labels=f"{JOB_NAME}={job}")
+        return max(pods, key=lambda pod: str(pod["metadata"]["creationTimestamp"]), default=None)
 
     async def _log(self, pod: Object, container: str) -> str:
-        """The last lines that a container wrote (the first one unless it is named); empty when they are gone."""
+        """Return the end of a container's log (by default the first container's), or "" if it cannot be read."""
         with suppress(BackendError):
             container = container or pod["spec"]["containers"][0]["name"]
             return await self._api.log(self._namespace, pod["metadata"]["name"], container=container, lines=LOG_LINES)
@@ -148,9 +152,11 @@ class JobWatcher:
 
 
 def log_tail(text: str) -> str:
-    """The end of a log, fit for a terminal. What was cut begins with "… " and a whole word: masking finds what is
-    left of a secret there."""
-    plain = "".join(one if one.isprintable() or one in "\n\t" else "\ufffd" for one in text.replace("\r\n", "\n"))
+    """Return the end of a log, with unprintable characters replaced.
+
+    A truncated log starts with "… " and a whole word, so that secret masking can find the remainder of a secret.
+    """
+    plain = "".join(char if char.isprintable() or char in "\n\t" else "\ufffd" for char in text.replace("\r\n", "\n"))
     last = "\n".join(plain.strip().splitlines()[-LOG_LINES:])
     if len(last) <= LOG_CHARACTERS:
         return last
@@ -159,41 +165,45 @@ def log_tail(text: str) -> str:
 
 
 def _stop_reason(job: Object) -> str:
-    """Why we have stopped it; empty when we have not."""
+    """Return why bluegreen stopped the Job, or an empty string if it did not."""
     return str(annotations_of(job).get(STOPPED, ""))
 
 
 def _end_condition(job: Object) -> Object:
-    """The condition that says how a Job ended; empty while it has not."""
-    found = (job.get("status") or {}).get("conditions") or ()
-    return next((one for one in found if one["type"] in ("Complete", "Failed") and one["status"] == "True"), {})
+    """Return the Job's Complete or Failed condition, or an empty mapping if it has not finished."""
+    for condition in (job.get("status") or {}).get("conditions") or ():
+        if condition["type"] in ("Complete", "Failed") and condition["status"] == "True":
+            return dict(condition)
+    return {}
 
 
 def _start_problem(pod: Object | None) -> tuple[str, float]:
-    """What keeps a pod from running, in words, and for how many seconds that may yet pass; empty when nothing does."""
+    """Return why a pod cannot start (empty if nothing blocks it), and how many seconds to wait for that to clear."""
     if pod is None:
-        return "no pod was made for it: kubectl describe the Job says why", ROOM_S
-    for one in _container_statuses(pod):
-        waiting = one.get("state", {}).get("waiting") or {}
+        return "no pod was created for it: run kubectl describe on the Job for the cause", ROOM_S
+    for container in _container_statuses(pod):
+        waiting = container.get("state", {}).get("waiting") or {}
         reason = waiting.get("reason", "")
         message = waiting.get("message") or waiting.get("reason")
         if reason in _IMAGE:
-            return f"the image {one['image']} cannot be pulled: {message}", IMAGE_S
+            return f"the image {container['image']} cannot be pulled: {message}", IMAGE_S
         if reason in _CONTAINER:
-            return f"the container {one['name']} cannot be made: {message}", IMAGE_S
-    for one in pod.get("status", {}).get("conditions") or ():
-        if one["type"] == "PodScheduled" and one["status"] == "False":
-            return f"no node takes its pod: {one.get('message') or one.get('reason')}", ROOM_S
+            return f"the container {container['name']} cannot be created: {message}", IMAGE_S
+    for condition in pod.get("status", {}).get("conditions") or ():
+        if condition["type"] == "PodScheduled" and condition["status"] == "False":
+            return f"its pod cannot be scheduled: {condition.get('message') or condition.get('reason')}", ROOM_S
     return "", 0
 
 
 def _failed_container(pod: Object) -> tuple[str, str]:
-    """The container that failed, and how; both may be empty."""
-    for one in _container_statuses(pod):
-        ended = one.get("state", {}).get("terminated") or one.get("lastState", {}).get("terminated") or {}
-        if code := ended.get("exitCode"):
-            why = ended.get("reason") or "Error"
-            return one["name"], f"exit code {code}" + (f" ({why})" if why != "Error" else "")
+    """Return the name of the container that failed, and the reason. Either may be empty."""
+    for container in _container_statuses(pod):
+        terminated = (
+            container.get("state", {}).get("terminated") or container.get("lastState", {}).get("terminated") or {}
+        )
+        if code := terminated.get("exitCode"):
+            why = terminated.get("reason") or "Error"
+            return container["name"], f"exit code {code}" + (f" ({why})" if why != "Error" else "")
     status = pod.get("status", {})
     return "", ": ".join(filter(None, (status.get("reason"), status.get("message"))))  # evicted, for instance
 

@@ -1,4 +1,4 @@
-"""Jobs as hooks of a release. Each is started once under its key, however often it is asked for, even after a crash."""
+"""Runs hooks as Jobs. Each Job is started only once for its key, even after repeated calls or a crash."""
 
 from __future__ import annotations
 
@@ -23,19 +23,19 @@ from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import BackendError, PermanentBackendError
 
-AGAIN_S: Final = 1.0
-"""A cluster that gave no answer is asked again after so long."""
+RETRY_S: Final = 1.0
+"""Seconds between retries while the API server is unreachable."""
 JOURNAL_LENGTH: Final = 200
-"""So many begun Jobs are remembered, the newest."""
+"""How many of the most recently started Jobs the journal keeps."""
 _VARIABLES: Final = ("rollout", "namespace", "revision", "stable", "attempt", "hook")
-_GONE: Final = "is gone, nobody knows how it ended, and it is not run again: look what it did, then retry"
+_GONE: Final = "was deleted before its result was read, and is not run again: check what it did, then retry"
 
 
 class Jobs:
-    """The Jobs of one rollout's hooks. Keeps the `Hooks` port for hooks of the kind `job`.
+    """Implements the `Hooks` port for one rollout's hooks of the kind `job`.
 
-    The Job's name follows from the key, so it is found after a crash. It may be deleted: that it was begun
-    is in the `journal`, by default a `JobJournal`.
+    A Job's name is derived from its key, so it can be found after a crash. Because Jobs get deleted, the `journal`
+    (by default a `JobJournal`) records which ones were started.
     """
 
     def __init__(self, api: Api, caches: Informers, rollout: Rollout, journal: Journal | None = None) -> None:
@@ -45,36 +45,37 @@ class Jobs:
         self._journal = journal or JobJournal(api, rollout.namespace, rollout.name)
 
     async def start(self, key: Key, hook: Mapping[str, JSON]) -> None:
-        """Creates the Job, unless it was created before.
+        """Create the Job, unless it was created before.
 
-        As long as nobody can tell whether it was, this asks again: an error would have it begun under another key.
+        While it is unknown whether the Job exists, this retries. Raising would make the engine start a second Job
+        under another key.
         """
         job = self._job(key, hook)
-        while not await self._create(job):  # noqa: ASYNC110 (a cluster is asked)
-            await asyncio.sleep(AGAIN_S)
+        while not await self._create(job):  # noqa: ASYNC110 (this polls the API server)
+            await asyncio.sleep(RETRY_S)
 
     async def poll(self, key: Key) -> Outcome | None:
-        """How the Job ended. Its value is `{"job": its name, "output": the last lines of its log}`."""
+        """Return the Job's outcome, or None while it runs. The value is `{"job": NAME, "output": END_OF_LOG}`."""
         name = self._name(key)
         try:
-            ended = await self._watcher.result(name)
+            result = await self._watcher.result(name)
         except NotFound:
             return await self._outcome_without_job(key)
-        if ended is None:
+        if result is None:
             return None
-        log = log_tail(ended.log)
-        if not ended.error:
-            return Outcome(key, ended.started_at, ended.finished_at, value={"job": name, "output": log})
-        error = f"Job {name}: {ended.error}" + (f": {log}" if log else "")
-        return Outcome(key, ended.started_at, ended.finished_at, error=error, retry=False)
+        log = log_tail(result.log)
+        if not result.error:
+            return Outcome(key, result.started_at, result.finished_at, value={"job": name, "output": log})
+        error = f"Job {name}: {result.error}" + (f": {log}" if log else "")
+        return Outcome(key, result.started_at, result.finished_at, error=error, retry=False)
 
     async def cancel(self, key: Key) -> None:
-        """Deletes the Job's pods. The Job itself stays until its time is up: a late `start` must not begin it anew."""
+        """Delete the Job's pods. The Job stays until its TTL expires, so that a late `start` cannot run it again."""
         with suppress(NotFound):
             await self._watcher.stop(self._name(key), "cancelled")
 
     async def _create(self, job: Object) -> bool:
-        """Whether the step has begun and that is remembered; False when nobody can tell. Raises when it has not."""
+        """Create and journal the Job. Return False if the result is unknown. Raises if the Job was not created."""
         name = job["metadata"]["name"]
         try:
             known = await self._journal.read()
@@ -89,7 +90,7 @@ class Jobs:
         try:
             await self._journal.add(name, known)
         except BackendError as error:
-            return error.permanent  # where it may not be written down, the Job alone remembers it
+            return error.permanent  # if the journal may not be written, the Job itself is the only record
         return True
 
     async def _outcome_without_job(self, key: Key) -> Outcome | None:
@@ -99,50 +100,53 @@ class Jobs:
         except BackendError as error:
             if error.permanent:
                 raise
-            return None  # which is no outcome, and asked again
+            return None  # the caller polls again
         if name not in known:
             raise BackendError("no step was started under this key")
         when = datetime.fromisoformat(known[name])
         return Outcome(key, when, when, error=f"Job {name} {_GONE}", retry=False)
 
     def _name(self, key: Key) -> str:
-        """People can read its beginning; the digest at its end is what tells steps apart."""
+        """Return the Job's name: a readable prefix, and a digest that makes it unique to the key."""
         text = json.dumps([self._rollout.name, asdict(key)], sort_keys=True)
         digest = hashlib.sha256(text.encode()).hexdigest()[:16]
-        words = name_part(self._rollout.name, 20), name_part(key.run.rpartition("/")[2], 20), digest
-        return "-".join(filter(None, words))
+        parts = name_part(self._rollout.name, 20), name_part(key.run.rpartition("/")[2], 20), digest
+        return "-".join(filter(None, parts))
 
     def _job(self, key: Key, hook: Mapping[str, JSON]) -> Object:
         if hook.get("kind") != "job":
             raise PermanentBackendError(
-                f"hooks of the kind {hook.get('kind')!r} are no Jobs", remedy="write job: {...}"
+                f"a hook of the kind {hook.get('kind')!r} cannot run as a Job", remedy="write job: {...}"
             )
         job = {name: value for name, value in hook.items() if name not in ("kind", "release")}
         check_job(job)
-        if left := unfilled(job):
-            remedy = "a secret reaches it by env: [{name: NAME, valueFrom: {secretKeyRef: {name: NAME, key: KEY}}}]"
-            raise PermanentBackendError(f"nothing is filled into a Job, and it has {{{{{left}}}}}", remedy=remedy)
+        if placeholder := unfilled(job):
+            remedy = "pass a secret with env: [{name: NAME, valueFrom: {secretKeyRef: {name: NAME, key: KEY}}}]"
+            message = f"placeholders are not substituted in a Job, but it contains {{{{{placeholder}}}}}"
+            raise PermanentBackendError(message, remedy=remedy)
         release = hook.get("release") or {}
         env = {f"BLUEGREEN_{name.upper()}": str(release.get(name) or "") for name in _VARIABLES}
-        about = {"rollout": self._rollout.name, "revision": key.revision, "hook": key.run.rpartition("/")[2]}
-        return job_object(job, self._name(key), about, env)
+        labels = {"rollout": self._rollout.name, "revision": key.revision, "hook": key.run.rpartition("/")[2]}
+        return job_object(job, self._name(key), labels, env)
 
 
 class Journal(Protocol):
-    """Remembers which Jobs a rollout began, for longer than those are there."""
+    """Records which Jobs a rollout has started, for longer than the Jobs exist."""
 
     async def read(self) -> dict[str, str]:
-        """When each was begun, in ISO 8601. Raises `BackendError` when nothing could be written either."""
+        """Return each Job's start time in ISO 8601, by name. Raises `BackendError` if `add` would fail too."""
         ...
 
     async def add(self, name: str, known: Mapping[str, str]) -> None:
-        """Remembers one beside those that are known, and forgets the oldest of too many."""
+        """Add a Job to the `known` entries, and drop the oldest entries beyond the limit."""
         ...
 
 
 class JobJournal:
-    """The names of the Jobs that a rollout began, with the time, in a ConfigMap named `bluegreen.jobs-ROLLOUT`. It is
-    there for longer than the Jobs: those are deleted after a while, or by a person."""
+    """Stores the names and start times of a rollout's Jobs in a ConfigMap named `bluegreen.jobs-ROLLOUT`.
+
+    It outlives the Jobs, which are deleted after their TTL or by an operator.
+    """
 
     def __init__(self, api: Api, namespace: str, rollout: str) -> None:
         self._api = api
@@ -151,9 +155,9 @@ class JobJournal:
         self._labels = {ROLLOUT_LABEL: rollout}
 
     async def read(self) -> dict[str, str]:
-        """When each was begun, in ISO 8601.
+        """Return each Job's start time in ISO 8601, by name.
 
-        Makes the ConfigMap if there is none, so that whatever forbids that is known before anything is begun.
+        This creates the ConfigMap if necessary, so that a missing permission is reported before any Job starts.
         """
         try:
             return dict((await self._api.get(CONFIG_MAP, self._namespace, self._name)).get("data") or {})
@@ -164,13 +168,13 @@ class JobJournal:
             return {}
 
     async def add(self, name: str, known: Mapping[str, str]) -> None:
-        """Remembers one beside those that are known, and forgets the oldest of too many."""
+        """Add a Job to the `known` entries, and drop the oldest entries beyond the limit."""
         await self._api.patch(
             CONFIG_MAP, self._namespace, self._name, {"data": with_start(name, known, JOURNAL_LENGTH)}
         )
 
 
 def with_start(name: str, known: Mapping[str, str], most: int) -> dict[str, str | None]:
-    """The merge patch that adds a start to those that are known, and removes the oldest if there are too many."""
-    oldest = sorted(known, key=lambda one: known[one])[: max(0, len(known) + 1 - most)]
+    """Return a merge patch that adds a Job's start time to `known`, and keeps at most `most` entries."""
+    oldest = sorted(known, key=lambda job: known[job])[: max(0, len(known) + 1 - most)]
     return {**dict.fromkeys(oldest), name: datetime.now(UTC).isoformat()}

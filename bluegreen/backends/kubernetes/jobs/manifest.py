@@ -1,4 +1,4 @@
-"""A Job as people write it: what is wrong with it, and what is sent to the API server."""
+"""Validates a Job as written in a manifest, and builds the object that is sent to the API server."""
 
 from __future__ import annotations
 
@@ -11,16 +11,16 @@ from bluegreen.core.spec import JSON
 from bluegreen.errors import PermanentBackendError, Problem
 
 TTL_S: Final = 7 * 86400
-"""A Job that has ended is deleted after so long, unless it says otherwise: a driver may be away over a weekend."""
+"""Default seconds until a finished Job is deleted. It is long because the engine may be down over a weekend."""
 TTL_MIN_S: Final = 3600
-"""And in any case not before: a driver that was down has to learn how it ended."""
+"""Minimum seconds to keep a finished Job, so that an engine that was down can still read the result."""
 _GROUPS: Final = ("initContainers", "containers")
 
 
 def problems(job: Mapping[str, JSON]) -> Iterator[Problem]:
-    """What is wrong with the shape of a Job (`metadata`, `spec`); the rest is for the API server to say."""
+    """Yield the problems in the structure of a Job (`metadata`, `spec`). The API server validates the rest."""
     for key in job.keys() - {"metadata", "spec"}:
-        yield Problem((str(key)[:40],), "unknown field", "there are: metadata, spec")
+        yield Problem((str(key)[:40],), "unknown field", "valid fields: metadata, spec")
     for path in (("metadata",), ("spec",), ("spec", "template"), ("spec", "template", "metadata")):
         if (value := _value_at(job, *path)) is not None and not isinstance(value, Mapping):
             yield Problem(path, "a mapping is needed")
@@ -41,11 +41,11 @@ def _container_problems(containers: Any, path: tuple[str, ...]) -> Iterator[Prob
     if not isinstance(containers, list):
         yield Problem(path, "a list of containers is needed")
         return
-    for number, one in enumerate(containers):
-        if not isinstance(one, Mapping):
-            yield Problem((*path, number), "a container is a mapping", "write its name, image and command")
+    for number, container in enumerate(containers):
+        if not isinstance(container, Mapping):
+            yield Problem((*path, number), "a container must be a mapping", "write its name, image and command")
             continue
-        env = one.get("env") or []
+        env = container.get("env") or []
         if not isinstance(env, list) or not all(isinstance(pair, Mapping) for pair in env):
             yield Problem((*path, number, "env"), "a list of variables is needed", "write - {name: NAME, value: TEXT}")
 
@@ -57,27 +57,27 @@ def _value_at(value: JSON, *path: str) -> JSON:
 
 
 def check_job(job: Mapping[str, JSON]) -> None:
-    """Raises `PermanentBackendError` with all that is wrong with a Job."""
-    if words := "; ".join(str(one) for one in problems(job)):
-        raise PermanentBackendError(f"this is no Job: {words}", remedy="write it as Argo's provider job has it")
+    """Raise `PermanentBackendError` with all of a Job's problems, if it has any."""
+    if summary := "; ".join(str(problem) for problem in problems(job)):
+        raise PermanentBackendError(f"invalid Job: {summary}", remedy="use the format of Argo's job provider")
 
 
 def job_object(job: Mapping[str, JSON], name: str, about: Mapping[str, str], env: Mapping[str, str]) -> Object:
-    """The object for a Job that is sound. `about` becomes labels of it and its pods (`bluegreen.dev/rollout: shop`),
-    `env` the first variables of each container.
+    """Build the Kubernetes object for a valid Job.
 
-    It runs once unless it says otherwise: Kubernetes would begin a Job that failed six times more.
+    `about` becomes labels on the Job and its pods (`bluegreen.dev/rollout: shop`). `env` is put before each
+    container's own variables. `backoffLimit` defaults to 0, because Kubernetes would retry a failed Job six times.
     """
     labels = {
         "app.kubernetes.io/managed-by": "bluegreen",
-        **{f"bluegreen.dev/{key}": _label_value(one) for key, one in about.items()},
+        **{f"bluegreen.dev/{key}": _label_value(value) for key, value in about.items()},
     }
     spec = job["spec"]
     template = job["spec"]["template"]
     pod: dict[str, Any] = {"restartPolicy": "Never", **template["spec"]}
     for group in _GROUPS:
         if group in pod:
-            pod[group] = [_with_env(one, env) for one in pod[group] or ()]
+            pod[group] = [_with_env(container, env) for container in pod[group] or ()]
     ttl_s = spec.get("ttlSecondsAfterFinished", TTL_S)
     return {
         "metadata": {**_with_labels(job.get("metadata"), labels), "name": name},
@@ -96,8 +96,8 @@ def _with_labels(metadata: JSON, labels: Mapping[str, str]) -> dict[str, JSON]:
 
 
 def _with_env(container: Mapping[str, JSON], env: Mapping[str, str]) -> JSON:
-    """The container with our variables before its own, which may refer to them as `$(NAME)`."""
-    own = [one for one in container.get("env") or () if one.get("name") not in env]
+    """Return the container with `env` before its own variables, so that those can refer to it as `$(NAME)`."""
+    own = [variable for variable in container.get("env") or () if variable.get("name") not in env]
     return {**container, "env": [*({"name": name, "value": value} for name, value in env.items()), *own]}
 
 
@@ -106,5 +106,5 @@ def _label_value(text: str) -> str:
 
 
 def name_part(text: str, most: int) -> str:
-    """The text as a part of an object's name, of `most` characters at most; empty when there is no letter in it."""
+    """Convert a string to part of an object name, of at most `most` characters. It is empty if nothing is usable."""
     return re.sub(r"[^a-z0-9]+", "-", text.lower()).strip("-")[:most].strip("-")

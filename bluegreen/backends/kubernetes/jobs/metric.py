@@ -1,4 +1,4 @@
-"""A Job as a measurement: a smoke test in the cluster, or load from there."""
+"""Runs a Job as a measurement, such as a smoke test or a load test inside the cluster."""
 
 from __future__ import annotations
 
@@ -19,44 +19,45 @@ from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import BackendError, PermanentBackendError, Problem
 
 DEADLINE_S: Final = 600
-"""How long a Job may take that does not say so itself (`activeDeadlineSeconds`)."""
+"""Default `activeDeadlineSeconds` of a measurement's Job."""
 _GRACE_S: Final = 60.0
-"""And so much longer it may take until its pods are gone."""
+"""Seconds allowed after the deadline for the Job's pods to terminate."""
 _RUN: Final = "analysisrun.argoproj.io"
-"""Argo's prefix for what tells which run a Job is of."""
+"""Argo's prefix for the labels and annotations that link a Job to its AnalysisRun."""
 _NAMED: Final = re.compile(r'\{"job":"([a-z0-9-]*-measure-[0-9a-f]{12})"')
 FindRun: TypeAlias = Callable[[], Object | None]
-"""The AnalysisRun object that is measuring now, once there is one."""
+"""Returns the AnalysisRun object of the current measurement, or None if it does not exist yet."""
 
 
 class _JobQueries:
-    """What is known of a query without a cluster. The verdicts are Argo's: complete is a success, failed is a failure,
-    and a Job that could not run is neither."""
+    """The parts of the `job` provider that need no cluster.
+
+    As in Argo, a completed Job is a success, a failed Job is a failure, and a Job that could not run is inconclusive.
+    """
 
     SUCCESS_CONDITION = "result.succeeded"
     FAILURE_CONDITION = "result.failed"
 
     @staticmethod
     def check(query: Mapping[str, JSON]) -> Sequence[Problem]:
-        """What is wrong with a query's shape; the rest is for the API server to say."""
+        """Return the problems in the query's structure. The API server validates the rest."""
         return list(problems(query))
 
     @staticmethod
     def takes_s(query: Mapping[str, JSON]) -> float:
-        """How many seconds one measurement takes at most."""
+        """Return the maximum duration of one measurement, in seconds."""
         return _deadline_s(query) + _GRACE_S
 
 
 class JobMetric(_JobQueries):
-    """Runs a Job, and returns how it ended. Keeps the `MetricProvider` port.
+    """A `MetricProvider` that runs a Job and returns its result.
 
-    The result is a map: `job` (its name), `succeeded` and `failed` (neither, when it could not run), `why` it did not
-    succeed, and `log`, the last lines of its newest pod. If the last of these is a JSON object, its fields are there,
-    too.
+    The result is a map: `job` (its name), `succeeded` and `failed` (both false if it could not run), `why` it did not
+    succeed, and `log` (the end of its newest pod's log). If the last log line is a JSON object, its fields are added.
 
-    Every measurement is a Job of its own, under a new name: taken twice, it is measured twice. One that nobody waits
-    for any more is deleted; after a crash it ends by its deadline, and is deleted when its time is up. With `find_run`
-    its owner is the AnalysisRun, as in Argo: it is shown below that, and deleted with it.
+    Every measurement creates a new Job. If the measurement is cancelled, the Job is deleted. After a crash, the Job
+    stops at its deadline and is deleted after its TTL. With `find_run`, the AnalysisRun owns the Job as in Argo, so
+    the Job is displayed under the run and deleted with it.
     """
 
     def __init__(self, api: Api, caches: Informers, rollout: Rollout, find_run: FindRun | None = None) -> None:
@@ -66,29 +67,29 @@ class JobMetric(_JobQueries):
         self._watcher = JobWatcher(api, caches, rollout.namespace)
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON:
-        """Raises `PermanentBackendError` for what is no Job."""
+        """Run the Job and return its result. Raises `PermanentBackendError` if the query is not a valid Job."""
         check_job(query)
         rollout = self._rollout
         name = f"{name_part(self._rollout.name, 40)}-measure-{token_hex(6)}"
         env = {"BLUEGREEN_ROLLOUT": rollout.name, "BLUEGREEN_NAMESPACE": rollout.namespace}
         times = {"activeDeadlineSeconds": DEADLINE_S, "ttlSecondsAfterFinished": TTL_MIN_S}
         timed = {**query, "spec": {**times, **query["spec"]}}
-        ended: JobResult | None = None
+        result: JobResult | None = None
         owned = self._find_run is None
         try:
             await self._api.create(JOB, rollout.namespace, job_object(timed, name, {"rollout": rollout.name}, env))
-            while (ended := await self._watcher.result(name)) is None:
-                owned = owned or await self._give_owner(name, query)
+            while (result := await self._watcher.result(name)) is None:
+                owned = owned or await self._set_owner(name, query)
             if not owned:
-                await self._give_owner(name, query)
-            return _result(ended, name)
+                await self._set_owner(name, query)
+            return _result(result, name)
         finally:
-            if ended is None:
+            if result is None:
                 with suppress(BackendError):
                     await self._api.delete(JOB, rollout.namespace, name)
 
-    async def _give_owner(self, name: str, query: Mapping[str, JSON]) -> bool:
-        """Makes the AnalysisRun the owner of a Job; False while there is none, or the cluster does not answer."""
+    async def _set_owner(self, name: str, query: Mapping[str, JSON]) -> bool:
+        """Make the AnalysisRun the Job's owner. Return False if the run does not exist yet, or the request fails."""
         run = self._find_run() if self._find_run else None
         if run is not None:
             with suppress(BackendError):
@@ -98,14 +99,14 @@ class JobMetric(_JobQueries):
 
 
 class NoCluster(_JobQueries):
-    """What `job` is where there is no cluster: it knows a good query from a bad one, and measures nothing."""
+    """The `job` provider outside a cluster. It validates queries, but cannot measure."""
 
     def __init__(self, _context: object) -> None:
         pass
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON:
-        """Raises `PermanentBackendError`."""
-        raise PermanentBackendError("a Job runs in a cluster, and there is none", remedy="write command: {argv: [...]}")
+        """Always raise `PermanentBackendError`, because a Job needs a cluster."""
+        raise PermanentBackendError("the job provider needs a Kubernetes cluster", remedy="use command: {argv: [...]}")
 
 
 def _deadline_s(query: Mapping[str, JSON]) -> float:
@@ -115,40 +116,42 @@ def _deadline_s(query: Mapping[str, JSON]) -> float:
 
 
 def _owned_by(run: Object, query: Mapping[str, JSON]) -> dict[str, Any]:
-    """The metadata by which Argo's clients know whose Job it is."""
+    """Return the metadata by which Argo's clients link a Job to its AnalysisRun."""
     metadata = run["metadata"]
     metrics = run["spec"].get("metrics") or ()
-    metric = next((one["name"] for one in metrics if (one.get("provider") or {}).get("job") == query), None)
-    notes = {"name": metadata["name"], "namespace": metadata["namespace"], "metric-name": metric}
+    metric = next(
+        (candidate["name"] for candidate in metrics if (candidate.get("provider") or {}).get("job") == query), None
+    )
+    annotations = {"name": metadata["name"], "namespace": metadata["namespace"], "metric-name": metric}
     owner = owner_reference({"apiVersion": ANALYSIS_RUN.version, "kind": ANALYSIS_RUN.name, "metadata": metadata})
     return {
         "labels": {f"{_RUN}/uid": metadata["uid"]},
-        "annotations": {f"{_RUN}/{key}": value for key, value in notes.items() if value},
-        "ownerReferences": [{**owner, "blockOwnerDeletion": False}],  # which would need a right of its own
+        "annotations": {f"{_RUN}/{key}": value for key, value in annotations.items() if value},
+        "ownerReferences": [{**owner, "blockOwnerDeletion": False}],  # True would need another RBAC permission
     }
 
 
 def job_in(value: JSON) -> str:
-    """The name of the Job that measured this, of which only the beginning may be left; empty when none did."""
-    found = _NAMED.match(value if isinstance(value, str) else json.dumps(value, separators=(",", ":")))
-    return found[1] if found else ""
+    """Return the Job name in a measured value, which may be truncated. It is empty if no Job produced the value."""
+    match = _NAMED.match(value if isinstance(value, str) else json.dumps(value, separators=(",", ":")))
+    return match[1] if match else ""
 
 
-def _result(ended: JobResult, name: str) -> JSON:
+def _result(result: JobResult, name: str) -> JSON:
     return {
         "job": name,
-        "why": ended.error,
-        **{name: value for name, value in _json_at_end(ended.log).items() if name not in ("job", "why")},
-        "succeeded": not ended.error,
-        "failed": bool(ended.error) and not ended.prevented,
-        "log": log_tail(ended.log),
+        "why": result.error,
+        **{name: value for name, value in _json_at_end(result.log).items() if name not in ("job", "why")},
+        "succeeded": not result.error,
+        "failed": bool(result.error) and not result.prevented,
+        "log": log_tail(result.log),
     }
 
 
 def _json_at_end(log: str) -> dict[str, JSON]:
-    """The JSON object that a log ends with, if it does."""
+    """Return the JSON object on a log's last line, or an empty dict."""
     try:
-        found = json.loads(log.strip().rpartition("\n")[2])
+        value = json.loads(log.strip().rpartition("\n")[2])
     except (ValueError, RecursionError):
         return {}
-    return found if isinstance(found, dict) else {}
+    return value if isinstance(value, dict) else {}

@@ -1,4 +1,4 @@
-"""Makes the routers that a rollout's policy names: `service`, `istio`, and those of plugins."""
+"""Creates the routers that a rollout's policy names, both built-in ones and plugins."""
 
 from __future__ import annotations
 
@@ -34,44 +34,44 @@ _OPTIONS: Final[Mapping[str, Callable[[RouterContext], object]]] = {
 
 
 def routers_of(rollout: Rollout, api: Api, caches: Informers, secrets: Secrets | None = None) -> tuple[Router, ...]:
-    """The routers, in the order of promotion. Raises `SpecError` with all that is wrong with their options."""
-    ours = {kind: lambda layer, maker=maker: maker(api, caches, layer) for kind, maker in _BUILT_IN.items()}
-    found, problems = _make_all(rollout, ours, secrets)
+    """Return the routers in promotion order. Raises `SpecError` with every problem in their options."""
+    built_in = {kind: lambda context, maker=maker: maker(api, caches, context) for kind, maker in _BUILT_IN.items()}
+    routers, problems = _make_all(rollout, built_in, secrets)
     if problems:
         raise SpecError(problems)
     probes = [spec.probe for spec in rollout.policy.routers]
-    return tuple(Probed.of(router, probe) if probe else router for router, probe in zip(found, probes, strict=True))
+    return tuple(Probed.of(router, probe) if probe else router for router, probe in zip(routers, probes, strict=True))
 
 
 def problems_of(rollout: Rollout) -> list[Problem]:
-    """All that is wrong with the options of its routers, without a cluster."""
+    """Return every problem in the routers' options. This needs no cluster."""
     return _make_all(rollout, _OPTIONS, None)[1]
 
 
 def _make_all(
-    rollout: Rollout, ours: Mapping[str, Callable[[RouterContext], Any]], secrets: Secrets | None
+    rollout: Rollout, built_in: Mapping[str, Callable[[RouterContext], Any]], secrets: Secrets | None
 ) -> tuple[list[Any], list[Problem]]:
-    found = list[Any]()
+    routers = list[Any]()
     problems = list[Problem]()
     for index, spec in enumerate(rollout.policy.routers):
         try:
-            make = ours.get(spec.kind) or _plugin(spec.kind, rollout)
-            found.append(make(RouterContext(spec.name, rollout, spec.options, secrets)))
+            make = built_in.get(spec.kind) or _plugin(spec.kind, rollout)
+            routers.append(make(RouterContext(spec.name, rollout, spec.options, secrets)))
         except SpecError as error:
             place = ("spec", "policy", "routers", index, spec.kind)
-            problems += [evolve(one, path=(*place, *one.path)) for one in error.problems]
-    return found, problems
+            problems += [evolve(problem, path=(*place, *problem.path)) for problem in error.problems]
+    return routers, problems
 
 
 def _plugin(kind: str, rollout: Rollout) -> RouterFactory:
     if kind not in installed(ROUTERS):
         known = ", ".join(sorted({*_BUILT_IN, *installed(ROUTERS)}))
-        raise SpecError([Problem((), f"no router is called {kind}", f"there are: {known}")])
+        raise SpecError([Problem((), f"unknown router {kind}", f"available: {known}")])
     if rollout.workload_ref is None and container_port(rollout, rollout.template) is None:
-        remedy = "write ports: [{containerPort: ...}] into the template"
-        raise SpecError([Problem((), "it is told the pods' addresses, and they have no port", remedy)])
+        remedy = "add ports: [{containerPort: ...}] to the template"
+        raise SpecError([Problem((), "this router needs the pods' addresses, but they have no port", remedy)])
     try:
         maker: RouterFactory = find(ROUTERS, kind)
     except NoSuchPlugin as error:
-        raise SpecError([Problem((), str(error), "install what it needs")]) from error
+        raise SpecError([Problem((), str(error), "install the plugin's dependencies")]) from error
     return maker

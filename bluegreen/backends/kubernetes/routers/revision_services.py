@@ -1,4 +1,4 @@
-"""A Service for each revision, for routers that lead to Services rather than to pods' labels."""
+"""Keeps one Service for each revision, for routers that route to Services instead of pod labels."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.errors import SpecError
 
 NO_REVISION: Final = RevisionId("no-revision")
-"""What a preview that shows nothing is led to: no pod has this hash."""
+"""The revision ID that an empty preview routes to. No pod has this hash."""
 
 
 class RevisionServices:
-    """The Services `ROOT-REVISION`. Each has the ports of the Service `root`, and of its pods those of one revision."""
+    """Manages the Services `ROOT-REVISION`. Each has the ports of the Service `root`, and selects one revision."""
 
     def __init__(self, api: Api, namespace: str, root: str, rollout: str) -> None:
         self._api = api
@@ -31,72 +31,76 @@ class RevisionServices:
         self._rollout = rollout
 
     async def revisions(self) -> frozenset[RevisionId]:
-        """Those that have a Service, read live."""
-        return frozenset(revision for revision, service in (await self._found()).items() if _selects(service, revision))
+        """Return the revisions that have a Service."""
+        return frozenset(revision for revision, service in (await self._list()).items() if _selects(service, revision))
 
-    async def ensure_only(self, revisions: Collection[RevisionId], anew: Collection[RevisionId] = ()) -> None:
-        """Makes the Services of these revisions, and deletes those of others.
+    async def ensure_only(self, revisions: Collection[RevisionId], touched: Collection[RevisionId] = ()) -> None:
+        """Create the Services for these revisions, and delete those of all others.
 
-        Those that are there and `anew` get another version, so that somebody's late deletion of them is refused. Raises
-        `Conflict` when one that was to be deleted has changed.
+        Existing Services of the revisions in `touched` get a new resourceVersion, so that a delayed deletion by another
+        process fails. Raises `Conflict` if a Service to be deleted has changed.
         """
         root = await self._api.get(SERVICE, self._namespace, self._root)
-        there = await self._found()
-        for revision in sorted(set(revisions) - set(there)):
+        existing = await self._list()
+        for revision in sorted(set(revisions) - set(existing)):
             with suppress(AlreadyExists):
                 await self._api.create(SERVICE, self._namespace, self._service(root, revision))
-        for revision in sorted(set(revisions) & set(there)):
-            if revision in anew or not _selects(there[revision], revision):
+        for revision in sorted(set(revisions) & set(existing)):
+            if revision in touched or not _selects(existing[revision], revision):
                 body = {
                     "metadata": {"annotations": {**new_write(), MANAGED_BY: self._rollout}},
                     "spec": {"selector": {HASH_LABEL: revision}},
                 }
                 await self._api.patch(SERVICE, self._namespace, f"{self._root}-{revision}", body)
-        for revision in sorted(set(there) - set(revisions)):
+        for revision in sorted(set(existing) - set(revisions)):
             with suppress(NotFound):
-                version = there[revision]["metadata"]["resourceVersion"]
+                version = existing[revision]["metadata"]["resourceVersion"]
                 await self._api.delete(SERVICE, self._namespace, f"{self._root}-{revision}", if_version=version)
 
     async def changed(self, caches: Informers, version: str) -> None:
-        """Returns when one of them may have changed after this resourceVersion."""
+        """Wait until one of the Services may have changed after this resourceVersion."""
         await caches.newer(SERVICE, self._namespace, version, labels=f"{ROLLOUT_LABEL}={self._rollout}")
 
-    async def _found(self) -> dict[RevisionId, Object]:
-        """The Services that have a revision's name, whatever they select."""
-        found, _ = await self._api.list(SERVICE, self._namespace, labels=HASH_LABEL)
-        named = ((RevisionId(one["metadata"]["labels"][HASH_LABEL]), one) for one in found)
-        return {revision: one for revision, one in named if one["metadata"]["name"] == f"{self._root}-{revision}"}
+    async def _list(self) -> dict[RevisionId, Object]:
+        """Return the Services that are named after a revision, regardless of their selectors."""
+        services, _ = await self._api.list(SERVICE, self._namespace, labels=HASH_LABEL)
+        named = ((RevisionId(service["metadata"]["labels"][HASH_LABEL]), service) for service in services)
+        return {
+            revision: service
+            for revision, service in named
+            if service["metadata"]["name"] == f"{self._root}-{revision}"
+        }
 
     def _service(self, root: Object, revision: RevisionId) -> Object:
         labels = {ROLLOUT_LABEL: self._rollout, HASH_LABEL: revision}
         selector = {**(root["spec"].get("selector") or {}), HASH_LABEL: revision}
-        ports = [{key: one for key, one in port.items() if key != "nodePort"} for port in root["spec"]["ports"]]
+        ports = [{key: value for key, value in port.items() if key != "nodePort"} for port in root["spec"]["ports"]]
         name = f"{self._root}-{revision}"
-        notes = {MANAGED_BY: self._rollout}
+        annotations = {MANAGED_BY: self._rollout}
         return {
-            "metadata": {"name": name, "labels": labels, "annotations": notes},
+            "metadata": {"name": name, "labels": labels, "annotations": annotations},
             "spec": {"selector": selector, "ports": ports},
         }
 
 
 def _selects(service: Object, revision: RevisionId) -> bool:
-    """A Service whose Rollout was deleted selects the pods of all revisions."""
+    """Return True if the Service selects the revision. After its Rollout was deleted, it selects all revisions."""
     return bool((service["spec"].get("selector") or {}).get(HASH_LABEL) == revision)
 
 
 def switched_services(rollout: Rollout) -> frozenset[str]:
-    """The Services whose selectors other layers of this rollout switch."""
-    found = set[str]()
+    """Return the names of the Services that the rollout's `service` routers switch."""
+    names = set[str]()
     for router in rollout.policy.routers:
         if router.kind == "service":
-            with suppress(SpecError):  # which that layer tells itself
-                found.update(services_of(RouterContext(router.name, rollout, router.options)).values())
-    return frozenset(found)
+            with suppress(SpecError):  # that router reports its own invalid options
+                names.update(services_of(RouterContext(router.name, rollout, router.options)).values())
+    return frozenset(names)
 
 
-def combined_shown(found: Iterable[Shown | None]) -> Shown:
-    """What a slot shows whose routes lead to all of these."""
-    several = [one for one in found if one is not None]
+def combined_shown(targets: Iterable[Shown | None]) -> Shown:
+    """Combine the targets of a slot's routes. Different targets become one `Foreign` value."""
+    several = [target for target in targets if target is not None]
     if len(several) < 2:
         return several[0] if several else NOTHING
     return Foreign("several at once: " + ", ".join(sorted(map(_format_shown, several))))

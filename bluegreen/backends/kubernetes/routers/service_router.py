@@ -1,4 +1,4 @@
-"""The router `service`: a Service's selector says which revision has its traffic."""
+"""The `service` router, which switches traffic by changing a Service's selector."""
 
 from __future__ import annotations
 
@@ -34,15 +34,15 @@ from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, Conflict, Problem, SpecError
 
 NO_VERSION: Final = ""
-"""Of a preview Service that cannot be switched."""
+"""The version reported for a preview Service that cannot be switched."""
 
 
 class ServiceRouter:
-    """Keeps the promises of `Router` over the rollout's active and preview Service.
+    """Implements `Router` with the rollout's active and preview Services.
 
-    `options` may name others, `{active: NAME, preview: NAME}`, so that several Services are promoted as one. An active
-    Service that is gone or unusable is an error; a preview Service like that holds nothing up. Nobody can see from here
-    which connections are open: `drained` is always true, and `drain.minSeconds` is the time that old requests get.
+    The options `{active: NAME, preview: NAME}` name other Services, so that several can be promoted together. A
+    missing or unusable active Service is an error, but such a preview Service does not block the release. Open
+    connections cannot be observed, so `drained` is always true, and old requests get `drain.minSeconds` to finish.
     """
 
     def __init__(self, api: Api, caches: Informers, layer: RouterContext) -> None:
@@ -52,54 +52,54 @@ class ServiceRouter:
         self._rollout = layer.rollout
         self._services = services_of(layer)
         self._versions = dict.fromkeys(self._services.values(), "0")
-        """Each Service's resourceVersion, or the one at which there was none."""
+        """Each Service's resourceVersion, or for a missing Service the version at which it did not exist."""
         self._slices = ""
-        """The version of the EndpointSlices that were not up to date with it; empty when they are."""
+        """The version of the EndpointSlices if they lag behind the selector, and otherwise empty."""
         self._seen = LastLook((self._versions, self._slices))
 
     async def observe(self) -> RouterState:
         try:
-            return await self._look()
+            return await self._read_state()
         finally:
             self._seen.look((dict(self._versions), self._slices))
 
-    async def _look(self) -> RouterState:
-        service, preview = await self._both()
-        shows = selected_revision(service, self._rollout)
+    async def _read_state(self) -> RouterState:
+        service, preview = await self._read_both()
+        selected = selected_revision(service, self._rollout)
         version = service["metadata"]["resourceVersion"]
-        # Once in force it stays so, whatever its pods do.
+        # Once a selector has propagated it stays converged, even if its pods fail later.
         key = (self._rollout.namespace, self._services[Slot.ACTIVE])
         in_force = self._caches.in_force
-        known, showed = in_force.get(key, ("", shows))
-        problem = "" if version == known else await self._convergence_problem(shows)
-        # A cache that has had another revision in force has followed the switch. Else it may not have left this one.
-        if not problem and (self._api.live or showed != shows):
-            in_force[key] = version, shows
+        known, last_selected = in_force.get(key, ("", selected))
+        problem = "" if version == known else await self._convergence_problem(selected)
+        # Trust the cache only if it showed another revision before. Otherwise its endpoints may predate the switch.
+        if not problem and (self._api.live or last_selected != selected):
+            in_force[key] = version, selected
         note = "; ".join(filter(None, (problem, preview[2])))
-        return RouterState(shows, version, *preview[:2], converged=not problem, note=note)
+        return RouterState(selected, version, *preview[:2], converged=not problem, note=note)
 
-    async def _both(self) -> tuple[Object, tuple[Shown | None, str | None, str]]:
-        """The active Service, and what the preview slot shows: requested side by side, since a release may wait."""
+    async def _read_both(self) -> tuple[Object, tuple[Shown | None, str | None, str]]:
+        """Read the active Service and the preview slot concurrently, because a release may be waiting."""
         if not self._api.live or Slot.PREVIEW not in self._services:
             return await self._get(Slot.ACTIVE), await self._preview()
-        looking = asyncio.create_task(self._preview())
+        preview_task = asyncio.create_task(self._preview())
         try:
-            return await self._get(Slot.ACTIVE), await looking
+            return await self._get(Slot.ACTIVE), await preview_task
         finally:
-            looking.cancel()
+            preview_task.cancel()
 
     async def prepare(self, targets: Collection[Target]) -> None:
-        """Does nothing: a Service reaches whatever pods its selector names."""
+        """Do nothing, because a Service reaches any pod that its selector matches."""
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
         name = self._services[slot]
         if if_version == NO_VERSION:
-            _, _, wrong = await self._preview()
-            raise BackendError(wrong) if wrong else Conflict(f"Service {name} has changed since it was looked at")
-        notes = {**new_write(), MANAGED_BY: self._rollout.name}
+            _, _, problem = await self._preview()
+            raise BackendError(problem) if problem else Conflict(f"Service {name} changed since it was read")
+        annotations = {**new_write(), MANAGED_BY: self._rollout.name}
         selected = NO_PODS if isinstance(revision, Nothing) else revision
         selector = {**declared_selector(self._rollout, name), HASH_LABEL: selected}
-        body = {"metadata": {"resourceVersion": if_version, "annotations": notes}, "spec": {"selector": selector}}
+        body = {"metadata": {"resourceVersion": if_version, "annotations": annotations}, "spec": {"selector": selector}}
         await self._api.patch(SERVICE, self._rollout.namespace, name, body)
 
     async def changed(self) -> None:
@@ -118,26 +118,26 @@ class ServiceRouter:
         try:
             service = await self._api.get(SERVICE, namespace, name)
         except NotFound as error:
-            found, self._versions[name] = await self._api.list(SERVICE, namespace, fields=f"metadata.name={name}")
-            if not found:
+            services, self._versions[name] = await self._api.list(SERVICE, namespace, fields=f"metadata.name={name}")
+            if not services:
                 what = f"the {slot} Service {namespace}/{name} does not exist"
-                raise Missing(f"{what}: create it, and it is pointed again") from error
-            service = found[0]
+                raise Missing(f"{what}: create it, and its selector is set automatically") from error
+            service = services[0]
         self._versions[name] = service["metadata"]["resourceVersion"]
         return service
 
-    async def _convergence_problem(self, shows: Shown) -> str:
-        """What keeps the active slot from having converged, in words; empty when nothing does."""
+    async def _convergence_problem(self, selected: Shown) -> str:
+        """Return why the active Service has not converged, or an empty string if it has."""
         self._slices = ""
-        if not isinstance(shows, str):
+        if not isinstance(selected, str):
             return ""
         namespace = self._rollout.namespace
         name = self._services[Slot.ACTIVE]
         slices, version = await self._caches.lists.labelled(self._api, ENDPOINT_SLICE, namespace, SERVICE_LABEL, name)
-        labels = f"{HASH_LABEL}={shows}"
+        labels = f"{HASH_LABEL}={selected}"
         wanted = self._rollout.replicas > 0
         known = self._caches.synced(POD, namespace) if self._api.live else None
-        # The pods only say which revision an address is of, and that stays: a cache can lack one, but not be wrong.
+        # The pods only map an address to a revision, which never changes. The cache may lack a pod, but is not wrong.
         if known and not endpoint_problem(slices, list(known.select(namespace, parse_selector(labels))), wanted=wanted):
             return ""
         pods, _ = await self._api.list(POD, namespace, labels=labels)
@@ -147,7 +147,7 @@ class ServiceRouter:
         return ""
 
     async def _preview(self) -> tuple[Shown | None, str | None, str]:
-        """What the preview slot shows, its version, and what is wrong with its Service, in words."""
+        """Return the preview slot's target, its version, and a description of any problem with its Service."""
         if Slot.PREVIEW not in self._services:
             return None, None, ""
         try:
@@ -159,20 +159,20 @@ class ServiceRouter:
             return Foreign(str(error)), NO_VERSION, str(error)
 
 
-def services_of(layer: RouterContext) -> Mapping[Slot, str]:
-    """The Services' names, by slot; no preview where there is none. Raises `SpecError`."""
-    strategy = layer.rollout.strategy
-    found = layer.options or {Slot.ACTIVE: strategy.active_service, Slot.PREVIEW: strategy.preview_service or None}
-    wrong = [Problem((key,), "unknown: a service has active and preview") for key in found if key not in set(Slot)]
-    names = {slot: found[slot] for slot in Slot if found.get(slot) is not None}
+def services_of(router: RouterContext) -> Mapping[Slot, str]:
+    """Return the Service name for each slot. The preview is omitted if there is none. Raises `SpecError`."""
+    strategy = router.rollout.strategy
+    given = router.options or {Slot.ACTIVE: strategy.active_service, Slot.PREVIEW: strategy.preview_service or None}
+    problems = [Problem((key,), "unknown field: use active and preview") for key in given if key not in set(Slot)]
+    names = {slot: given[slot] for slot in Slot if given.get(slot) is not None}
     for slot, name in names.items():
         if not isinstance(name, str) or not name:
-            wrong.append(Problem((slot,), f"{name!r} is not the name of a Service"))
+            problems.append(Problem((slot,), f"{name!r} is not the name of a Service"))
     if Slot.ACTIVE not in names:
-        wrong.append(Problem((Slot.ACTIVE,), "missing: which Service has the live traffic?", "write active: NAME"))
-    others = [one.options.get(Slot.ACTIVE) for one in layer.rollout.policy.routers if one.kind == "service"]
+        problems.append(Problem((Slot.ACTIVE,), "missing: the Service for live traffic", "write active: NAME"))
+    others = [spec.options.get(Slot.ACTIVE) for spec in router.rollout.policy.routers if spec.kind == "service"]
     if Slot.PREVIEW in names and names[Slot.PREVIEW] in (names.get(Slot.ACTIVE), strategy.active_service, *others):
-        wrong.append(Problem((Slot.PREVIEW,), "this Service has live traffic", "name another, or none"))
-    if wrong:
-        raise SpecError(wrong)
+        problems.append(Problem((Slot.PREVIEW,), "this Service has live traffic", "use another Service, or none"))
+    if problems:
+        raise SpecError(problems)
     return names

@@ -1,4 +1,4 @@
-"""A Service's selector: which revision it names, whether it can be the rollout's, and whether it is in force yet."""
+"""Interprets a Service's selector: which revision it selects, whether it is usable, and whether it has propagated."""
 
 from __future__ import annotations
 
@@ -11,26 +11,26 @@ from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.errors import PermanentBackendError
 
 MANAGED_BY: Final = "argo-rollouts.argoproj.io/managed-by-rollouts"
-"""The annotation of a Service that names its Rollout. It is Argo's, so that neither takes a Service of the other."""
+"""Argo's annotation that names a Service's Rollout. Sharing it keeps either controller from taking the other's."""
 
 NO_PODS: Final = ""
-"""The hash that no pod has."""
+"""A revision hash that no pod has."""
 
 SLICE_MANAGER: Final = "endpointslice.kubernetes.io/managed-by"
-"""The label of an EndpointSlice that says who keeps it."""
+"""The label of an EndpointSlice that names its manager."""
 SLICE_CONTROLLER: Final = "endpointslice-controller.k8s.io"
-"""Kubernetes' own controller in that label: its slices have the pods that the Service's selector names."""
+"""The manager name of Kubernetes' own controller, whose slices list the pods that the selector matches."""
 
 
 class UnusableService(PermanentBackendError):
-    """A Service that cannot carry this rollout's traffic until a person changes it."""
+    """The Service cannot carry this rollout's traffic until an operator changes it."""
 
 
 def selected_revision(service: Object, rollout: Rollout) -> Shown:
-    """Which revision the Service's selector names. Raises `UnusableService`.
+    """Return the revision that the Service's selector selects. Raises `UnusableService`.
 
-    A selector that names other pods is foreign where the manifest declares the right one, which the next write puts
-    back; elsewhere only a person knows what it should be.
+    A selector that matches other pods is `Foreign` if the manifest declares the right selector, because the next write
+    restores that. Otherwise it is an error, because only an operator knows the right selector.
     """
     name = f"Service {service['metadata']['namespace']}/{service['metadata']['name']}"
     _check_usable(service, rollout, name)
@@ -44,7 +44,7 @@ def selected_revision(service: Object, rollout: Rollout) -> Shown:
         has = _format_labels({key: labels[key] for key in wrong if key in labels}) or f"no label {', '.join(wrong)}"
         raise UnusableService(
             f"{name} selects {_format_labels(wrong)}, but the rollout's pods have {has}",
-            remedy="write the same in its selector and in the template's labels",
+            remedy="make its selector match the template's labels",
         )
     if not selector or selector.get(HASH_LABEL) == NO_PODS:
         return NOTHING
@@ -52,13 +52,16 @@ def selected_revision(service: Object, rollout: Rollout) -> Shown:
 
 
 def declared_selector(rollout: Rollout, name: str) -> Mapping[str, str]:
-    """The selector that the manifest gives the Service of this name, without a hash; empty when it does not say."""
-    return next((one.selector for one in rollout.services if one.name == name), {})
+    """Return the selector that the manifest declares for this Service, without a hash. It is empty if there is none."""
+    return next((service.selector for service in rollout.services if service.name == name), {})
 
 
 def released(service: Object) -> dict[str, Any]:
-    """The merge patch that takes the revision and our annotation off this version of a Service: it selects all pods
-    that have its labels. One without labels would select none, and keeps its revision."""
+    """Return a conditional merge patch that removes the revision and the Rollout annotation from a Service.
+
+    The Service then selects all pods with its other labels. If it has no others it would select nothing, so it keeps
+    the revision.
+    """
     metadata = {"resourceVersion": service["metadata"]["resourceVersion"], "annotations": {MANAGED_BY: None}}
     alone = set(service["spec"].get("selector") or ()) == {HASH_LABEL}
     return {"metadata": metadata, "spec": {} if alone else {"selector": {HASH_LABEL: None}}}
@@ -67,13 +70,13 @@ def released(service: Object) -> dict[str, Any]:
 def _check_usable(service: Object, rollout: Rollout, name: str) -> None:
     if service["spec"].get("type") == "ExternalName":
         raise UnusableService(
-            f"{name} has no pods behind it, so it cannot be switched", remedy="make its type ClusterIP"
+            f"{name} has no pods behind it, so it cannot be switched", remedy="change its type to ClusterIP"
         )
     owner = annotations_of(service).get(MANAGED_BY, rollout.name)
     if owner != rollout.name:
         raise UnusableService(
             f"{name} is managed by another Rollout, {owner}",
-            remedy=f"name another Service, or remove its annotation {MANAGED_BY} if that Rollout is gone",
+            remedy=f"use another Service, or remove the annotation {MANAGED_BY} if that Rollout no longer exists",
         )
 
 
@@ -82,38 +85,40 @@ def _format_labels(labels: Mapping[str, Any]) -> str:
 
 
 def endpoint_problem(slices: Sequence[Object], pods: Collection[Object], *, wanted: bool = True) -> str:
-    """Why new connections may reach other pods than these, or none, in words; empty when they reach only these. Unless
-    replicas are `wanted`, reaching none is fine.
+    """Return why new connections may not reach exactly these pods, or an empty string if they do.
 
-    This proves that the selector is in force: the endpoint controller adds addresses first and removes others last, so
-    none of another revision is left only once all of it is done. Addresses that are not ready get no traffic, and those
-    that others add, such as a mesh of clusters, follow no selector.
+    If no replicas are `wanted`, having no endpoints is fine.
+
+    An empty result proves that the selector has propagated, because the endpoint controller adds new addresses first
+    and removes old ones last. Unready addresses are ignored because they get no traffic. Slices from other managers,
+    such as a multi-cluster mesh, are ignored because they do not follow the selector.
     """
-    own = [one for one in slices if _follows_selector(one)]
-    added = [one for one in slices if not _follows_selector(one) and _ready_addresses(one)] if own else []
-    ready = [address for one in own or slices for address in _ready_addresses(one)]  # something may replace Kubernetes'
+    own = [part for part in slices if _follows_selector(part)]
+    added = [part for part in slices if not _follows_selector(part) and _ready_addresses(part)] if own else []
+    # Without any slice of Kubernetes' controller, another controller has replaced it, and its slices count.
+    ready = [address for part in own or slices for address in _ready_addresses(part)]
     known = {pod["metadata"]["uid"] for pod in pods}
-    others = [one for one in ready if (one.get("targetRef") or {}).get("uid") not in known]
+    others = [address for address in ready if (address.get("targetRef") or {}).get("uid") not in known]
     if others:
-        problem = f"{len(others)} of the {len(ready)} addresses behind it are of other pods still"
+        problem = f"{len(others)} of its {len(ready)} endpoints still belong to other pods"
     elif wanted and not ready:
-        problem = "no address behind it is ready yet"
+        problem = "it has no ready endpoint yet"
     else:
         return ""
-    names = ", ".join(sorted({labels_of(one).get(SLICE_MANAGER) or one["metadata"]["name"] for one in added}))
+    names = ", ".join(sorted({labels_of(part).get(SLICE_MANAGER) or part["metadata"]["name"] for part in added}))
     return f"{problem} (the EndpointSlices of {names} do not count)" if added else problem
 
 
 def _follows_selector(part: Object) -> bool:
-    """Whether the endpoint controller of this cluster keeps the slice. An old one labels none, but owns them."""
+    """Return True if this cluster's endpoint controller manages the slice. Old versions set an owner but no label."""
     owners = (part.get("metadata") or {}).get("ownerReferences") or ()
     manager = labels_of(part).get(SLICE_MANAGER)
-    return manager == SLICE_CONTROLLER or (manager is None and any(one["kind"] == "Service" for one in owners))
+    return manager == SLICE_CONTROLLER or (manager is None and any(owner["kind"] == "Service" for owner in owners))
 
 
 def _ready_addresses(part: Object) -> list[Object]:
-    return [one for one in part.get("endpoints") or () if _is_ready(one)]
+    return [endpoint for endpoint in part.get("endpoints") or () if _is_ready(endpoint)]
 
 
 def _is_ready(endpoint: Object) -> bool:
-    return (endpoint.get("conditions") or {}).get("ready") is not False  # one that does not say so is ready
+    return (endpoint.get("conditions") or {}).get("ready") is not False  # a missing condition means ready

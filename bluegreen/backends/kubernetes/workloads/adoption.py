@@ -1,8 +1,8 @@
-"""Adopts what runs already: ReplicaSets that a Deployment has left behind, or that Argo Rollouts made.
+"""Adopts running ReplicaSets that a Deployment left behind, or that Argo Rollouts created.
 
-Nothing is restarted, and traffic moves nowhere. The ReplicaSet's template gets the label that tells revisions apart, so
-that new pods have it; then its pods get it; and only when all of them were seen with it is the ReplicaSet marked as the
-rollout's, and so becomes a revision that layers can point at. If that is interrupted, the next look begins anew.
+Adoption restarts no pods and moves no traffic. First the ReplicaSet's template gets the revision label, so that new
+pods have it. Then its running pods get the label. Only when all pods are seen with it is the ReplicaSet labelled as
+the rollout's, which makes it a revision that routers can use. If this is interrupted, the next observation repeats it.
 """
 
 from __future__ import annotations
@@ -46,60 +46,66 @@ _NO_CONTROLLER: Final[Mapping[str, Any]] = {"kind": "", "name": ""}
 async def adopt_replicasets(
     api: Api, rollout: Rollout, known: Collection[ReplicaSetRevision], owner: Object | None
 ) -> bool:
-    """Adopts the ReplicaSets whose pods the active Service selects, and that no other controller manages; whether there
-    were any. From now on they are deleted with `owner`, if there is one.
+    """Adopt the unmanaged ReplicaSets whose pods the active Service selects. Return True if there were any.
 
-    Raises `PermanentBackendError` when no revision is `known` and a Deployment manages what has the traffic: it would
-    undo what is done to its pods, and those of the first revision would get traffic beside them, unasked.
+    If `owner` is given, the adopted ReplicaSets are deleted with it.
+
+    Raises `PermanentBackendError` if no revision is `known` and a Deployment manages the live pods. The Deployment
+    would undo changes to its pods, and the first revision's pods would receive traffic beside them, before any gate.
     """
-    selector, pinned = await _selected(api, rollout)
+    selector, pinned = await _active_selector(api, rollout)
     if not selector:
         return False
-    found = await _find_unowned(api, rollout.namespace, selector)
+    unowned = await _find_unowned(api, rollout.namespace, selector)
     ref = rollout.workload_ref.name if rollout.workload_ref else ""
-    for one in [] if known or pinned else found:
-        manager = _controller_of(one)
-        if manager["kind"] == "Deployment" and manager["name"] != ref and one["spec"].get("replicas"):
+    for body in [] if known or pinned else unowned:
+        manager = _controller_of(body)
+        if manager["kind"] == "Deployment" and manager["name"] != ref and body["spec"].get("replicas"):
             raise _managed_error(rollout, manager["name"])
-    free = [one for one in found if _is_adoptable(_controller_of(one), rollout) and one["metadata"]["name"] != ref]
-    last = max((one.ordinal for one in known), default=0)
-    taken = {one.id for one in known}
-    for one in sorted(free, key=lambda one: (one["metadata"]["creationTimestamp"], one["metadata"]["name"])):
-        revision = revision_of(one) or revision_name(template_hash(declared_template_text(one)), taken)
+    free = [
+        body for body in unowned if _is_adoptable(_controller_of(body), rollout) and body["metadata"]["name"] != ref
+    ]
+    last = max((replica_set.ordinal for replica_set in known), default=0)
+    taken = {replica_set.id for replica_set in known}
+    for body in sorted(free, key=lambda body: (body["metadata"]["creationTimestamp"], body["metadata"]["name"])):
+        revision = revision_of(body) or revision_name(template_hash(declared_template_text(body)), taken)
         taken.add(revision)
         last += 1
-        # One that only lost its mark has an ordinal already.
-        ordinal = annotations_of(one).get(ORDINAL, str(last))
-        await _adopt(api, one, revision, ordinal, rollout.name, owner)
+        # A ReplicaSet that only lost its rollout label already has an ordinal.
+        ordinal = annotations_of(body).get(ORDINAL, str(last))
+        await _adopt(api, body, revision, ordinal, rollout.name, owner)
     return bool(free)
 
 
 def may_find_any(caches: Informers, rollout: Rollout) -> bool:
-    """Whether there may be any, by what the caches have: mostly they know that there are none."""
-    services, found = (caches.synced(kind, rollout.namespace) for kind in (SERVICE, REPLICA_SET))
+    """Return False if the informer cache shows that there is nothing to adopt, which is the usual case."""
+    services, replica_sets = (caches.synced(kind, rollout.namespace) for kind in (SERVICE, REPLICA_SET))
     service = services and services.get(rollout.namespace, rollout.strategy.active_service)
     selector = (service["spec"].get("selector") or {}) if service else {}
-    labels = {key: one for key, one in selector.items() if key != HASH_LABEL}
-    return found is None or not labels or found.has_strays(rollout.namespace, labels)
+    labels = {key: value for key, value in selector.items() if key != HASH_LABEL}
+    return replica_sets is None or not labels or replica_sets.has_strays(rollout.namespace, labels)
 
 
 async def _find_unowned(api: Api, namespace: str, selector: Mapping[str, str]) -> list[Object]:
-    """The ReplicaSets that are no rollout's, and whose pods are selected: a Deployment's and Argo's have the labels of
-    their pods, and one of ours that has lost its mark still says whose it was."""
+    """Return the ReplicaSets that belong to no rollout and whose pods match the selector.
+
+    Those of a Deployment or of Argo carry their pods' labels. One of bluegreen's that lost its rollout label is found
+    by its managed-by label.
+    """
     labels = ",".join(f"{key}={value}" for key, value in sorted(selector.items()))
-    found: dict[str, Object] = {}
-    for wanted in (labels, f"{MANAGED_BY}={MANAGER}"):
-        unowned, _ = await api.list(REPLICA_SET, namespace, labels=f"{wanted},!{ROLLOUT_LABEL}")
-        found |= {one["metadata"]["uid"]: one for one in unowned}
-    return [one for one in found.values() if selector.items() <= labels_of(one["spec"]["template"]).items()]
+    by_uid: dict[str, Object] = {}
+    for query in (labels, f"{MANAGED_BY}={MANAGER}"):
+        unowned, _ = await api.list(REPLICA_SET, namespace, labels=f"{query},!{ROLLOUT_LABEL}")
+        by_uid |= {body["metadata"]["uid"]: body for body in unowned}
+    return [body for body in by_uid.values() if selector.items() <= labels_of(body["spec"]["template"]).items()]
 
 
-async def _selected(api: Api, rollout: Rollout) -> tuple[Mapping[str, str], bool]:
-    """What the active Service selects, whatever the revision, and whether it selects just one of them."""
+async def _active_selector(api: Api, rollout: Rollout) -> tuple[Mapping[str, str], bool]:
+    """Return the active Service's selector without the revision label, and whether it has that label."""
     with suppress(NotFound):
         service = await api.get(SERVICE, rollout.namespace, rollout.strategy.active_service)
         if selector := service["spec"].get("selector"):
-            labels = {key: one for key, one in selector.items() if key != HASH_LABEL}
+            labels = {key: value for key, value in selector.items() if key != HASH_LABEL}
             return labels or labels_of(rollout.template), HASH_LABEL in selector
     return labels_of(rollout.template), False
 
@@ -115,10 +121,10 @@ async def _adopt(
         body = await api.patch(REPLICA_SET, namespace, name, {"spec": {"template": template}})
     await sync_pod_metadata(api, body)
     number = annotations_of(body).get(ARGO_REVISION, ordinal)
-    notes = {TEMPLATE: text, ORDINAL: ordinal, ARGO_REVISION: number, **new_write()}
-    metadata: dict[str, Any] = {"labels": replicaset_labels(rollout, revision), "annotations": notes}
+    annotations = {TEMPLATE: text, ORDINAL: ordinal, ARGO_REVISION: number, **new_write()}
+    metadata: dict[str, Any] = {"labels": replicaset_labels(rollout, revision), "annotations": annotations}
     if _controller_of(body) is _NO_CONTROLLER:
-        # With an owner it keeps its pods' labels, by which Argo's clients and controller find it.
+        # With an owner it keeps its pods' labels, which Argo's clients and controller use to find it.
         kept = labels_of(body["spec"]["template"]) if owner else dict.fromkeys(labels_of(body))
         metadata["labels"] = {**kept, **metadata["labels"]}
         metadata["ownerReferences"] = [owner_reference(owner)] if owner else None
@@ -127,7 +133,7 @@ async def _adopt(
 
 def _controller_of(body: Object) -> Mapping[str, Any]:
     owners = body["metadata"].get("ownerReferences") or ()
-    return next((one for one in owners if one.get("controller")), _NO_CONTROLLER)
+    return next((owner for owner in owners if owner.get("controller")), _NO_CONTROLLER)
 
 
 def _is_adoptable(manager: Mapping[str, Any], rollout: Rollout) -> bool:
@@ -137,5 +143,5 @@ def _is_adoptable(manager: Mapping[str, Any], rollout: Rollout) -> bool:
 def _managed_error(rollout: Rollout, deployment: str) -> PermanentBackendError:
     service = rollout.strategy.active_service
     what = f"Deployment {rollout.namespace}/{deployment} manages the pods behind Service {service}"
-    remedy = f"kubectl delete deployment {deployment} --cascade=orphan leaves them running, and they are taken over"
-    return PermanentBackendError(f"{what}, and would undo what is done to them", remedy=remedy)
+    remedy = f"run kubectl delete deployment {deployment} --cascade=orphan: the pods keep running, and are adopted"
+    return PermanentBackendError(f"{what}, and would undo changes to them", remedy=remedy)

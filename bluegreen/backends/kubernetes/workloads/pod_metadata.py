@@ -1,8 +1,8 @@
-"""Labels and annotations of running pods.
+"""Updates the labels and annotations of running pods.
 
-Kubernetes gives those of a ReplicaSet's template to new pods only, so running pods are brought up to date here. Some
-change during a release: pods have `activeMetadata` or `previewMetadata` (Argo's ephemeral metadata) only as long as
-their revision is the active one, or the preview.
+Kubernetes applies a ReplicaSet's template only to new pods, so running pods are patched here. Some metadata changes
+during a release: pods have `activeMetadata` or `previewMetadata` (Argo's ephemeral metadata) only while their revision
+has that role.
 """
 
 from __future__ import annotations
@@ -26,33 +26,33 @@ from bluegreen.core.spec import PodMetadata, RevisionId, Rollout
 from bluegreen.errors import BackendError
 
 SEEN_S: Final = 3.0
-"""So long a ReplicaSet's controller may take to see what has become of the ReplicaSet or its pods."""
+"""Seconds to wait for the ReplicaSet controller to observe a change to a ReplicaSet or its pods."""
 _POLL_S: Final = 0.03
 _CONCURRENT_PATCHES: Final = 20
 Metadata: TypeAlias = Mapping[str, Mapping[str, str]]
-"""`labels` and `annotations`."""
+"""A mapping with the keys `labels` and `annotations`."""
 _NOTHING: Final[Metadata] = {}
 
 
 async def sync_pod_metadata(api: Api, replica_set: Object, removed: Collection[str] = ()) -> None:
-    """Gives the pods of a ReplicaSet the labels and annotations of its template, and takes the `removed` names from
-    those that the template does not give them. Nothing is restarted.
+    """Give a ReplicaSet's pods the labels and annotations of its template, without restarting them.
 
-    Raises `BackendError` when the ReplicaSet's controller does not get to see its template and its pods in time.
+    The keys in `removed` are deleted from the pods, unless the template has them. Raises `BackendError` if the
+    ReplicaSet controller does not observe the template and the pods in time.
     """
-    body = await _wait_until(api, replica_set, _is_observed)  # until then new pods may come from the template as it was
+    body = await _wait_until(api, replica_set, _is_observed)  # until then, new pods may still use the old template
     await _patch_pods(api, body, removed)
     await _wait_until(api, body, _has_labelled_pods)
 
 
 def _is_observed(replica_set: Object) -> bool:
-    """Its controller has seen what is asked for now: the status is not about what was before."""
+    """Return True if the ReplicaSet's status describes its current generation."""
     seen = (replica_set.get("status") or {}).get("observedGeneration", 0)
     return int(seen) >= int(replica_set["metadata"]["generation"])
 
 
 def _has_labelled_pods(replica_set: Object) -> bool:
-    """Its controller sees all its pods with the labels of its template."""
+    """Return True if the ReplicaSet controller reports that all pods have the template's labels."""
     status = replica_set.get("status") or {}
     return _is_observed(replica_set) and status.get("fullyLabeledReplicas", 0) == status.get("replicas", 0)
 
@@ -66,7 +66,7 @@ async def _wait_until(api: Api, replica_set: Object, holds: Callable[[Object], b
                 await asyncio.sleep(_POLL_S)
                 replica_set = await api.get(REPLICA_SET, namespace, name)
     except TimeoutError as error:
-        message = f"the labels of ReplicaSet {namespace}/{name} and its pods were not seen by its controller in time"
+        message = f"the ReplicaSet controller did not observe the labels of {namespace}/{name} and its pods in time"
         raise BackendError(message) from error
     return replica_set
 
@@ -86,36 +86,36 @@ async def _patch_pods(api: Api, replica_set: Object, removed: Collection[str]) -
 
     patches = map(patch, owned_by(replica_set["metadata"]["uid"], pods))
     for error in await asyncio.gather(*patches, return_exceptions=True):
-        if isinstance(error, BaseException) and not isinstance(error, NotFound):  # that pod has left meanwhile
+        if isinstance(error, BaseException) and not isinstance(error, NotFound):  # ignore pods deleted meanwhile
             raise error
 
 
 def _changes(
-    has: Mapping[str, Any], wanted: Mapping[str, Any], kind: str, removed: Collection[str]
+    metadata: Mapping[str, Any], wanted: Mapping[str, Any], kind: str, removed: Collection[str]
 ) -> dict[str, str | None]:
-    there: Mapping[str, str] = has.get(kind) or {}
-    given: Mapping[str, str] = wanted.get(kind) or {}
-    changes: dict[str, str | None] = {key: value for key, value in given.items() if there.get(key) != value}
-    return {**dict.fromkeys(name for name in removed if name in there and name not in given), **changes}
+    current: Mapping[str, str] = metadata.get(kind) or {}
+    desired: Mapping[str, str] = wanted.get(kind) or {}
+    changes: dict[str, str | None] = {key: value for key, value in desired.items() if current.get(key) != value}
+    return {**dict.fromkeys(name for name in removed if name in current and name not in desired), **changes}
 
 
 async def sync_ephemeral_metadata(
-    api: Api, rollout: Rollout, found: Collection[ReplicaSetRevision], declared: RevisionId, *, thorough: bool
+    api: Api, rollout: Rollout, replica_sets: Collection[ReplicaSetRevision], declared: RevisionId, *, thorough: bool
 ) -> bool:
-    """Gives the pods of each revision the metadata of its role; whether any lacked it.
+    """Give each revision's pods the metadata for its role. Return True if anything was updated.
 
-    `thorough` looks at the pods even where their ReplicaSet is right: a process may have crashed between the two.
+    `thorough` checks the pods even if their ReplicaSet is up to date, in case a process crashed between the two.
     """
-    others = any(one.replicas for one in found if one.id != declared)
+    others = any(replica_set.replicas for replica_set in replica_sets if replica_set.id != declared)
     by_revision = await ephemeral_metadata(api, rollout, declared, first=not others)
     wrote = False
-    for one in found:
-        wanted = by_revision.get(one.id, _NOTHING)
-        had = ephemeral_metadata_in(one.body)
-        if wanted == had and not (thorough and wanted and one.replicas):
+    for replica_set in replica_sets:
+        wanted = by_revision.get(replica_set.id, _NOTHING)
+        had = ephemeral_metadata_in(replica_set.body)
+        if wanted == had and not (thorough and wanted and replica_set.replicas):
             continue
-        body = one.body if wanted == had else await _patch_template(api, one, had, wanted)
-        removed = {name for some in (had, *by_revision.values()) for names in some.values() for name in names}
+        body = replica_set.body if wanted == had else await _patch_template(api, replica_set, had, wanted)
+        removed = {name for metadata in (had, *by_revision.values()) for names in metadata.values() for name in names}
         await sync_pod_metadata(api, body, removed)
         wrote = True
     return wrote
@@ -124,14 +124,19 @@ async def sync_ephemeral_metadata(
 async def ephemeral_metadata(
     api: Api, rollout: Rollout, declared: RevisionId, *, first: bool
 ) -> Mapping[RevisionId, Metadata]:
-    """What the pods of each revision should have. The active one is what the active Service selects; the declared one
-    is the preview, with or without a Service for that, unless it is the `first` that runs, and will be active."""
+    """Return the ephemeral metadata that each revision's pods should have.
+
+    The active revision is the one that the active Service selects. The declared revision is the preview, even without
+    a preview Service, unless it is the `first` to run and so will become active.
+    """
     strategy = rollout.strategy
     if not (strategy.preview_metadata or strategy.active_metadata):
         return {}
     active = await _selected_hash(api, rollout.namespace, strategy.active_service) or (declared if first else None)
-    shown = await _selected_hash(api, rollout.namespace, strategy.preview_service) if strategy.preview_service else None
-    wanted = {one: _parts(strategy.preview_metadata) for one in (shown, declared) if one}
+    preview = (
+        await _selected_hash(api, rollout.namespace, strategy.preview_service) if strategy.preview_service else None
+    )
+    wanted = {revision: _parts(strategy.preview_metadata) for revision in (preview, declared) if revision}
     return wanted | ({active: _parts(strategy.active_metadata)} if active else {})
 
 
@@ -143,24 +148,27 @@ def _parts(metadata: PodMetadata | None) -> Metadata:
 async def _selected_hash(api: Api, namespace: str, service: str) -> RevisionId | None:
     with suppress(NotFound):
         body = await api.get(SERVICE, namespace, service)
-        if found := (body["spec"].get("selector") or {}).get(HASH_LABEL):
-            return RevisionId(found)
+        if revision := (body["spec"].get("selector") or {}).get(HASH_LABEL):
+            return RevisionId(revision)
     return None
 
 
 def ephemeral_note(metadata: Metadata) -> dict[str, str | None]:
-    """The annotation that says what of a ReplicaSet's template is ephemeral."""
+    """Return the annotation that records which metadata in a ReplicaSet's template is ephemeral."""
     return {EPHEMERAL_METADATA: template_text(metadata) if metadata else None}
 
 
-async def _patch_template(api: Api, one: ReplicaSetRevision, had: Metadata, wanted: Metadata) -> Object:
-    """Puts it into the ReplicaSet's template, in the place of what it had."""
-    declared = one.template.get("metadata") or {}
+async def _patch_template(api: Api, replica_set: ReplicaSetRevision, had: Metadata, wanted: Metadata) -> Object:
+    """Replace the ephemeral metadata in a ReplicaSet's template."""
+    declared = replica_set.template.get("metadata") or {}
     changes: dict[str, Any] = {}
     for kind in ("labels", "annotations"):
         own = declared.get(kind) or {}
         changes[kind] = {**{name: own.get(name) for name in had.get(kind, ())}, **wanted.get(kind, {})}
-    notes = {**ephemeral_note(wanted), **new_write()}
-    version = one.body["metadata"]["resourceVersion"]
-    body = {"metadata": {"resourceVersion": version, "annotations": notes}, "spec": {"template": {"metadata": changes}}}
-    return await api.patch(REPLICA_SET, one.body["metadata"]["namespace"], one.name, body)
+    annotations = {**ephemeral_note(wanted), **new_write()}
+    version = replica_set.body["metadata"]["resourceVersion"]
+    body = {
+        "metadata": {"resourceVersion": version, "annotations": annotations},
+        "spec": {"template": {"metadata": changes}},
+    }
+    return await api.patch(REPLICA_SET, replica_set.body["metadata"]["namespace"], replica_set.name, body)

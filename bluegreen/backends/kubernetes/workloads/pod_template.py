@@ -1,7 +1,7 @@
-"""Pod templates: which two mean the same, and what is added to one, or removed again, for its revision.
+"""Compares pod templates, and adds or removes the fields that belong to a revision.
 
-The API server writes defaults into a template, and other spellings of the same amounts. A template means the same with
-them and without, so a revision is named after what its template means.
+The API server adds defaults to a template and normalises quantities. Neither changes its meaning, so a revision's ID
+is a hash of the template without those differences.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.core.units import UnitError, quantity
 
 DEPLOYMENT_HASH: Final = "pod-template-hash"
-"""A Deployment's own label on its ReplicaSets and their pods."""
+"""The label that a Deployment puts on its ReplicaSets and their pods."""
 _KINDS: Final = tuple(f"{how}DuringSchedulingIgnoredDuringExecution" for how in ("required", "preferred"))
 NOTHING: Final[Mapping[str, Mapping[str, str]]] = {}
 _NAME_LENGTH: Final = 10
@@ -72,36 +72,36 @@ _DEFAULTS: Final[Mapping[str, Mapping[str, JSON]]] = {
     "serviceAccountToken": {"expirationSeconds": 3600},
     "hostPath": {"type": ""},
 }
-"""By the name of the field, or of the list, that an object stands in: what the API server would write there anyway."""
+"""The API server's defaults, keyed by the name of the field or list that contains the object."""
 _QUANTITIES: Final = {"limits", "requests", "sizeLimit", "divisor"}
 _VERBATIM: Final = {"labels", "annotations", "matchLabels", "nodeSelector"}
-"""People choose the names in there."""
+"""Fields whose keys are chosen by users, and so are never normalised."""
 
 
 def template_text(template: Mapping[str, JSON]) -> str:
-    """The template as it was declared, as JSON that is always the same for it."""
+    """Return the template as canonical JSON."""
     return json.dumps(template, sort_keys=True, separators=(",", ":"), ensure_ascii=False)
 
 
 @lru_cache(maxsize=1024)
 def template_hash(text: str) -> str:
-    """64 letters that two templates (as `template_text` gives them) share only when they mean the same."""
+    """Return a 64-character hash that is equal only for equivalent templates. `text` comes from `template_text`."""
     return hashlib.sha256(template_text(_normalized("", json.loads(text))).encode()).hexdigest()
 
 
 def revision_name(digest: str, taken: Collection[str]) -> RevisionId:
-    """The name of a revision that does not exist yet: the first letters of its template's hash that are free."""
+    """Return the ID for a new revision: the first ten-character slice of its template's hash that is not taken."""
     names = (digest[at : at + _NAME_LENGTH] for at in range(len(digest) - _NAME_LENGTH))
     return RevisionId(next(name for name in names if name not in taken))
 
 
 def with_hash_label(template: Mapping[str, JSON], revision: RevisionId) -> dict[str, JSON]:
-    """The template with the label that names its revision."""
+    """Return the template with the label that identifies its revision."""
     return with_metadata(template, {"labels": {HASH_LABEL: revision}})
 
 
 def with_metadata(template: Mapping[str, JSON], added: Mapping[str, Mapping[str, str]]) -> dict[str, JSON]:
-    """The template with these `labels` and `annotations`, too."""
+    """Return the template with these `labels` and `annotations` added."""
     metadata = template.get("metadata") or {}
     return {
         **template,
@@ -112,24 +112,30 @@ def with_metadata(template: Mapping[str, JSON], added: Mapping[str, Mapping[str,
 def without_added_metadata(
     template: Mapping[str, JSON], ephemeral: Mapping[str, Mapping[str, str]] = NOTHING
 ) -> dict[str, JSON]:
-    """The template of a ReplicaSet without what a controller has added: the hash labels, the rules of
-    `with_anti_affinity`, and these `ephemeral` labels and annotations."""
-    metadata: dict[str, JSON] = {key: one for key, one in (template.get("metadata") or {}).items() if one is not None}
+    """Return a ReplicaSet's template without the fields that controllers add.
+
+    These are the hash labels, the rules of `with_anti_affinity`, and the `ephemeral` labels and annotations.
+    """
+    metadata: dict[str, JSON] = {
+        key: value for key, value in (template.get("metadata") or {}).items() if value is not None
+    }
     names = {
         "labels": {HASH_LABEL, DEPLOYMENT_HASH, *ephemeral.get("labels", ())},
         "annotations": ephemeral.get("annotations", ()),
     }
     for kind, added in names.items():
         if kind in metadata:
-            metadata[kind] = {key: one for key, one in metadata[kind].items() if key not in added}
+            metadata[kind] = {key: value for key, value in metadata[kind].items() if key not in added}
     return {**template, "metadata": metadata, "spec": _without_anti_affinity(template.get("spec") or {})}
 
 
 def with_anti_affinity(
     template: Mapping[str, JSON], how: Mapping[str, JSON] | None, others: Collection[str]
 ) -> Mapping[str, JSON]:
-    """The template with Argo's `antiAffinity`: its pods do not run (`requiredDuringSchedulingIgnoredDuringExecution`),
-    or rather not (`preferred...`, with a weight), on a node that has a pod of these revisions."""
+    """Return the template with Argo's `antiAffinity` against the revisions in `others`.
+
+    Its pods must not (`required...`) or should not (`preferred...`, with a weight) share a node with their pods.
+    """
     if not how or not others:
         return template
     term = {
@@ -146,20 +152,20 @@ def with_anti_affinity(
 
 
 def affinity_patch(template: Mapping[str, JSON]) -> dict[str, JSON]:
-    """The anti-affinity rules of a template, as a merge patch that leaves these and no others."""
+    """Return a merge patch that sets the pod anti-affinity rules to exactly those of the template."""
     affinity = (template.get("spec") or {}).get("affinity") or {}
-    found = affinity.get("podAntiAffinity") or {}
-    return {"spec": {"affinity": {"podAntiAffinity": {kind: found.get(kind) for kind in _KINDS}}}}
+    rules = affinity.get("podAntiAffinity") or {}
+    return {"spec": {"affinity": {"podAntiAffinity": {kind: rules.get(kind) for kind in _KINDS}}}}
 
 
 def _without_anti_affinity(spec: Mapping[str, JSON]) -> Mapping[str, JSON]:
-    """Without the rules of `with_anti_affinity`, and without what they alone were in."""
+    """Remove the rules of `with_anti_affinity`, and any field that is empty without them."""
     affinity = spec.get("affinity") or {}
     rules = affinity.get("podAntiAffinity") or {}
-    own = {kind: [rule for rule in found or () if not _is_by_revision(rule)] for kind, found in rules.items()}
+    own = {kind: [rule for rule in terms or () if not _is_by_revision(rule)] for kind, terms in rules.items()}
     if own == rules:
         return spec
-    left = {kind: found for kind, found in own.items() if found}
+    left = {kind: terms for kind, terms in own.items() if terms}
     others = {key: value for key, value in affinity.items() if key != "podAntiAffinity"}
     affinity = {**others, "podAntiAffinity": left} if left else others
     bare = {key: value for key, value in spec.items() if key != "affinity"}
@@ -168,25 +174,25 @@ def _without_anti_affinity(spec: Mapping[str, JSON]) -> Mapping[str, JSON]:
 
 def _is_by_revision(rule: Mapping[str, JSON]) -> bool:
     selector = rule.get("podAffinityTerm", rule).get("labelSelector") or {}
-    return any(one["key"] == HASH_LABEL for one in selector.get("matchExpressions") or ())
+    return any(expression["key"] == HASH_LABEL for expression in selector.get("matchExpressions") or ())
 
 
 def _normalized(place: str, value: JSON) -> JSON:
-    """What stands at a place, without what it would mean anyway."""
+    """Return a value without defaults and with canonical quantities. `place` is the name of its field."""
     if place in _VERBATIM:
         return value
     if isinstance(value, list):
-        return [_normalized(place, one) for one in value]
+        return [_normalized(place, item) for item in value]
     if place in _QUANTITIES and not isinstance(value, dict):
         return _quantity(value)
     if not isinstance(value, dict):
         return int(value) if isinstance(value, float) and value.is_integer() else value
-    inside = place if place in _QUANTITIES else None
-    found = {key: _normalized(inside or key, one) for key, one in value.items() if one is not None and one != []}
+    parent = place if place in _QUANTITIES else None
+    fields = {key: _normalized(parent or key, item) for key, item in value.items() if item is not None and item != []}
     if adjust := _ADJUSTED.get(place):
-        adjust(found)
+        adjust(fields)
     defaults = _DEFAULTS.get(place, {})
-    return {key: one for key, one in found.items() if key not in defaults or defaults[key] != one}
+    return {key: item for key, item in fields.items() if key not in defaults or defaults[key] != item}
 
 
 def _quantity(value: JSON) -> JSON:
@@ -195,21 +201,21 @@ def _quantity(value: JSON) -> JSON:
     return value
 
 
-def _container(found: dict[str, Any]) -> None:
-    image = str(found.get("image", "")).rpartition("/")[2]
+def _drop_default_pull_policy(fields: dict[str, Any]) -> None:
+    image = str(fields.get("image", "")).rpartition("/")[2]
     newest = "@" not in image and (":" not in image or image.endswith(":latest"))
-    if found.get("imagePullPolicy") == ("Always" if newest else "IfNotPresent"):
-        del found["imagePullPolicy"]
+    if fields.get("imagePullPolicy") == ("Always" if newest else "IfNotPresent"):
+        del fields["imagePullPolicy"]
 
 
-def _pod(found: dict[str, Any]) -> None:
-    old = found.pop("serviceAccount", None)  # the API server keeps both names of this field
+def _merge_service_account(fields: dict[str, Any]) -> None:
+    old = fields.pop("serviceAccount", None)  # the API server keeps both names of this field
     if old:
-        found.setdefault("serviceAccountName", old)
+        fields.setdefault("serviceAccountName", old)
 
 
 _ADJUSTED: Final[Mapping[str, Callable[[dict[str, Any]], None]]] = {
-    "containers": _container,
-    "initContainers": _container,
-    "spec": _pod,
+    "containers": _drop_default_pull_policy,
+    "initContainers": _drop_default_pull_policy,
+    "spec": _merge_service_account,
 }

@@ -1,4 +1,4 @@
-"""Pods: the addresses of those that are available, and why the others are not ready."""
+"""Finds the addresses of available pods, and explains why other pods are not ready."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision
 from bluegreen.core.spec import JSON, Rollout
 
 REFUSED: Final = "pods are refused: "
-"""So begins the reason when a ReplicaSet may not make its pods at all: a quota, for one."""
+"""The prefix of the reason when a ReplicaSet cannot create pods at all, for example because of a quota."""
 _REASON_LENGTH: Final = 200
 _UNPULLED: Final = {
     "ErrImagePull",
@@ -25,10 +25,12 @@ _STARTING: Final = {"ContainerCreating", "PodInitializing", ""}
 
 
 def container_port(rollout: Rollout, template: Mapping[str, JSON]) -> int | None:
-    """The port on which pods of this template serve: the one that the active Service sends to, where that is declared,
-    else the first that a container has. None: it has none."""
+    """Return the port on which this template's pods serve, or None if they have no port.
+
+    It is the active Service's target port if that is declared, and otherwise the first container port.
+    """
     containers: Sequence[Mapping[str, Any]] = (template.get("spec") or {}).get("containers") or ()
-    ports = [port for one in containers for port in one.get("ports") or ()]
+    ports = [port for container in containers for port in container.get("ports") or ()]
     for service in rollout.services:
         served = [port.target_port for port in service.ports if port.protocol == "TCP"]
         if service.name == rollout.strategy.active_service and served:
@@ -40,20 +42,22 @@ def container_port(rollout: Rollout, template: Mapping[str, JSON]) -> int | None
 
 
 def owned_by(uid: str, pods: Iterable[Object]) -> list[Object]:
-    """The pods that the ReplicaSet with this uid keeps, without those that are being deleted."""
+    """Return the pods that the ReplicaSet with this uid owns, except those being deleted."""
     return [
         pod
         for pod in pods
         if "deletionTimestamp" not in pod["metadata"]
-        and any(one["uid"] == uid and one.get("controller") for one in pod["metadata"].get("ownerReferences") or ())
+        and any(
+            owner["uid"] == uid and owner.get("controller") for owner in pod["metadata"].get("ownerReferences") or ()
+        )
     ]
 
 
-def pods_of(one: ReplicaSetRevision, pods: Iterable[Object]) -> list[Object]:
-    """The pods of a revision, without those that are being deleted."""
-    if not one.referenced:
-        return owned_by(one.body["metadata"]["uid"], pods)
-    return [pod for pod in pods if "deletionTimestamp" not in pod["metadata"] and _revision(pod) == one.id]
+def pods_of(replica_set: ReplicaSetRevision, pods: Iterable[Object]) -> list[Object]:
+    """Return a revision's pods, except those being deleted."""
+    if not replica_set.referenced:
+        return owned_by(replica_set.body["metadata"]["uid"], pods)
+    return [pod for pod in pods if "deletionTimestamp" not in pod["metadata"] and _revision(pod) == replica_set.id]
 
 
 def _revision(pod: Object) -> str:
@@ -61,7 +65,7 @@ def _revision(pod: Object) -> str:
 
 
 def ready_addresses(pods: Iterable[Object], available: int, port: int | None) -> tuple[str, ...]:
-    """`ip:port` of as many pods as count as available, sorted: those that have been ready longest do."""
+    """Return the sorted `ip:port` of the available pods, which are the `available` pods that became ready first."""
     ready = sorted((since, pod["status"]["podIP"]) for pod in pods if (since := ready_since(pod)))
     if port is None:
         return ()
@@ -69,43 +73,49 @@ def ready_addresses(pods: Iterable[Object], available: int, port: int | None) ->
 
 
 def unready_reasons(pods: Iterable[Object], status: Mapping[str, Any]) -> tuple[str, ...]:
-    """Why pods of a ReplicaSet with this status are not ready, the same reason once: `2 pods: ...`."""
-    found = Counter(why for pod in pods if not ready_since(pod) and (why := _unready_reason(pod)))
-    said = [f"{number} pod{'s' if number > 1 else ''}: {why}" for why, number in sorted(found.items())]
-    for one in status.get("conditions") or ():
-        if one["type"] == "ReplicaFailure" and one["status"] == "True":
-            # The name of the pod that was refused is another one at each try.
-            said.append(REFUSED + _shorten(re.sub(r'^pods "[^"]*" is forbidden: ', "", one["message"])))
-    return tuple(said)
+    """Return why a ReplicaSet's pods are not ready. Equal reasons are merged, as in `2 pods: ...`."""
+    counts = Counter(why for pod in pods if not ready_since(pod) and (why := _unready_reason(pod)))
+    reasons = [f"{number} pod{'s' if number > 1 else ''}: {why}" for why, number in sorted(counts.items())]
+    for condition in status.get("conditions") or ():
+        if condition["type"] == "ReplicaFailure" and condition["status"] == "True":
+            # Drop the name of the rejected pod, which differs with each attempt.
+            reasons.append(REFUSED + _shorten(re.sub(r'^pods "[^"]*" is forbidden: ', "", condition["message"])))
+    return tuple(reasons)
 
 
 def _condition(pod: Object, kind: str) -> Mapping[str, Any]:
-    found = pod.get("status", {}).get("conditions") or ()
-    return next((one for one in found if one["type"] == kind), {})
+    conditions = pod.get("status", {}).get("conditions") or ()
+    return next((condition for condition in conditions if condition["type"] == kind), {})
 
 
 def ready_since(pod: Object) -> str:
-    """When the pod became ready; empty when it is not."""
+    """Return the time at which the pod became ready, or an empty string if it is not ready."""
     ready = _condition(pod, "Ready")
     return str(ready.get("lastTransitionTime") or "0") if ready.get("status") == "True" else ""
 
 
 def _unready_reason(pod: Object) -> str:
-    """Why a pod is not ready; empty while it is only on its way."""
+    """Return why a pod is not ready, or an empty string while it is starting normally."""
     scheduled = _condition(pod, "PodScheduled")
     status = pod.get("status", {})
     if scheduled.get("status") == "False":
-        return f"no node takes it: {_shorten(scheduled.get('message') or scheduled.get('reason') or '')}"
+        return f"cannot be scheduled: {_shorten(scheduled.get('message') or scheduled.get('reason') or '')}"
     if status.get("phase") == "Failed":
         return f"it failed: {_shorten(' '.join(filter(None, (status.get('reason'), status.get('message')))))}"
     images = {
-        one["name"]: one["image"] for kind in ("initContainers", "containers") for one in pod["spec"].get(kind, ())
+        container["name"]: container["image"]
+        for kind in ("initContainers", "containers")
+        for container in pod["spec"].get(kind, ())
     }
     starting = status.get("initContainerStatuses") or ()
     running = status.get("containerStatuses") or ()
-    found = (_container_problem(one, images.get(one["name"], "")) for one in (*starting, *running))
-    unready = (f"container {one['name']} runs, and is not ready" for one in running if _runs(one) and not one["ready"])
-    return next(filter(None, (*found, *unready)), "")
+    problems = (_container_problem(container, images.get(container["name"], "")) for container in (*starting, *running))
+    unready = (
+        f"container {container['name']} is running but not ready"
+        for container in running
+        if _runs(container) and not container["ready"]
+    )
+    return next(filter(None, (*problems, *unready)), "")
 
 
 def _runs(container: Mapping[str, Any]) -> bool:
@@ -119,13 +129,13 @@ def _container_problem(container: Mapping[str, Any], image: str) -> str:
     reason = waiting.get("reason", "")
     ended = state.get("terminated") or (container.get("lastState") or {}).get("terminated") or {}
     if reason in _UNPULLED:
-        # The kubelet tries and rests in turn, and tells which of the two it does.
+        # The kubelet alternates between pulling and backing off. Report both alike, so that the reason is stable.
         return f"image {image} cannot be pulled ({reason.replace('ImagePullBackOff', 'ErrImagePull')})"
     if ended.get("exitCode"):
-        words = (f"exit code {ended['exitCode']}", ended.get("reason"), ended.get("message"))
-        return f"container {name} does not keep running ({_shorten(', '.join(one for one in words if one))})"
+        details = (f"exit code {ended['exitCode']}", ended.get("reason"), ended.get("message"))
+        return f"container {name} is crashing ({_shorten(', '.join(filter(None, details)))})"
     if reason not in _STARTING:
-        return f"container {name} cannot run: {_shorten(waiting.get('message') or '') or 'no more is known'} ({reason})"
+        return f"container {name} cannot run: {_shorten(waiting.get('message') or '') or 'no details'} ({reason})"
     return ""
 
 

@@ -1,4 +1,4 @@
-"""Brings the ReplicaSets of a rollout up to date with its declaration, at each look of the engine that drives it."""
+"""Keeps a rollout's ReplicaSets in sync with its spec. The engine that runs the rollout does this as it observes."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from bluegreen.errors import BackendError
 
 
 class ReplicaSetSync:
-    """Adopts what has the traffic already, and carries changes of the declaration to the ReplicaSets that run.
+    """Adopts ReplicaSets that already serve traffic, and applies spec changes to the running ReplicaSets.
 
-    `trouble` says what could not be done, where that is no reason to hold a release.
+    `last_error` describes an update that failed but should not block the release.
     """
 
     def __init__(self, api: Api, caches: Informers, workload_ref: ReferencedWorkload, owner: Object | None) -> None:
@@ -27,22 +27,22 @@ class ReplicaSetSync:
         self._workload_ref = workload_ref
         self._owner = owner
         self._known: set[RevisionId] | None = None
-        self.trouble = ""
+        self.last_error = ""
 
-    async def sync(self, rollout: Rollout, found: Sequence[ReplicaSetRevision], declared: RevisionId) -> bool:
-        """Whether anything was written, so that another look is due. Raises what `adopt_replicasets` does."""
-        own = [one for one in found if not one.referenced]
-        now = {one.id for one in own}
+    async def sync(self, rollout: Rollout, replica_sets: Sequence[ReplicaSetRevision], declared: RevisionId) -> bool:
+        """Return True if anything was written, so the caller must read again. Raises as `adopt_replicasets` does."""
+        own = [replica_set for replica_set in replica_sets if not replica_set.referenced]
+        now = {replica_set.id for replica_set in own}
         first = self._known is None
         wrote = False
-        gone = self._known is None or self._known - now  # what is gone may only have lost its label
+        gone = self._known is None or self._known - now  # a missing ReplicaSet may only have lost its label
         if gone and (not own or may_find_any(self._caches, rollout)):
             wrote = await adopt_replicasets(self._api, rollout, own, self._owner)
-        for one in found:
+        for replica_set in replica_sets:
             wrote |= (
-                await self._workload_ref.pause_and_label(one)
-                if one.referenced
-                else await self._sync_min_ready_seconds(rollout, one)
+                await self._workload_ref.pause_and_label(replica_set)
+                if replica_set.referenced
+                else await self._sync_min_ready_seconds(rollout, replica_set)
             )
         wrote = wrote or await self._sync_revision_number(rollout, own, declared)
         if not wrote:
@@ -50,52 +50,64 @@ class ReplicaSetSync:
             self._known = now
         return wrote
 
-    async def _sync_min_ready_seconds(self, rollout: Rollout, one: ReplicaSetRevision) -> bool:
-        if _has_min_ready_seconds(rollout, one):
+    async def _sync_min_ready_seconds(self, rollout: Rollout, replica_set: ReplicaSetRevision) -> bool:
+        if _has_min_ready_seconds(rollout, replica_set):
             return False
-        notes = {"annotations": new_write()}
-        body = {"metadata": notes, "spec": {"minReadySeconds": rollout.min_ready_seconds}}
-        await self._api.patch(REPLICA_SET, rollout.namespace, one.name, body)
+        metadata = {"annotations": new_write()}
+        body = {"metadata": metadata, "spec": {"minReadySeconds": rollout.min_ready_seconds}}
+        await self._api.patch(REPLICA_SET, rollout.namespace, replica_set.name, body)
         return True
 
     async def _sync_revision_number(
         self, rollout: Rollout, own: Sequence[ReplicaSetRevision], declared: RevisionId
     ) -> bool:
-        """Gives the declared revision the highest number, as Argo does: `undo` goes to the one that has the next."""
-        if (mine := _overtaken(own, declared)) is None:
+        """Give the declared revision the highest number, as Argo does, because `undo` picks the next highest."""
+        if (current := _misnumbered(own, declared)) is None:
             return False
-        notes = {"annotations": {ARGO_REVISION: str(max(one.number for one in own) + 1)}}
-        await self._api.patch(REPLICA_SET, rollout.namespace, mine.name, {"metadata": notes})
+        metadata = {"annotations": {ARGO_REVISION: str(max(replica_set.number for replica_set in own) + 1)}}
+        await self._api.patch(REPLICA_SET, rollout.namespace, current.name, {"metadata": metadata})
         return True
 
     async def _sync_metadata(
         self, rollout: Rollout, own: Sequence[ReplicaSetRevision], declared: RevisionId, *, thorough: bool
     ) -> bool:
-        self.trouble = ""
+        self.last_error = ""
         try:
             return await sync_ephemeral_metadata(self._api, rollout, own, declared, thorough=thorough)
         except BackendError as error:
-            self.trouble = f"its metadata is not as declared: {error}"
+            self.last_error = f"pod metadata could not be updated: {error}"
             return False
 
 
 def is_up_to_date(
-    caches: Informers, rollout: Rollout, found: Sequence[ReplicaSetRevision], declared: RevisionId
+    caches: Informers, rollout: Rollout, replica_sets: Sequence[ReplicaSetRevision], declared: RevisionId
 ) -> bool:
-    """Whether `ReplicaSetSync` surely has nothing to do. With ephemeral metadata or a `workloadRef` it takes more than
-    these ReplicaSets to know that."""
+    """Return True if `ReplicaSetSync` certainly has nothing to do.
+
+    With ephemeral metadata or a `workloadRef`, the ReplicaSets alone cannot show that, so the result is False.
+    """
     strategy = rollout.strategy
-    if not found or rollout.workload_ref or strategy.active_metadata or strategy.preview_metadata:
+    if not replica_sets or rollout.workload_ref or strategy.active_metadata or strategy.preview_metadata:
         return False
-    right = all(_has_min_ready_seconds(rollout, one) and not ephemeral_metadata_in(one.body) for one in found)
-    return right and _overtaken(found, declared) is None and not may_find_any(caches, rollout)
+    in_sync = all(
+        _has_min_ready_seconds(rollout, replica_set) and not ephemeral_metadata_in(replica_set.body)
+        for replica_set in replica_sets
+    )
+    return in_sync and _misnumbered(replica_sets, declared) is None and not may_find_any(caches, rollout)
 
 
-def _has_min_ready_seconds(rollout: Rollout, one: ReplicaSetRevision) -> bool:
-    return not one.replicas or bool(one.body["spec"].get("minReadySeconds", 0) == rollout.min_ready_seconds)
+def _has_min_ready_seconds(rollout: Rollout, replica_set: ReplicaSetRevision) -> bool:
+    return not replica_set.replicas or bool(
+        replica_set.body["spec"].get("minReadySeconds", 0) == rollout.min_ready_seconds
+    )
 
 
-def _overtaken(own: Sequence[ReplicaSetRevision], declared: RevisionId) -> ReplicaSetRevision | None:
-    """The declared revision, if it exists and its number is not the highest."""
-    mine = next((one for one in own if one.id == declared), None)
-    return mine if mine and mine.number <= max((one.number for one in own if one is not mine), default=0) else None
+def _misnumbered(own: Sequence[ReplicaSetRevision], declared: RevisionId) -> ReplicaSetRevision | None:
+    """Return the declared revision if it exists but does not have the highest number."""
+    current = next((replica_set for replica_set in own if replica_set.id == declared), None)
+    return (
+        current
+        if current
+        and current.number <= max((replica_set.number for replica_set in own if replica_set is not current), default=0)
+        else None
+    )

@@ -1,4 +1,4 @@
-"""The ReplicaSet of a new revision: its labels, its annotations, and the pods' anti-affinity."""
+"""Creates the ReplicaSet for a new revision, with its labels, annotations and pod anti-affinity."""
 
 from __future__ import annotations
 
@@ -43,20 +43,20 @@ async def create_replicaset(
     others: Collection[ReplicaSetRevision],
     owner: Object | None,
 ) -> bool:
-    """Makes the ReplicaSet, with its replicas at once; False when one of its name is there already."""
-    ordinal = str(1 + max((one.ordinal for one in others), default=0))
-    number = str(1 + max((max(one.ordinal, one.number) for one in others), default=0))
+    """Create the ReplicaSet with all its replicas. Return False if one with this name already exists."""
+    ordinal = str(1 + max((other.ordinal for other in others), default=0))
+    number = str(1 + max((max(other.ordinal, other.number) for other in others), default=0))
     template = await add_anti_affinity(api, rollout, with_hash_label(declared, revision), others)
     labels: dict[str, str] = template["metadata"]["labels"]
-    notes: dict[str, str | None] = {ORDINAL: ordinal, ARGO_REVISION: number, TEMPLATE: template_text(declared)}
-    first = not any(one.replicas for one in others)
+    annotations: dict[str, str | None] = {ORDINAL: ordinal, ARGO_REVISION: number, TEMPLATE: template_text(declared)}
+    first = not any(other.replicas for other in others)
     if role := (await ephemeral_metadata(api, rollout, revision, first=first)).get(revision):
         template = with_metadata(template, role)
-        notes = {**notes, **ephemeral_note(role)}
+        annotations = {**annotations, **ephemeral_note(role)}
     metadata: dict[str, Any] = {
         "name": f"{rollout.name}-{revision}",
         "labels": replicaset_labels(rollout.name, revision),
-        "annotations": {**notes, **new_write()},
+        "annotations": {**annotations, **new_write()},
     }
     if owner is not None:
         metadata["labels"] = {**labels, **metadata["labels"]}
@@ -74,16 +74,20 @@ async def create_replicaset(
 
 
 def replicaset_labels(rollout: str, revision: RevisionId) -> dict[str, str]:
-    """The labels of a rollout's ReplicaSet. Without an owner it must have no others: a Deployment takes what it finds
-    with the labels of its own pods."""
+    """Return the labels of a rollout's ReplicaSet.
+
+    A ReplicaSet without an owner must have no others, because a Deployment adopts any that has its pods' labels.
+    """
     return {HASH_LABEL: revision, ROLLOUT_LABEL: rollout, MANAGED_BY: MANAGER}
 
 
 async def add_anti_affinity(
     api: Api, rollout: Rollout, template: Mapping[str, JSON], others: Collection[ReplicaSetRevision]
 ) -> Mapping[str, JSON]:
-    """The template with the rollout's `antiAffinity`: against the revision that the active Service selects, or all that
-    run, where it selects no single one."""
+    """Return the template with the rollout's `antiAffinity` applied.
+
+    It avoids the revision that the active Service selects, or all running revisions if that selects no single one.
+    """
     how = rollout.strategy.anti_affinity
     if not how:
         return template
@@ -93,12 +97,12 @@ async def add_anti_affinity(
         selected = (service["spec"].get("selector") or {}).get(HASH_LABEL)
     own = template["metadata"]["labels"][HASH_LABEL]
     return with_anti_affinity(
-        template, how, ({selected} if selected else {one.id for one in others if one.replicas}) - {own}
+        template, how, ({selected} if selected else {other.id for other in others if other.replicas}) - {own}
     )
 
 
 def owner_reference(owner: Object) -> dict[str, Any]:
-    """The `ownerReferences` entry that has an object deleted together with its owner."""
+    """Return the `ownerReferences` entry that makes Kubernetes delete an object together with `owner`."""
     metadata = owner["metadata"]
     named = {"apiVersion": owner["apiVersion"], "kind": owner["kind"], "name": metadata["name"], "uid": metadata["uid"]}
     return {**named, "controller": True, "blockOwnerDeletion": True}

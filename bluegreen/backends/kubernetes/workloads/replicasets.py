@@ -1,4 +1,4 @@
-"""The workloads of a rollout: a ReplicaSet `ROLLOUT-REVISION` for each revision."""
+"""Implements a rollout's workloads, with one ReplicaSet `ROLLOUT-REVISION` for each revision."""
 
 from __future__ import annotations
 
@@ -34,18 +34,18 @@ from bluegreen.errors import BackendError, Conflict
 
 AVAILABLE: Final = "availableReplicas"
 LABEL_ROUTERS: Final = frozenset({"service", "istio", "gatewayApi", "ingressWeights"})
-"""The routers that find pods by their labels. All others are given addresses."""
-TRIES: Final = 10
-"""So often a write is tried whose object changed since it was read: its status does, with every pod."""
-AGAIN_S: Final = 5.0
-"""Pods are not watched: while some are not available, their reasons are read so often."""
+"""The routers that find pods by label. All other routers are given pod addresses."""
+MAX_WRITE_ATTEMPTS: Final = 10
+"""How often to retry a write after a conflict. Conflicts are common, because the status changes with every pod."""
+POD_POLL_S: Final = 5.0
+"""Seconds between reads of the pods while some are unavailable. Pods are not watched."""
 
 
 @frozen
-class _Look:
-    """One live read: all that runs, by age; the declared template; and the resourceVersion of the list."""
+class _Listing:
+    """The result of one read: all revisions (oldest first), the declared template, and the list's resourceVersion."""
 
-    found: list[ReplicaSetRevision]
+    replica_sets: list[ReplicaSetRevision]
     template: Mapping[str, JSON]
     version: str
 
@@ -53,22 +53,24 @@ class _Look:
     def declared(self) -> RevisionId:
         """The revision of the declared template, whether it exists yet or not."""
         digest = template_hash(template_text(self.template))
-        made = (one.id for one in self.found if one.digest == digest)
-        undone = (one.id for one in self.found if one.is_template_of(self.template))
-        return next(chain(made, undone), None) or revision_name(digest, {one.id for one in self.found})
+        same = (replica_set.id for replica_set in self.replica_sets if replica_set.digest == digest)
+        undone = (replica_set.id for replica_set in self.replica_sets if replica_set.is_template_of(self.template))
+        return next(chain(same, undone), None) or revision_name(
+            digest, {replica_set.id for replica_set in self.replica_sets}
+        )
 
     def get(self, revision: RevisionId) -> ReplicaSetRevision | None:
-        """One revision, if it is there."""
-        return next((one for one in self.found if one.id == revision), None)
+        """Return a revision, or None if it does not exist."""
+        return next((replica_set for replica_set in self.replica_sets if replica_set.id == revision), None)
 
 
 class ReplicaSets:
-    """Keeps the promises of `Workloads`.
+    """Implements the `Workloads` port with ReplicaSets.
 
-    A version is no resourceVersion, which changes with every pod: it changes with what is asked for. `owner` is the
-    object that the ReplicaSets are deleted with, if there is one. With `drives`, `observe` also brings the ReplicaSets
-    up to date (see `replicaset_metadata`); without, it changes nothing. With `addressed` it reports where the replicas
-    answer even if no layer needs it.
+    A revision's version changes only when its spec is written, unlike its resourceVersion, which changes with every
+    pod. `owner`, if given, owns the ReplicaSets. With `drives`, `observe` also updates the ReplicaSets (see
+    `replicaset_metadata`); without it, `observe` changes nothing. With `addressed`, replica addresses are reported
+    even if no router needs them.
     """
 
     def __init__(
@@ -89,54 +91,62 @@ class ReplicaSets:
         self._sync = ReplicaSetSync(api, caches, self._workload_ref, owner) if drives else None
         self._addressed = addressed
         self._seen = LastLook("")
-        self._observed: _Look | None = None
-        """What `observe` has read. A write begins with that, since it fails if anything has changed."""
+        self._observed: _Listing | None = None
+        """The last observation. A write can start from it, because the write fails if anything has changed since."""
         self._unavailable = False
 
     async def observe(self, rollout: Rollout) -> WorkloadsState:
-        look = await self._look(rollout)
-        if self._sync is not None and await self._sync.sync(rollout, look.found, look.declared):
-            look = await self._look(rollout)
-        self._seen.look(look.version)
-        self._observed = look
-        self._unavailable = any(one.count(AVAILABLE) < one.replicas for one in look.found)
+        listing = await self._read(rollout)
+        if self._sync is not None and await self._sync.sync(rollout, listing.replica_sets, listing.declared):
+            listing = await self._read(rollout)
+        self._seen.look(listing.version)
+        self._observed = listing
+        self._unavailable = any(
+            replica_set.count(AVAILABLE) < replica_set.replicas for replica_set in listing.replica_sets
+        )
         addressed = self._addressed or any(router.kind not in LABEL_ROUTERS for router in rollout.policy.routers)
-        pods = await self._pods(look.found) if addressed or self._unavailable else None
-        states = tuple(_state(one, pods, rollout if addressed else None) for one in look.found)
-        if self._sync is not None and (trouble := self._sync.trouble):
-            states = tuple(evolve(one, reasons=(*one.reasons, trouble)) if one.replicas else one for one in states)
-        return WorkloadsState(look.declared, states)
+        pods = await self._pods(listing.replica_sets) if addressed or self._unavailable else None
+        states = tuple(
+            _state(replica_set, pods, rollout if addressed else None) for replica_set in listing.replica_sets
+        )
+        if self._sync is not None and (error := self._sync.last_error):
+            states = tuple(
+                evolve(state, reasons=(*state.reasons, error)) if state.replicas else state for state in states
+            )
+        return WorkloadsState(listing.declared, states)
 
     def is_up_to_date(self) -> bool:
-        """Whether `drives` would have changed nothing of what was observed."""
-        look = self._observed
-        return look is not None and is_up_to_date(self._caches, self._rollout, look.found, look.declared)
+        """Return True if observing with `drives` would have written nothing."""
+        listing = self._observed
+        return listing is not None and is_up_to_date(
+            self._caches, self._rollout, listing.replica_sets, listing.declared
+        )
 
     def continue_from(self, other: ReplicaSets) -> None:
-        """The next write begins with what the other one has observed."""
+        """Use the other instance's last observation for the next write."""
         self._rollout = other._rollout
         self._observed = other._observed
 
     async def ensure(self, rollout: Rollout, revision: RevisionId, replicas: int) -> None:
-        for attempt in range(TRIES):
-            look = await self._look_for_write(rollout, attempt)
-            known = look.get(revision)
+        for attempt in range(MAX_WRITE_ATTEMPTS):
+            listing = await self._read_for_write(rollout, attempt)
+            known = listing.get(revision)
             if known is None:
-                if revision != look.declared:
-                    raise Conflict(f"revision {revision} is gone, and the declared template makes another one")
+                if revision != listing.declared:
+                    raise Conflict(f"revision {revision} no longer exists, and the declared template is different")
                 done = await create_replicaset(
-                    self._api, rollout, revision, look.template, replicas, look.found, self._owner
+                    self._api, rollout, revision, listing.template, replicas, listing.replica_sets, self._owner
                 )
             elif known.deleting:
-                message = f"ReplicaSet {rollout.namespace}/{known.name} is being deleted, and is made anew afterwards"
+                message = f"ReplicaSet {rollout.namespace}/{known.name} is being deleted, and will be recreated"
                 raise BackendError(message, retry_after_s=1)
             else:
                 spec: dict[str, Any] = {"replicas": max(known.replicas, replicas)}
                 if not known.referenced:
                     spec["minReadySeconds"] = rollout.min_ready_seconds
-                if rollout.strategy.anti_affinity and not known.replicas:  # another one is stable by now
+                if rollout.strategy.anti_affinity and not known.replicas:  # the stable revision has changed since
                     template = await add_anti_affinity(
-                        self._api, rollout, with_hash_label(known.template, revision), look.found
+                        self._api, rollout, with_hash_label(known.template, revision), listing.replica_sets
                     )
                     spec["template"] = affinity_patch(template)
                 done = await self._write(known, {"spec": spec})
@@ -145,18 +155,18 @@ class ReplicaSets:
         raise self._write_error(revision)
 
     async def retire(self, revision: RevisionId, *, if_version: str, replicas: int = 0) -> None:
-        for attempt in range(TRIES):
+        for attempt in range(MAX_WRITE_ATTEMPTS):
             known = await self._get_unchanged(revision, if_version, attempt)
             if known is None:
                 raise Conflict(f"revision {revision} is gone")
-            notes = {} if replicas else {DEADLINE: None}
-            change = {"metadata": {"annotations": notes}, "spec": {"replicas": min(known.replicas, replicas)}}
+            annotations = {} if replicas else {DEADLINE: None}
+            change = {"metadata": {"annotations": annotations}, "spec": {"replicas": min(known.replicas, replicas)}}
             if await self._write(known, scaled_down(self._rollout, known, replicas) if known.referenced else change):
                 return
         raise self._write_error(revision)
 
     async def forget(self, revision: RevisionId, *, if_version: str) -> None:
-        for attempt in range(TRIES):
+        for attempt in range(MAX_WRITE_ATTEMPTS):
             known = await self._get_unchanged(revision, if_version, attempt)
             if known is None:
                 return
@@ -169,8 +179,10 @@ class ReplicaSets:
         raise self._write_error(revision)
 
     async def changed(self) -> None:
-        """Returns when a ReplicaSet of this rollout has changed, or the workload that has its template; and now and
-        then while pods are not available."""
+        """Wait until one of the rollout's ReplicaSets, or its referenced workload, has changed.
+
+        While pods are unavailable, this also returns every `POD_POLL_S` seconds.
+        """
         namespace = self._rollout.namespace
         ref = self._rollout.workload_ref
         labels = f"{ROLLOUT_LABEL}={self._rollout.name}"
@@ -179,47 +191,47 @@ class ReplicaSets:
         if ref is not None:
             waits.append(self._caches.newer(KINDS[ref.kind], namespace, version, name=ref.name))
         with suppress(TimeoutError):
-            async with asyncio.timeout(AGAIN_S if self._unavailable else None):
+            async with asyncio.timeout(POD_POLL_S if self._unavailable else None):
                 await first_of(*waits)
 
-    async def _look(self, rollout: Rollout | None = None) -> _Look:
-        rollout = self._rollout = rollout or self._rollout  # another look may be for another declaration meanwhile
+    async def _read(self, rollout: Rollout | None = None) -> _Listing:
+        rollout = self._rollout = rollout or self._rollout  # keep it local: a concurrent read may replace the spec
         name = rollout.name
         namespace = rollout.namespace
-        found, version = await self._caches.lists.labelled(self._api, REPLICA_SET, namespace, ROLLOUT_LABEL, name)
-        for one in found:
-            one["metadata"].pop("managedFields", None)  # nobody reads them here, and the look is kept in memory
+        bodies, version = await self._caches.lists.labelled(self._api, REPLICA_SET, namespace, ROLLOUT_LABEL, name)
+        for body in bodies:
+            body["metadata"].pop("managedFields", None)  # unused here, and the listing is kept in memory
         template, referenced = await self._workload_ref.read(rollout)
-        return _Look([*([referenced] if referenced else []), *read_revisions(found)], template, version)
+        return _Listing([*([referenced] if referenced else []), *read_revisions(bodies)], template, version)
 
-    async def _look_for_write(self, rollout: Rollout, attempt: int) -> _Look:
-        """What was observed, if that was for the same declaration, and no write has failed since; else a live look."""
+    async def _read_for_write(self, rollout: Rollout, attempt: int) -> _Listing:
+        """Return the last observation if it is for the same spec and no write has failed since. Else read again."""
         observed = self._observed
         self._observed = None
-        return observed if observed and not attempt and rollout is self._rollout else await self._look(rollout)
+        return observed if observed and not attempt and rollout is self._rollout else await self._read(rollout)
 
     async def _get_unchanged(self, revision: RevisionId, version: str, attempt: int) -> ReplicaSetRevision | None:
-        """The revision, which has to have this version; None when there is none."""
-        known = (await self._look_for_write(self._rollout, attempt)).get(revision)
+        """Return the revision, or None if it does not exist. Raises `Conflict` if it has another version."""
+        known = (await self._read_for_write(self._rollout, attempt)).get(revision)
         if known is not None and known.token != version:
             raise Conflict(f"revision {revision} changed since it was read")
         return known
 
-    async def _pods(self, found: list[ReplicaSetRevision]) -> list[Object]:
-        running = sorted(one.id for one in found if one.replicas)
+    async def _pods(self, replica_sets: list[ReplicaSetRevision]) -> list[Object]:
+        running = sorted(replica_set.id for replica_set in replica_sets if replica_set.replicas)
         if not running:
             return []
         labels = f"{HASH_LABEL} in ({','.join(running)})"
         return (await self._api.list(POD, self._rollout.namespace, labels=labels))[0]
 
     async def _write(self, known: ReplicaSetRevision, change: Mapping[str, Any]) -> bool:
-        """Changes the workload; False when it has changed, be it only its status, since it was read."""
+        """Patch the workload. Return False if it has changed since it was read, even if only its status has."""
         metadata = change.get("metadata", {})
-        notes = {**metadata.get("annotations", {}), **new_write()}
+        annotations = {**metadata.get("annotations", {}), **new_write()}
         if not known.referenced:
-            notes[ORDINAL] = str(known.ordinal)
+            annotations[ORDINAL] = str(known.ordinal)
         version = known.body["metadata"]["resourceVersion"]
-        body = {**change, "metadata": {"resourceVersion": version, "annotations": notes}}
+        body = {**change, "metadata": {"resourceVersion": version, "annotations": annotations}}
         with suppress(Conflict, NotFound):
             await self._api.patch(known.kind, self._rollout.namespace, known.name, body)
             return True
@@ -227,23 +239,25 @@ class ReplicaSets:
 
     def _write_error(self, revision: RevisionId) -> BackendError:
         what = f"ReplicaSet {self._rollout.namespace}/{self._rollout.name}-{revision}"
-        why = "it changes all the time, or another rollout's has its name"
-        return BackendError(f"{what} could not be written in {TRIES} tries: {why}")
+        why = "it keeps changing, or another rollout has a ReplicaSet with this name"
+        return BackendError(f"{what} could not be written in {MAX_WRITE_ATTEMPTS} attempts: {why}")
 
 
-def _state(one: ReplicaSetRevision, pods: list[Object] | None, addressed: Rollout | None) -> RevisionState:
-    """The state of a revision. `pods` None: all are available, and no addresses are needed."""
-    available = one.count(AVAILABLE)
-    own = pods_of(one, pods or ())
-    template = one.template or None
+def _state(replica_set: ReplicaSetRevision, pods: list[Object] | None, addressed: Rollout | None) -> RevisionState:
+    """Return a revision's state. `pods` is None if all pods are available and no addresses are needed."""
+    available = replica_set.count(AVAILABLE)
+    own = pods_of(replica_set, pods or ())
+    template = replica_set.template or None
     return RevisionState(
-        id=one.id,
-        ordinal=one.ordinal,
-        replicas=one.replicas,
+        id=replica_set.id,
+        ordinal=replica_set.ordinal,
+        replicas=replica_set.replicas,
         available=available,
-        version=one.token,
-        ready=one.count("readyReplicas"),
+        version=replica_set.token,
+        ready=replica_set.count("readyReplicas"),
         addresses=ready_addresses(own, available, container_port(addressed, template or {})) if addressed else (),
         template=template,
-        reasons=unready_reasons(own, one.status) if pods is not None and available < one.replicas else (),
+        reasons=unready_reasons(own, replica_set.status)
+        if pods is not None and available < replica_set.replicas
+        else (),
     )

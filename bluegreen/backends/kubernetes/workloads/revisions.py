@@ -1,4 +1,4 @@
-"""ReplicaSets as revisions of a rollout, and the labels and annotations that say so."""
+"""Reads ReplicaSets as revisions of a rollout, and defines the labels and annotations that identify them."""
 
 from __future__ import annotations
 
@@ -24,20 +24,20 @@ from bluegreen.core.spec import JSON, RevisionId
 MANAGED_BY: Final = "app.kubernetes.io/managed-by"
 ORDINAL: Final = "bluegreen.dev/ordinal"
 ARGO_REVISION: Final = "rollout.argoproj.io/revision"
-"""What people call a revision: Argo's kubectl plugin shows it, and undoes by it. The declared one has the highest."""
+"""The revision number that Argo's kubectl plugin shows and undoes by. The declared revision has the highest."""
 DEADLINE: Final = "scale-down-deadline"
-"""On a ReplicaSet that is kept for a while: until when. Argo's plugin shows it, and its controller would obey it."""
+"""The time at which an old ReplicaSet is scaled down. Argo's plugin shows it, and Argo's controller obeys it."""
 TEMPLATE: Final = "bluegreen.dev/template"
-"""The pod template as it was declared: the API server writes its defaults into the ReplicaSet's own."""
+"""The pod template as declared. The ReplicaSet's own template also contains the API server's defaults."""
 EPHEMERAL_METADATA: Final = "rollout.argoproj.io/ephemeral-metadata"
-"""What `activeMetadata` or `previewMetadata` has put into the ReplicaSet's template, as Argo Rollouts notes it."""
+"""Argo's annotation that records what `activeMetadata` or `previewMetadata` added to the ReplicaSet's template."""
 
 
 @frozen
 class ReplicaSetRevision:
-    """One ReplicaSet, or another workload that runs pods. `text` is its declared template, `{}` when that is not known.
+    """A revision backed by a ReplicaSet, or by the workload that `workloadRef` names.
 
-    `token` changes with whatever is asked of it, and only then.
+    `text` is its declared template as JSON, or `{}` if that is unknown.
     """
 
     id: RevisionId
@@ -48,9 +48,9 @@ class ReplicaSetRevision:
 
     @property
     def number(self) -> int:
-        """What people call it. Unlike the ordinal it rises when its template is declared again."""
-        found = annotations_of(self.body).get(ARGO_REVISION, "")
-        return int(found) if found.isdecimal() else self.ordinal
+        """The revision number shown to users. Unlike `ordinal`, it increases when the template is declared again."""
+        annotation = annotations_of(self.body).get(ARGO_REVISION, "")
+        return int(annotation) if annotation.isdecimal() else self.ordinal
 
     @property
     def name(self) -> str:
@@ -59,92 +59,93 @@ class ReplicaSetRevision:
 
     @property
     def referenced(self) -> bool:
-        """It is what the workload runs that `workloadRef` names, and no ReplicaSet of the rollout's own."""
+        """True if this is the workload that `workloadRef` names, and not one of the rollout's own ReplicaSets."""
         return self.ordinal == 0
 
     @property
     def digest(self) -> str:
-        """Shared by templates that mean the same."""
+        """The template's hash, which equivalent templates share."""
         return template_hash(self.text)
 
     def is_template_of(self, template: Mapping[str, JSON]) -> bool:
-        """Whether it is this ReplicaSet's own template, with what controllers have added to it: Argo's plugin declares
-        that when it undoes a release."""
+        """Return True if `template` is this ReplicaSet's template including the fields that controllers added.
+
+        Argo's kubectl plugin declares such a template when it undoes a release.
+        """
         plain = without_added_metadata(template, ephemeral_metadata_in(self.body))
         return plain != template and template_hash(template_text(plain)) == self.digest
 
     @property
     def template(self) -> dict[str, JSON]:
         """The declared pod template."""
-        found: dict[str, JSON] = json_text.loads(self.text)
-        return found
+        template: dict[str, JSON] = json_text.loads(self.text)
+        return template
 
     @property
     def deleting(self) -> bool:
-        """The ReplicaSet is being deleted, and its pods with it."""
+        """True if the ReplicaSet and its pods are being deleted."""
         return "deletionTimestamp" in self.body["metadata"]
 
     @property
     def replicas(self) -> int:
-        """How many pods are asked for."""
+        """The desired number of pods."""
         return 0 if self.deleting else int(self.body["spec"].get("replicas", 1))
 
     @property
     def status(self) -> Mapping[str, Any]:
-        """What the ReplicaSet's controller has seen."""
-        found: Mapping[str, Any] = self.body.get("status") or {}
-        return found
+        """The status that the ReplicaSet controller wrote."""
+        status: Mapping[str, Any] = self.body.get("status") or {}
+        return status
 
     def count(self, what: str) -> int:
-        """`availableReplicas` or `readyReplicas`: never more than are asked for, as an old status might say."""
+        """Return `availableReplicas` or `readyReplicas`, capped at the desired number in case the status is stale."""
         return min(int(self.status.get(what, 0)), self.replicas)
 
     @property
     def token(self) -> str:
-        """Unlike the resourceVersion it stays when only the status changes, which it does with every pod."""
+        """A version that changes with each write to the spec, but not with the status as resourceVersion does."""
         metadata = self.body["metadata"]
         written = (metadata.get("annotations") or {}).get(WRITE, "")
         return f"{metadata['uid']}/{metadata['generation']}/{written}"
 
 
 def revision_of(body: Object) -> RevisionId | None:
-    """The revision that a ReplicaSet's pods are labelled with, by its template, which counts, or else its own label;
-    None when there is neither."""
-    for one in (body["spec"]["template"], body):
-        labels = labels_of(one)
+    """Return the revision label of a ReplicaSet's template, or else of the ReplicaSet itself, or None."""
+    for source in (body["spec"]["template"], body):
+        labels = labels_of(source)
         if HASH_LABEL in labels:
             return RevisionId(labels[HASH_LABEL])
     return None
 
 
-def read_revisions(found: Iterable[Object]) -> list[ReplicaSetRevision]:
-    """The ReplicaSets that have a revision's name, by age.
+def read_revisions(bodies: Iterable[Object]) -> list[ReplicaSetRevision]:
+    """Return the ReplicaSets that have a revision label, oldest first.
 
-    Two that were made at the same moment got the same ordinal: the later one, by its time and then its name, has the
-    next.
+    Two ReplicaSets that were created concurrently may have the same ordinal. The later one, by creation time and then
+    by name, is given the next ordinal.
     """
     last = 0
-    read = list[ReplicaSetRevision]()
-    for body in sorted(found, key=_age):
+    revisions = list[ReplicaSetRevision]()
+    for body in sorted(bodies, key=_age):
         revision = revision_of(body)
         if revision is None:
             continue
         last = max(_ordinal(body), last + 1)
-        read.append(ReplicaSetRevision(revision, last, declared_template_text(body), body))
-    return read
+        revisions.append(ReplicaSetRevision(revision, last, declared_template_text(body), body))
+    return revisions
 
 
 def declared_template_text(body: Object) -> str:
-    """The template that a ReplicaSet was declared with, or else its own, without ephemeral metadata."""
+    """Return the template that a ReplicaSet was declared with, or else its own without the added fields."""
     text: str | None = annotations_of(body).get(TEMPLATE)
     return text or template_text(without_added_metadata(body["spec"]["template"], ephemeral_metadata_in(body)))
 
 
 def ephemeral_metadata_in(body: Object) -> Mapping[str, Mapping[str, str]]:
-    """The labels and annotations that a ReplicaSet's template has only as long as it is active, or the preview."""
+    """Return the labels and annotations that a ReplicaSet's template has only while it is active or the preview."""
     text = annotations_of(body).get(EPHEMERAL_METADATA)
-    found: Mapping[str, Mapping[str, str]] = {} if text is None else json.loads(text)
-    return found
+    metadata: Mapping[str, Mapping[str, str]] = {} if text is None else json.loads(text)
+    return metadata
 
 
 def _age(body: Object) -> tuple[int, str, str]:
@@ -153,6 +154,6 @@ def _age(body: Object) -> tuple[int, str, str]:
 
 
 def _ordinal(body: Object) -> int:
-    notes = annotations_of(body)
-    found = notes.get(ORDINAL) or notes.get(ARGO_REVISION) or ""
-    return int(found) if found.isdecimal() else 0
+    annotations = annotations_of(body)
+    ordinal = annotations.get(ORDINAL) or annotations.get(ARGO_REVISION) or ""
+    return int(ordinal) if ordinal.isdecimal() else 0

@@ -13,7 +13,7 @@ from bluegreen.backends.kubernetes.client import api as transport
 from bluegreen.backends.kubernetes.client.api import Api, connect
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotInstalled
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, ROLLOUT_LABEL, SERVICE, Kind
-from tests.backends.kubernetes.fault_proxy import Trouble, Faults, faulty
+from tests.backends.kubernetes.fault_proxy import Faults, Trouble, faulty
 from tests.backends.kubernetes.shop import WITHIN_S, eventually
 from tests.cluster.cluster import Cluster
 

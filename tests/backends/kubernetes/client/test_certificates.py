@@ -151,7 +151,9 @@ async def test_a_server_whose_certificate_nobody_vouches_for_is_an_error_with_a_
     async with guarded(tmp_path, authority, set()) as url:
         write_kubeconfig(tmp_path / "config", url, {})
         async with connect(kubeconfig=str(tmp_path / "config")) as api:
-            with pytest.raises(PermanentBackendError, match=r"not trusted .set certificate-authority in the kubeconfig"):
+            with pytest.raises(
+                PermanentBackendError, match=r"not trusted .set certificate-authority in the kubeconfig"
+            ):
                 await api.get(SERVICE, "default", "x")
 
 

@@ -138,7 +138,7 @@ async def test_a_step_whose_job_is_gone_is_not_begun_again(
     await api.delete(JOB, namespace, name)
     await second.start(KEY, hook(marking(tmp_path / "ran")))
     ended = await outcome(second)
-    assert "is gone, nobody knows how it ended" in ended.error
+    assert "was deleted before its result was read" in ended.error
     assert not ended.retry
     assert times_run(tmp_path / "ran") == 1
     assert (await api.list(JOB, namespace))[0] == []
@@ -177,7 +177,7 @@ async def test_people_find_the_job_and_it_knows_its_release(api: Api, caches: In
     ("fate", "words"),
     [
         ("image-pull", "the image shop:v2 cannot be pulled"),
-        ("unschedulable", "no node takes its pod"),
+        ("unschedulable", "its pod cannot be scheduled"),
     ],
 )
 async def test_what_cannot_run_is_stopped_and_says_why(

@@ -91,7 +91,7 @@ async def test_a_gateway_that_cannot_copy_requests_is_never_told_to(front: Route
     await router.prepare([Target(A), Target(B)])
     for revision in (A, B):
         await point(router, Slot.ACTIVE, revision)
-        with pytest.raises(PermanentBackendError, match="GatewayClass traefik does not say that it can copy requests"):
+        with pytest.raises(PermanentBackendError, match="GatewayClass traefik does not list the feature"):
             await point(router, Slot.PREVIEW, A)
         assert "filters" not in (await front.read())["spec"]["rules"][1]
 

@@ -76,16 +76,16 @@ def a_route(spec: str) -> Any:
     {
         "in series": (
             "rules: [{backendRefs: [{name: shop, port: 80}]}]",
-            "spec.rules.0.backendRefs: it leads to Service shop, whose selector the layer `service` switches already",
+            "spec.rules.0.backendRefs: it routes to Service shop, whose selector the `service` router already switches",
         ),
         "elsewhere": (
             "rules: [{backendRefs: [{name: help, port: 80}]}]",
-            "spec.rules: no rule leads to Service shop-all",
+            "spec.rules: no rule routes to Service shop-all",
         ),
-        "no rules": ("{}", "spec.rules: no rule leads to Service shop-all"),
+        "no rules": ("{}", "spec.rules: no rule routes to Service shop-all"),
         "clients that stay": (
             "rules: [{backendRefs: [{name: shop-all}], sessionPersistence: {sessionName: s}}]",
-            "spec.rules.0.sessionPersistence: it keeps each client on the revision that answered first",
+            "spec.rules.0.sessionPersistence: it pins each client to the revision that answered first",
         ),
         "clients that stay elsewhere": (
             "rules: [{backendRefs: [{name: shop-all}]}, {backendRefs: [{name: x}], sessionPersistence: {}}]",
@@ -93,7 +93,7 @@ def a_route(spec: str) -> Any:
         ),
         "beaten by a ServiceProfile": (
             "{parentRefs: [{kind: Service, name: shop}], rules: [{backendRefs: [{name: shop-all}]}]}",
-            "spec.parentRefs.0: Linkerd goes by ServiceProfile shop.default.svc.cluster.local",
+            "spec.parentRefs.0: Linkerd uses ServiceProfile shop.default.svc.cluster.local",
         ),
         "a ServiceProfile of another Service": (
             "{parentRefs: [{kind: Service, name: sho}], rules: [{backendRefs: [{name: shop-all-6d4f}]}]}",
@@ -113,7 +113,7 @@ def test_a_route_that_cannot_be_switched_is_told_before_a_release(spec: str, sai
 def test_rules_that_are_not_there_are_told_with_those_that_are() -> None:
     layer = a_layer("httpRoute: {name: shop, rules: [main]}, rootService: shop-all")
     (wrong,) = problems(a_route("rules: [{name: primary}, {}]"), layer.rollout, read(layer))
-    assert str(wrong) == "spec.rules: no rule is named main (there are: primary)"
+    assert str(wrong) == "spec.rules: no rule is named main (available: primary)"
 
 
 def a_report(name: str = "edge", generation: int | None = 7, **conditions: str) -> Any:
@@ -131,12 +131,15 @@ GOOD = {"Accepted": "True", "ResolvedRefs": "True"}
     {
         "all is well": ([a_report(**GOOD), a_report("inner", **GOOD)], ""),
         "no generation is told": ([a_report(**GOOD, generation=None), a_report("inner", Accepted="True")], ""),
-        "one has not looked": ([a_report(**GOOD)], "no controller has taken the route for Gateway inner yet"),
-        "one is behind": ([a_report(**GOOD), a_report("inner", 6, **GOOD)], "Gateway inner has yet to take the newest"),
-        "one says nothing": ([a_report(**GOOD), a_report("inner")], "Gateway inner has yet to accept the route"),
+        "one has not looked": ([a_report(**GOOD)], "no controller has accepted the route for Gateway inner yet"),
+        "one is behind": (
+            [a_report(**GOOD), a_report("inner", 6, **GOOD)],
+            "Gateway inner has not accepted the latest",
+        ),
+        "one says nothing": ([a_report(**GOOD), a_report("inner")], "Gateway inner has not accepted the route yet"),
         "one refuses": (
             [a_report(**GOOD), a_report("inner", Accepted="True", ResolvedRefs="False")],
-            "Gateway inner says ResolvedRefs=False, Why",
+            "Gateway inner reports ResolvedRefs=False, Why",
         ),
         "one that is no parent any more": (
             [a_report(**GOOD), a_report("inner", **GOOD), a_report("old")],

@@ -133,9 +133,9 @@ async def test_a_virtual_service_in_series_with_a_layer_of_the_rollout_waits_for
 ) -> None:
     await front.open({"route": to(f"shop.{front.namespace}")})
     router = IstioRouter(front.api, caches, front.layer(SUBSETS, virtualService={"name": "shop"}))
-    with pytest.raises(PermanentBackendError, match="this VirtualService needs no layer of its own") as told:
+    with pytest.raises(PermanentBackendError, match="which this VirtualService does not need") as told:
         await router.observe()
-    assert str(told.value).startswith(f"VirtualService {front.namespace}/shop: spec.http.0: it leads to Service shop")
+    assert str(told.value).startswith(f"VirtualService {front.namespace}/shop: spec.http.0: it routes to Service shop")
 
 
 async def test_an_older_istio_is_spoken_to_in_its_own_version(

@@ -46,8 +46,8 @@ http:
 @pytest.mark.parametrize("root", [None, ROOT])
 def test_a_route_to_the_service_that_a_layer_switches_needs_no_layer_of_its_own(host: str, root: Root | None) -> None:
     error = said(ARTICLE % host, a_rollout("service", "istio"), root=root)
-    assert "spec.http.0: it leads to Service shop, whose selector the layer `service` switches already" in error
-    assert "this VirtualService needs no layer of its own: leave the router `istio` out" in error
+    assert "spec.http.0: it routes to Service shop, whose selector the `service` router already switches" in error
+    assert "remove the `istio` router, which this VirtualService does not need" in error
     assert "write `host: shop-all`" in error
 
 
@@ -60,15 +60,13 @@ def test_what_another_layer_does_not_switch_is_fine() -> None:
 
 def test_subsets_of_the_service_that_a_layer_switches_are_refused() -> None:
     error = said(ARTICLE % "shop", a_rollout("service", "istio"), root=Root("shop", "default", subsets=True))
-    assert "the subsets are those of Service shop, whose selector the layer `service` switches" in error
-    assert "the host of the DestinationRule has to be a Service that selects all revisions" in error
+    assert "the subsets belong to Service shop, whose selector the `service` router switches" in error
+    assert "set the DestinationRule's host to a Service that selects all revisions" in error
 
 
 def test_a_service_of_the_same_name_elsewhere_is_another() -> None:
     error = said(ARTICLE % "shop.staging.svc.cluster.local", a_rollout("service", "istio"))
-    assert (
-        error == "spec: no route leads to Service shop-all (write `host: shop-all` in the one that is to be switched)"
-    )
+    assert error == "spec: no route points to Service shop-all (write `host: shop-all` in the route to be switched)"
 
 
 def test_a_virtual_service_that_only_delegates_names_its_delegates() -> None:
@@ -78,8 +76,8 @@ def test_a_virtual_service_that_only_delegates_names_its_delegates() -> None:
     - {name: rest, delegate: {name: shop-pages}}
     """
     assert said(spec, a_rollout("istio")).splitlines() == [
-        "spec.http.0: it is delegated to VirtualService apis/shop-api (name that one as virtualService)",
-        "spec.http.1: it is delegated to VirtualService shop-pages (name that one as virtualService)",
+        "spec.http.0: it is delegated to VirtualService apis/shop-api (set virtualService to that VirtualService)",
+        "spec.http.1: it is delegated to VirtualService shop-pages (set virtualService to that VirtualService)",
     ]
     assert "http.1" in said(spec, a_rollout("istio"), Options("shop", "shop", routes=("rest",)))
 
@@ -100,10 +98,10 @@ def test_a_named_route_has_to_be_there_and_to_lead_to_the_rollout() -> None:
         "rootService": "shop-all",
     })  # fmt: skip
     assert said(spec, layer.rollout, read(layer)).splitlines() == [
-        "spec.http: no route is named primry (there are: primary, legacy)",
-        "spec.tls: no route has a match for shop.example (name one that is there, or none)",
-        "spec.tcp: no route has a match for port 3307 (name one that is there, or none)",
-        "spec.http.1: it leads no traffic to Service shop-all (write `host: shop-all` in it)",
+        "spec.http: no route is named primry (available: primary, legacy)",
+        "spec.tls: no route has a match for shop.example (name an existing route, or none)",
+        "spec.tcp: no route has a match for port 3307 (name an existing route, or none)",
+        "spec.http.1: it routes no traffic to Service shop-all (write `host: shop-all` in it)",
     ]
 
 

@@ -22,9 +22,9 @@ QUOTA = Kind("v1", "ResourceQuota", "resourcequotas")
     ("fate", "words"),
     [
         ("image-pull", "2 pods: image shop:image-pull cannot be pulled (ErrImagePull)"),
-        ("crash-loop", "2 pods: container shop does not keep running (exit code "),
-        ("unschedulable", "2 pods: no node takes it: "),
-        ("never-ready", "2 pods: container shop runs, and is not ready"),
+        ("crash-loop", "2 pods: container shop is crashing (exit code "),
+        ("unschedulable", "2 pods: cannot be scheduled: "),
+        ("never-ready", "2 pods: container shop is running but not ready"),
     ],
 )
 async def test_why_pods_are_not_ready_is_said_once(

@@ -1,15 +1,15 @@
-"""The router `gatewayApi`: the rules of an HTTPRoute or a GRPCRoute lead to one revision at a time.
+"""The `gatewayApi` router, which routes the rules of an HTTPRoute or a GRPCRoute to one revision at a time.
 
-What always holds
-    - A revision is reached by a Service of its own (`rootService`), or by one of some fixed Services (`pools`).
-    - `prepare` names those of all needed revisions in each rule, with weight 0, so that gateways know them before a
-      switch. `point` then changes the weights, in one write.
-    - Between releases one Service alone has a weight. Any number does for it, so each write takes another one: it
-      always changes the route's `generation`, which is the layer's version.
-    - A Service is deleted only after no rule names it, and only if nobody has prepared it again meanwhile.
+Invariants
+    - Each revision is reached through its own Service (`rootService`), or through one of a fixed set (`pools`).
+    - `prepare` adds the Services of all needed revisions to each rule with weight 0, so that gateways know them before
+      a switch. `point` then changes the weights in a single write.
+    - Between releases only one Service has a weight, so its value does not matter. Each write picks a new value. That
+      always changes the route's `generation`, which is the router's version.
+    - A Service is deleted only after no rule refers to it, and only if no process has prepared it again meanwhile.
 
-To read: `options` (what the policy says), `backends` (the Services), `rules` (what they lead to, and the patches),
-`acceptance` (what gateways say of a route), `validation` (what keeps a route from being switched), `router`.
+Modules: `options`, `backends` (the Services), `rules` (targets and patches), `acceptance` (the route's status),
+`features` (mirroring support), `validation` (why a route cannot be switched) and `router`.
 """
 
 from __future__ import annotations

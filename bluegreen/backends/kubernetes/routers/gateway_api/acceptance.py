@@ -1,4 +1,4 @@
-"""What the gateways say of a route, in its status: whether each of them has taken the newest version of it."""
+"""Reads a route's status to find out whether every gateway has accepted its latest generation."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ _IDENTITY: Final = ("kind", "name", "sectionName", "port")
 
 
 def acceptance_problem(route: Object) -> str:
-    """What keeps the route from being accepted as it is now, in words; empty when every parent has accepted it.
+    """Return why the route's current generation is not accepted, or "" if every parent has accepted it.
 
-    Accepted is not in force: the requests follow up to some seconds later, and no status says when.
+    Accepted does not mean propagated: requests follow up to several seconds later, and no status reports when.
     """
     return "; ".join(
         problem for parent in route["spec"].get("parentRefs") or () for problem in _problems(route, parent)
@@ -23,20 +23,22 @@ def acceptance_problem(route: Object) -> str:
 def _problems(route: Object, parent: Object) -> Iterator[str]:
     name = f"{parent.get('kind', 'Gateway')} {parent['name']}"
     reports = (route.get("status") or {}).get("parents") or ()
-    its = [one for one in reports if _identity(one["parentRef"]) == _identity(parent)]
-    if not its:
-        yield f"no controller has taken the route for {name} yet"
-    for report in its:
-        conditions = {one["type"]: one for one in report.get("conditions") or ()}
+    own_reports = [report for report in reports if _identity(report["parentRef"]) == _identity(parent)]
+    if not own_reports:
+        yield f"no controller has accepted the route for {name} yet"
+    generation = route["metadata"]["generation"]
+    for report in own_reports:
+        conditions = {condition["type"]: condition for condition in report.get("conditions") or ()}
         if "Accepted" not in conditions:
-            yield f"{name} has yet to accept the route"
-        for one in (conditions[key] for key in ("Accepted", "ResolvedRefs") if key in conditions):
-            # Some controllers leave the generation out.
-            if one.get("observedGeneration", route["metadata"]["generation"]) < route["metadata"]["generation"]:
-                yield f"{name} has yet to take the newest version of the route"
+            yield f"{name} has not accepted the route yet"
+        for condition in (conditions[key] for key in ("Accepted", "ResolvedRefs") if key in conditions):
+            # Some controllers omit the generation.
+            if condition.get("observedGeneration", generation) < generation:
+                yield f"{name} has not accepted the latest version of the route yet"
                 break
-            if one["status"] != "True":
-                yield f"{name} says {one['type']}={one['status']}, {one.get('reason', '')}: {one.get('message', '')}"
+            if condition["status"] != "True":
+                details = f"{condition.get('reason', '')}: {condition.get('message', '')}"
+                yield f"{name} reports {condition['type']}={condition['status']}, {details}"
 
 
 def _identity(parent: Object) -> tuple[object, ...]:

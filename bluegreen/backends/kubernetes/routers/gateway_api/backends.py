@@ -1,4 +1,4 @@
-"""What the rules of a route lead to: a Service for each revision, or fixed Services that take turns."""
+"""Manages the Services behind a route's rules: one for each revision, or a fixed set that revisions take in turn."""
 
 from __future__ import annotations
 
@@ -22,66 +22,70 @@ from bluegreen.errors import BackendError
 
 @frozen
 class Backends:
-    """The Services that are the layer's, by name, and what each one selects.
+    """The router's Services by name, with what each one selects.
 
-    `root` is the Service that selects all revisions; empty where fixed ones take turns.
+    `root` is the Service that selects all revisions. It is empty when fixed `pools` are used.
     """
 
     services: Mapping[str, Shown]
     root: str = ""
 
     def shown(self, name: str) -> Shown | None:
-        """What a Service selects; None when it is not the layer's. One of a revision may be gone."""
+        """Return what a Service selects, or None if it is not the router's. A revision's Service need not exist."""
         if name in self.services:
             return self.services[name]
         revision = name.removeprefix(f"{self.root}-")
         return RevisionId(revision) if self.root and revision != name else None
 
     def service_of(self, revision: RevisionId | Nothing) -> str:
-        """The Service that selects it; empty when there is none."""
+        """Return the name of the Service that selects the revision, or an empty string."""
         return next((name for name, shown in self.services.items() if shown == revision), "")
 
 
 class RevisionBackends(Protocol):
-    """Gives each revision a Service."""
+    """Provides a Service for each revision."""
 
     async def read(self) -> Backends:
-        """What there is, read live."""
+        """Read the existing Services."""
         ...
 
     async def ensure(self, revisions: Collection[RevisionId], named: Collection[str]) -> None:
-        """These revisions have a Service, and others need none. `named` are the Services that rules lead to: they stay
-        as they are."""
+        """Provide a Service for exactly these revisions. The Services in `named`, which rules use, are not changed."""
         ...
 
     async def changed(self, caches: Informers, version: str) -> None:
-        """Returns when one of the Services may have changed after this resourceVersion."""
+        """Wait until one of the Services may have changed after this resourceVersion."""
         ...
 
 
 class ServiceForEach(RevisionServices):
-    """`RevisionBackends` by a Service for each revision, beside the one that selects them all; with `has_preview`
-    there is one that selects none."""
+    """Implements `RevisionBackends` with one Service for each revision, next to the Service that selects all.
+
+    With `has_preview` there is also a Service that selects no pods.
+    """
 
     def __init__(self, api: Api, rollout: Rollout, root: str, *, has_preview: bool) -> None:
         super().__init__(api, rollout.namespace, root, rollout.name)
         self._always = frozenset({NO_REVISION} if has_preview else ())
 
     async def read(self) -> Backends:
-        """What there is, read live."""
-        there = {f"{self._root}-{one}": NOTHING if one == NO_REVISION else one for one in await self.revisions()}
-        return Backends({self._root: EVERYTHING, **there}, self._root)
+        """Read the existing Services."""
+        services = {
+            f"{self._root}-{revision}": NOTHING if revision == NO_REVISION else revision
+            for revision in await self.revisions()
+        }
+        return Backends({self._root: EVERYTHING, **services}, self._root)
 
     async def ensure(self, revisions: Collection[RevisionId], named: Collection[str]) -> None:
-        """Makes the Services of these revisions, and deletes those of others."""
-        unnamed = {one for one in revisions if f"{self._root}-{one}" not in named}
+        """Create the Services for these revisions, and delete those of all others."""
+        unnamed = {revision for revision in revisions if f"{self._root}-{revision}" not in named}
         await self.ensure_only({*revisions, *self._always}, unnamed)
 
 
 class Pools:
-    """`RevisionBackends` by fixed Services, whose selectors are led to one revision after the other.
+    """Implements `RevisionBackends` with fixed Services, whose selectors are moved from revision to revision.
 
-    For gateways that take minutes before they send requests to a new Service.
+    This is for gateways that take minutes to start sending requests to a new Service.
     """
 
     def __init__(self, api: Api, rollout: Rollout, names: Sequence[str]) -> None:
@@ -90,22 +94,22 @@ class Pools:
         self._names = names
 
     async def read(self) -> Backends:
-        """What there is, read live."""
-        return Backends({name: _selected(one) for name, one in (await self._services()).items()})
+        """Read the existing Services."""
+        return Backends({name: _selected(service) for name, service in (await self._services()).items()})
 
     async def ensure(self, revisions: Collection[RevisionId], named: Collection[str]) -> None:
-        """Leads idle Services to the revisions that have none, and those that nobody needs to no pods."""
+        """Assign idle Services to the revisions that have none, and make the remaining idle ones select no pods."""
         services = await self._services()
-        shown = {name: _selected(one) for name, one in services.items()}
-        taken = dict[object, str]()  # those with traffic first: if two have one revision, the other is idle
+        shown = {name: _selected(service) for name, service in services.items()}
+        taken = dict[object, str]()  # Services with traffic come first, so a duplicate without traffic is idle
         for name in sorted(self._names, key=lambda name: name not in named):
             if shown[name] in revisions:
                 taken.setdefault(shown[name], name)
         idle = [name for name in self._names if name not in named and name not in taken.values()]
         for revision in sorted(set(revisions) - set(taken)):
             if not idle:
-                those = ", ".join(f"{name} ({one})" for name, one in shown.items())
-                raise BackendError(f"revision {revision} has to wait for one of the pools: {those}; or add another")
+                pools = ", ".join(f"{name} ({selected})" for name, selected in shown.items())
+                raise BackendError(f"revision {revision} is waiting for a free pool: {pools}; or add another pool")
             await self._select(services[idle.pop(0)], revision)
         for name in idle:
             if isinstance(shown[name], str):
@@ -113,15 +117,15 @@ class Pools:
 
     async def _select(self, service: Object, revision: str) -> None:
         metadata = service["metadata"]
-        notes = {**new_write(), MANAGED_BY: self._rollout.name}
+        annotations = {**new_write(), MANAGED_BY: self._rollout.name}
         body = {
-            "metadata": {"resourceVersion": metadata["resourceVersion"], "annotations": notes},
+            "metadata": {"resourceVersion": metadata["resourceVersion"], "annotations": annotations},
             "spec": {"selector": {**labels_of(self._rollout.template), HASH_LABEL: revision}},
         }
         await self._api.patch(SERVICE, self._rollout.namespace, metadata["name"], body)
 
     async def changed(self, caches: Informers, version: str) -> None:
-        """Returns when one of the Services may have changed after this resourceVersion."""
+        """Wait until one of the Services may have changed after this resourceVersion."""
         namespace = self._rollout.namespace
         await first_of(*(caches.newer(SERVICE, namespace, version, name=name) for name in self._names))
 
@@ -144,7 +148,7 @@ def _selected(service: Object) -> Shown:
 
 
 def backends_of(api: Api, rollout: Rollout, options: GatewayApiOptions) -> RevisionBackends:
-    """What the options say."""
+    """Return the `RevisionBackends` implementation that the options select."""
     if options.pools:
         return Pools(api, rollout, options.pools)
     return ServiceForEach(api, rollout, options.root_service, has_preview=options.has_preview)

@@ -1,4 +1,4 @@
-"""What the gateways of a route can do, as their classes say."""
+"""Checks in the GatewayClasses whether a route's gateways support request mirroring."""
 
 from __future__ import annotations
 
@@ -9,37 +9,37 @@ from bluegreen.backends.kubernetes.client.kinds import GATEWAY, GATEWAY_CLASS, O
 from bluegreen.errors import BackendError, PermanentBackendError
 
 MIRRORS: Final = frozenset({"istio.io/gateway-controller"})
-"""Controllers that can copy requests, and do not list what they can."""
+"""Controllers that support mirroring but do not list their features."""
 
 
 async def check_mirror(api: Api, route: Object) -> None:
-    """Raises a `BackendError` unless every parent of the route is known to copy requests.
+    """Raise `BackendError` unless every parent of the route is known to support mirroring.
 
-    It has to be known before: Traefik, which cannot, accepts such a rule and answers all its requests 500.
+    This must be checked in advance. Traefik cannot mirror, but accepts such a rule and answers its requests with 500.
     """
     feature = f"{route['kind']}RequestMirror"
-    remedy = "leave mirror out"
+    remedy = "remove mirror"
     for parent in route["spec"].get("parentRefs") or ():
         if parent.get("kind", "Gateway") != "Gateway":
-            raise PermanentBackendError(f"a mesh does not say whether it can copy requests ({feature})", remedy=remedy)
+            raise PermanentBackendError(f"a mesh does not report whether it supports {feature}", remedy=remedy)
         namespace = parent.get("namespace", route["metadata"]["namespace"])
         try:
             gateway = await api.get(GATEWAY, namespace, parent["name"])
-            its_class = await api.get(GATEWAY_CLASS, "", gateway["spec"]["gatewayClassName"])
+            gateway_class = await api.get(GATEWAY_CLASS, "", gateway["spec"]["gatewayClassName"])
         except PermanentBackendError as error:
-            what = f"it cannot be seen whether Gateway {parent['name']} can copy requests: {error}"
-            raise PermanentBackendError(what, remedy=f"grant that by a ClusterRole, or {remedy}") from error
-        if its_class["spec"]["controllerName"] in MIRRORS:
+            what = f"cannot check whether Gateway {parent['name']} supports mirroring: {error}"
+            raise PermanentBackendError(what, remedy=f"grant access with a ClusterRole, or {remedy}") from error
+        if gateway_class["spec"]["controllerName"] in MIRRORS:
             continue
-        found = (its_class.get("status") or {}).get("supportedFeatures") or ()
-        if feature not in (one["name"] if isinstance(one, dict) else one for one in found):
-            name = its_class["metadata"]["name"]
-            what = f"GatewayClass {name} does not say that it can copy requests ({feature}): it may answer none of them"
+        supported = (gateway_class.get("status") or {}).get("supportedFeatures") or ()
+        if feature not in (entry["name"] if isinstance(entry, dict) else entry for entry in supported):
+            name = gateway_class["metadata"]["name"]
+            what = f"GatewayClass {name} does not list the feature {feature}, so mirroring may fail all requests"
             raise PermanentBackendError(what, remedy=remedy)
 
 
 async def can_mirror(api: Api, route: Object) -> bool:
-    """Whether every parent of the route is known to copy requests."""
+    """Return True if every parent of the route is known to support mirroring."""
     try:
         await check_mirror(api, route)
     except BackendError:

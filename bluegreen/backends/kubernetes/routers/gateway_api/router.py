@@ -1,4 +1,4 @@
-"""The router `gatewayApi`: an HTTPRoute or a GRPCRoute whose rules lead to one revision."""
+"""The `gatewayApi` router, which switches the rules of an HTTPRoute or a GRPCRoute."""
 
 from __future__ import annotations
 
@@ -26,10 +26,10 @@ from bluegreen.errors import BackendError, Conflict, PermanentBackendError
 
 
 class GatewayApiRouter:
-    """Keeps the promises of `Router`. Raises `SpecError` when the options are wrong.
+    """Implements `Router` with a Gateway API route. The constructor raises `SpecError` if the options are invalid.
 
-    A look says that it has converged once every parent has accepted the route as it is. Requests follow later: a probe
-    sees when, and without one the layer gets `settleSeconds`. What is in flight nobody can see from here.
+    An observation reports converged once every parent has accepted the current route. Requests follow later: a probe
+    detects when, and without one the router waits `settleSeconds`. Requests in flight cannot be observed.
     """
 
     def __init__(self, api: Api, caches: Informers, layer: RouterContext) -> None:
@@ -39,59 +39,59 @@ class GatewayApiRouter:
         self._caches = caches
         self._rollout = layer.rollout
         self._backends = backends_of(api, layer.rollout, self._options)
-        self._asked: dict[RevisionId, tuple[str, ...]] = {}
+        self._addresses: dict[RevisionId, tuple[str, ...]] = {}
         self._seen = LastLook("0")
-        self._last_look: SlotRules | None = None
-        self._known_at = 0.0
+        self._last_rules: SlotRules | None = None
+        self._settled_at = 0.0
 
     async def observe(self) -> RouterState:
-        found, seen = await self._find()
+        route, seen = await self._find()
         self._seen.look(seen)
-        rules = self._last_look = await self._rules(found)
+        rules = self._last_rules = await self._rules(route)
         active = rules.shown(Slot.ACTIVE)
         problem = acceptance_problem(rules.route)
         if isinstance(active, str) and not rules.backends.service_of(RevisionId(active)):
-            problem = f"revision {active} cannot be reached until it is prepared anew"
+            problem = f"revision {active} is unreachable until its Service is recreated"
         return RouterState(
             active=active,
             version=rules.version,
             preview=rules.shown(Slot.PREVIEW) if self._options.has_preview else None,
             converged=not problem,
-            prepared=frozenset(Target(one, self._asked.get(one, ())) for one in rules.prepared()),
+            prepared=frozenset(Target(revision, self._addresses.get(revision, ())) for revision in rules.prepared()),
             note=problem,
             preview_followed=False if problem and self._options.has_preview else None,
             settle_s=self._options.settle_s,
         )
 
     async def prepare(self, targets: Collection[Target]) -> None:
-        rules = await self._look()
+        rules = await self._read()
         now = asyncio.get_running_loop().time
-        shown = {RevisionId(one) for one in map(rules.shown, Slot) if isinstance(one, str)}
+        shown = {RevisionId(revision) for revision in map(rules.shown, Slot) if isinstance(revision, str)}
         wanted = {target.revision for target in targets} | shown
         if not rules.is_settled(wanted):
-            rules = await self._name(rules, wanted, more=False)
+            rules = await self._set_backends(rules, wanted, more=False)
             await self._backends.ensure(wanted, rules.named(live=bool(self._options.pools)))
-            await self._name(await self._look(), wanted, more=True)
-        # A revision is reached by its name. The addresses are kept to be compared with what was asked for.
-        self._asked.update((target.revision, target.addresses) for target in targets)
-        # A gateway that hears of a Service only when it is to lead there may answer 503 for a moment.
-        await asyncio.sleep(self._known_at - now())
+            await self._set_backends(await self._read(), wanted, more=True)
+        # Routes use the revision's name. The addresses are kept only so that `observe` can report the same targets.
+        self._addresses.update((target.revision, target.addresses) for target in targets)
+        # A gateway that learns of a Service only at the switch may briefly return 503.
+        await asyncio.sleep(self._settled_at - now())
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
-        rules = self._last_look
+        rules = self._last_rules
         empty = isinstance(revision, Nothing)
         if rules is None or rules.version != if_version or not (empty or revision in rules.prepared()):
-            rules = await self._look()
+            rules = await self._read()
         if rules.version != if_version:
             raise Conflict(f"{self._where} changed since it was read")
         if empty and not rules.backends.service_of(revision):
-            raise BackendError(f"layer {self.name} has no Service without pods that its preview could show")
+            raise BackendError(f"router {self.name} has no Service without pods for its empty preview")
         if not empty and revision not in rules.prepared():
-            raise BackendError(f"revision {revision} is not prepared on layer {self.name} yet")
+            raise BackendError(f"revision {revision} is not prepared on router {self.name} yet")
         mirrors = bool(self._options.mirror_percent)
         if mirrors and slot is Slot.PREVIEW:
             await check_mirror(self._api, {"kind": self._options.kind.name, **rules.route})
-        elif mirrors:  # live traffic goes where it has to, copied or not
+        elif mirrors:  # switch live traffic even if mirroring is unsupported
             mirrors = await can_mirror(self._api, {"kind": self._options.kind.name, **rules.route})
         await self._patch(rules, rules.pointed(slot, revision, can_mirror=mirrors))
 
@@ -104,48 +104,53 @@ class GatewayApiRouter:
             self._backends.changed(self._caches, seen),
         )
 
-    async def _name(self, rules: SlotRules, revisions: Collection[RevisionId], *, more: bool) -> SlotRules:
-        """Has the rules name these revisions, as `SlotRules.naming` says; the rules as they are then."""
+    async def _set_backends(self, rules: SlotRules, revisions: Collection[RevisionId], *, more: bool) -> SlotRules:
+        """Apply the patch from `SlotRules.naming`, and return the resulting rules."""
         if not (steps := rules.naming(revisions, more=more)):
             return rules
         if more:
-            self._known_at = asyncio.get_running_loop().time() + self._options.settle_s
+            self._settled_at = asyncio.get_running_loop().time() + self._options.settle_s
         await self._patch(rules, steps)
-        return await self._look()
+        return await self._read()
 
     async def _patch(self, rules: SlotRules, steps: Collection[Object]) -> None:
-        """Changes the route, if its spec is still as it was found; else raises `Conflict`."""
+        """Patch the route. Raises `Conflict` if its spec has changed since it was read."""
         metadata = rules.route["metadata"]
-        held = [{"op": "test", "path": f"/metadata/{key}", "value": metadata[key]} for key in ("uid", "generation")]
+        preconditions = [
+            {"op": "test", "path": f"/metadata/{key}", "value": metadata[key]} for key in ("uid", "generation")
+        ]
         try:
-            await self._api.patch(self._options.kind, self._rollout.namespace, metadata["name"], [*held, *steps])
-        except Refused as refusal:  # a test that fails has the same status as a rule that is not valid
-            found, _ = await self._find()
-            if found is not None and version_of(found) == rules.version:
+            await self._api.patch(
+                self._options.kind, self._rollout.namespace, metadata["name"], [*preconditions, *steps]
+            )
+        except Refused as refusal:  # a failed `test` operation has the same status as an invalid rule
+            route, _ = await self._find()
+            if route is not None and version_of(route) == rules.version:
                 raise
             raise Conflict(f"{self._where} changed since it was read") from refusal
 
-    async def _look(self) -> SlotRules:
+    async def _read(self) -> SlotRules:
         return await self._rules((await self._find())[0])
 
     async def _find(self) -> tuple[Object | None, str]:
-        """The route, read live, and the resourceVersion at which that was so."""
+        """Return the route or None, and the resourceVersion at which it was read."""
         by_name = f"metadata.name={self._options.route}"
-        found, version = await self._api.list(self._options.kind, self._rollout.namespace, fields=by_name)
-        return (found[0] if found else None), version
+        routes, version = await self._api.list(self._options.kind, self._rollout.namespace, fields=by_name)
+        return (routes[0] if routes else None), version
 
     async def _rules(self, route: Object | None) -> SlotRules:
-        """What a route shows. Raises `PermanentBackendError` when it cannot be this layer."""
+        """Interpret the route. Raises `PermanentBackendError` if it cannot serve as this router."""
         if route is None:
-            raise Missing(f"{self._where} does not exist: create it, and the layer goes on")
-        if wrong := problems(route, self._rollout, self._options, await self._service_profiles(route)):
-            what = "; ".join(str(evolve(one, remedy="")) for one in wrong)
-            raise PermanentBackendError(f"{self._where}: {what}", remedy="; ".join({one.remedy: 1 for one in wrong}))
+            raise Missing(f"{self._where} does not exist: create it, and the release continues")
+        if errors := problems(route, self._rollout, self._options, await self._service_profiles(route)):
+            what = "; ".join(str(evolve(error, remedy="")) for error in errors)
+            remedy = "; ".join(dict.fromkeys(error.remedy for error in errors))
+            raise PermanentBackendError(f"{self._where}: {what}", remedy=remedy)
         return SlotRules.of(route, self._options, await self._backends.read())
 
     async def _service_profiles(self, route: Object) -> list[Object]:
-        """Linkerd's, where the route is for the requests within a mesh."""
-        if any(one.get("kind") == "Service" for one in route["spec"].get("parentRefs") or ()):
+        """Return Linkerd's ServiceProfiles if the route is for traffic inside a mesh."""
+        if any(parent.get("kind") == "Service" for parent in route["spec"].get("parentRefs") or ()):
             with suppress(NotInstalled):
                 return (await self._api.list(SERVICE_PROFILE, self._rollout.namespace))[0]
         return []

@@ -1,4 +1,4 @@
-"""The rules of a route: which are a slot's, what they lead to, and the patches that lead them elsewhere."""
+"""Finds a slot's rules in a route, reads their targets, and builds the patches that switch them."""
 
 from __future__ import annotations
 
@@ -16,57 +16,57 @@ from bluegreen.core.snapshot import NOTHING, Foreign, Nothing, Shown, Slot
 from bluegreen.core.spec import RevisionId
 
 WEIGHT_MAX: Final = 999
-"""An AWS load balancer takes no greater one."""
+"""The largest weight that an AWS load balancer accepts."""
 MIRROR: Final = "RequestMirror"
 
 
 @frozen
 class RouteRule:
-    """One rule of a route, and its place."""
+    """One rule of a route, with its index."""
 
     index: int
     body: Object
 
     @property
     def name(self) -> str:
-        """Its name, if it has one."""
+        """The rule's name, or an empty string."""
         return str(self.body.get("name", ""))
 
     @property
     def backends(self) -> list[Object]:
-        """All that it names."""
+        """All of the rule's `backendRefs`."""
         return list(self.body.get("backendRefs") or ())
 
     @property
     def live(self) -> list[Object]:
-        """Those that get requests."""
-        return [one for one in self.backends if one.get("weight", 1)]
+        """The backends that receive requests."""
+        return [backend for backend in self.backends if backend.get("weight", 1)]
 
     @property
     def filters(self) -> list[Object]:
-        """What it does with requests beside."""
+        """The rule's filters."""
         return list(self.body.get("filters") or ())
 
 
 def rules_of(route: Object) -> list[RouteRule]:
-    """All of them, in their order."""
+    """Return all rules of a route, in order."""
     return [RouteRule(index, body) for index, body in enumerate(route["spec"].get("rules") or ())]
 
 
 def version_of(route: Object) -> str:
-    """The version of a route's spec: its status changes without a new one."""
+    """Return a version that changes with the route's spec, but not with its status."""
     return f"{route['metadata']['uid']}.{route['metadata']['generation']}"
 
 
 def service_in(reference: Object, namespace: str) -> str:
-    """The Service of this namespace that a reference names; empty when it names something else."""
+    """Return the Service name in a backend reference, or "" if it is not a Service in this namespace."""
     plain = reference.get("kind", "Service") == "Service" and reference.get("namespace", namespace) == namespace
     return str(reference["name"]) if plain and not reference.get("group") else ""
 
 
 @frozen
 class SlotRules:
-    """One look at a route, with the rules that are each slot's."""
+    """A snapshot of a route, with the rules of each slot."""
 
     route: Object
     backends: Backends
@@ -76,42 +76,42 @@ class SlotRules:
 
     @classmethod
     def of(cls, route: Object, options: GatewayApiOptions, backends: Backends) -> SlotRules:
-        """The rules as the options have them; without names, all that lead to the rollout are active's."""
+        """Assign the rules to slots. If the options name none, all rules that route to the rollout are active."""
         rules = rules_of(route)
         namespace = route["metadata"]["namespace"]
-        preview = tuple(one for one in rules if one.name and one.name in options.preview_rules)
+        preview = tuple(rule for rule in rules if rule.name and rule.name in options.preview_rules)
 
-        def ours(rule: RouteRule) -> bool:
-            return any(backends.shown(service_in(one, namespace)) is not None for one in rule.backends)
+        def is_managed(rule: RouteRule) -> bool:
+            return any(backends.shown(service_in(backend, namespace)) is not None for backend in rule.backends)
 
-        active = tuple(one for one in rules if (one.name in options.rules if options.rules else ours(one)))
-        return cls(route, backends, tuple(one for one in active if one not in preview), preview, options)
+        active = tuple(rule for rule in rules if (rule.name in options.rules if options.rules else is_managed(rule)))
+        return cls(route, backends, tuple(rule for rule in active if rule not in preview), preview, options)
 
     @property
     def version(self) -> str:
-        """The route's, as `version_of` has it."""
+        """The version of the route's spec."""
         return version_of(self.route)
 
     def shown(self, slot: Slot) -> Shown:
-        """What all rules of the slot lead to, those of the preview together with what live requests are mirrored to."""
+        """Return what the slot's rules point to. For the preview, this includes where live traffic is mirrored."""
         if slot is Slot.ACTIVE:
-            return combined_shown({self._shown(one) for rule in self.active for one in rule.live})
-        found = {self._shown(one) for rule in self.preview for one in rule.live}
-        found |= {NOTHING for rule in self.preview if not rule.live}
+            return combined_shown({self._shown(ref) for rule in self.active for ref in rule.live})
+        targets = {self._shown(ref) for rule in self.preview for ref in rule.live}
+        targets |= {NOTHING for rule in self.preview if not rule.live}
         if self.options.mirror_percent:
             mirrors = [self._mirror(rule) for rule in self.active]
-            found |= {self._shown(one) if one else self.shown(Slot.ACTIVE) for one in mirrors}
-        return combined_shown(found)
+            targets |= {self._shown(ref) if ref else self.shown(Slot.ACTIVE) for ref in mirrors}
+        return combined_shown(targets)
 
     def named(self, *, live: bool = False) -> frozenset[str]:
-        """The Services that any rule names; with `live` those that get requests, copies included."""
-        refs = [one for rule in rules_of(self.route) for one in (rule.live if live else rule.backends)]
-        refs += [mirror for rule in rules_of(self.route) for one in rule.filters if (mirror := _mirrored(one))]
-        return frozenset(service_in(one, self._namespace) for one in refs) - {""}
+        """Return the Services that any rule refers to. With `live`, only those that get requests or mirrored ones."""
+        refs = [ref for rule in rules_of(self.route) for ref in (rule.live if live else rule.backends)]
+        refs += [mirror for rule in rules_of(self.route) for entry in rule.filters if (mirror := _mirrored(entry))]
+        return frozenset(service_in(ref, self._namespace) for ref in refs) - {""}
 
     def prepared(self) -> frozenset[RevisionId]:
-        """The revisions that each rule of the layer names."""
-        rules = [{service_in(one, self._namespace) for one in rule.backends} for rule in (*self.active, *self.preview)]
+        """Return the revisions that every managed rule refers to."""
+        rules = [{service_in(ref, self._namespace) for ref in rule.backends} for rule in (*self.active, *self.preview)]
         return frozenset(
             RevisionId(shown)
             for name, shown in self.backends.services.items()
@@ -119,75 +119,79 @@ class SlotRules:
         )
 
     def is_settled(self, revisions: Collection[RevisionId]) -> bool:
-        """These revisions are prepared, and nothing is left of others."""
-        reached = {one for one in self.backends.services.values() if isinstance(one, str)}
+        """Return True if exactly these revisions are prepared, with no leftovers of others."""
+        reached = {target for target in self.backends.services.values() if isinstance(target, str)}
         empty = self.backends.service_of(NOTHING) or not (self.options.has_preview and self.options.root_service)
         return bool(empty) and reached == set(revisions) == self.prepared()
 
     def naming(self, revisions: Collection[RevisionId], *, more: bool) -> list[Object]:
-        """The JSON patch after which the layer's rules name no other revisions but these, beside those that get
-        requests; and all of these, with `more`."""
-        services = {self.backends.service_of(one) for one in revisions} | set(self.options.pools)
+        """Return the JSON patch that removes other revisions from the managed rules, unless they receive requests.
+
+        With `more`, the patch also adds the missing `revisions`, with weight 0.
+        """
+        services = {self.backends.service_of(revision) for revision in revisions} | set(self.options.pools)
         steps = list[Object]()
         for rule in (*self.active, *self.preview):
-            kept = [one for one in rule.backends if one in rule.live or service_in(one, self._namespace) in services]
-            there = {service_in(one, self._namespace) for one in kept}
-            new = sorted(services - there - {""}) if more else ()
+            kept = [ref for ref in rule.backends if ref in rule.live or service_in(ref, self._namespace) in services]
+            present = {service_in(ref, self._namespace) for ref in kept}
+            new = sorted(services - present - {""}) if more else ()
             if (wanted := [*kept, *({**_template(rule), "name": name, "weight": 0} for name in new)]) != rule.backends:
                 steps.append(_set(rule, "backendRefs", wanted))
         return steps
 
     def pointed(self, slot: Slot, revision: RevisionId | Nothing, *, can_mirror: bool = False) -> list[Object]:
-        """The JSON patch that leads the slot's rules to the revision, or to what selects no pods. No mirror is added
-        unless every gateway can: one that cannot may answer no request of such a rule."""
-        shown: dict[Slot, Any] = {one: self.shown(one) for one in Slot} | {slot: revision}
-        steps = list(self._led(self.active if slot is Slot.ACTIVE else self.preview, revision))
+        """Return the JSON patch that routes the slot to the revision, or to the Service without pods.
+
+        A mirror is added only with `can_mirror`, because a gateway that cannot mirror may fail all of the requests.
+        """
+        shown: dict[Slot, Any] = {any_slot: self.shown(any_slot) for any_slot in Slot} | {slot: revision}
+        steps = list(self._switch(self.active if slot is Slot.ACTIVE else self.preview, revision))
         if self.options.mirror_percent:
             steps += self._mirroring(shown[Slot.ACTIVE], shown[Slot.PREVIEW], can_mirror)
         return steps or [self._renewed(self.active[0])]
 
     def _renewed(self, rule: RouteRule) -> Object:
-        """The same backends, with other weights: a write that changes nothing has a new version, too."""
+        """Return a patch that changes only the weights, so that a write without effect still creates a new version."""
         weight = _new_weight(rule)
         return _set(
-            rule, "backendRefs", [{**one, "weight": weight} if one in rule.live else one for one in rule.backends]
+            rule, "backendRefs", [{**ref, "weight": weight} if ref in rule.live else ref for ref in rule.backends]
         )
 
-    def _led(self, rules: Iterable[RouteRule], revision: RevisionId | Nothing) -> Iterator[Object]:
+    def _switch(self, rules: Iterable[RouteRule], revision: RevisionId | Nothing) -> Iterator[Object]:
         name = self.backends.service_of(revision)
         for rule in rules:
-            idle = [{**one, "weight": 0} for one in rule.backends if self._is_idle(one, name)]
-            led = {**_template(rule), "name": name, "weight": _new_weight(rule)}
-            yield _set(rule, "backendRefs", [led, *idle])
+            idle = [{**ref, "weight": 0} for ref in rule.backends if self._is_idle(ref, name)]
+            target = {**_template(rule), "name": name, "weight": _new_weight(rule)}
+            yield _set(rule, "backendRefs", [target, *idle])
 
     def _is_idle(self, reference: Object, live: str) -> bool:
-        """It stays beside what is live: a revision, or one of the Services that take turns."""
+        """Return True if the backend stays in the rule with weight 0: another revision's Service, or a pool."""
         name = service_in(reference, self._namespace)
-        there = isinstance(self.backends.services.get(name), str) or name in self.options.pools
-        return there and name != live
+        managed = isinstance(self.backends.services.get(name), str) or name in self.options.pools
+        return managed and name != live
 
     def _mirroring(self, active: Shown, preview: Shown, can_mirror: bool) -> Iterator[Object]:
-        """Live requests are copied to the preview, unless that has them already."""
+        """Yield the patch that mirrors live requests to the preview, unless it is the active revision."""
         if not isinstance(preview, str | Nothing):
             return
         name = self.backends.service_of(RevisionId(preview) if isinstance(preview, str) else preview)
         for rule in self.active:
-            others = [one for one in rule.filters if one != self._mirror_filter(rule)]
-            reference = {key: one for key, one in _template(rule).items() if key != "filters"} | {"name": name}
+            others = [entry for entry in rule.filters if entry != self._mirror_filter(rule)]
+            reference = {key: value for key, value in _template(rule).items() if key != "filters"} | {"name": name}
             copied = {"backendRef": reference, "percent": self.options.mirror_percent}
-            ours = [{"type": MIRROR, "requestMirror": copied}] if can_mirror and preview != active and name else []
-            if (wanted := others + ours) != rule.filters:
+            mirror = [{"type": MIRROR, "requestMirror": copied}] if can_mirror and preview != active and name else []
+            if (wanted := others + mirror) != rule.filters:
                 yield _set(rule, "filters", wanted)
 
     def _mirror_filter(self, rule: RouteRule) -> Object | None:
-        """The layer's own filter, by what it leads to."""
-        return next((one for one in rule.filters if self._is_ours(_mirrored(one))), None)
+        """Return the router's own mirror filter, identified by its backend."""
+        return next((entry for entry in rule.filters if self._is_managed(_mirrored(entry))), None)
 
     def _mirror(self, rule: RouteRule) -> Object | None:
-        found = self._mirror_filter(rule)
-        return _mirrored(found) if found else None
+        mirror_filter = self._mirror_filter(rule)
+        return _mirrored(mirror_filter) if mirror_filter else None
 
-    def _is_ours(self, reference: Object | None) -> bool:
+    def _is_managed(self, reference: Object | None) -> bool:
         return reference is not None and self.backends.shown(service_in(reference, self._namespace)) is not None
 
     def _shown(self, reference: Object) -> Shown:
@@ -200,21 +204,21 @@ class SlotRules:
         return str(self.route["metadata"]["namespace"])
 
 
-def _mirrored(one: Object) -> Object | None:
-    found: Object | None = (one.get("requestMirror") or {}).get("backendRef")
-    return found
+def _mirrored(rule_filter: Object) -> Object | None:
+    reference: Object | None = (rule_filter.get("requestMirror") or {}).get("backendRef")
+    return reference
 
 
 def _template(rule: RouteRule) -> Mapping[str, Any]:
-    """What the owner wrote about a backend, its port and filters, without its name and weight."""
+    """Return the user's settings for a backend, such as its port and filters, without its name and weight."""
     first = next(iter(rule.live or rule.backends), {})
-    return {key: one for key, one in first.items() if key not in ("name", "weight", "namespace")}
+    return {key: value for key, value in first.items() if key not in ("name", "weight", "namespace")}
 
 
 def _new_weight(rule: RouteRule) -> int:
-    """One that none of the rule's backends has: the spec changes even where it shows the same."""
+    """Return a weight that none of the rule's backends has, so that the spec changes even if the target does not."""
     weight = 1 + randbelow(WEIGHT_MAX)
-    return weight if all(one.get("weight", 1) != weight for one in rule.backends) else _new_weight(rule)
+    return weight if all(ref.get("weight", 1) != weight for ref in rule.backends) else _new_weight(rule)
 
 
 def _set(rule: RouteRule, field: str, value: list[Object]) -> Object:

@@ -1,4 +1,4 @@
-"""What keeps a route from being switched: layers in series, rules that are not there, clients held on one revision."""
+"""Finds why a route cannot be switched: routers in series, missing rules, or session persistence."""
 
 from __future__ import annotations
 
@@ -15,37 +15,37 @@ from bluegreen.errors import Problem
 def problems(
     route: Object, rollout: Rollout, options: GatewayApiOptions, profiles: Collection[Object] = ()
 ) -> list[Problem]:
-    """Everything that keeps this route from being a layer of the rollout; empty when it is fine.
+    """Return the problems that keep this route from serving as one of the rollout's routers.
 
-    Paths are those of the route. `profiles` are the ServiceProfiles of its namespace.
+    Paths are relative to the route. `profiles` are the Linkerd ServiceProfiles in its namespace.
     """
     rules = rules_of(route)
-    names = [one.name for one in rules if one.name]
-    found = [
-        Problem(("spec", "rules"), f"no rule is named {name}", f"there are: {', '.join(names) or 'none'}")
+    names = [rule.name for rule in rules if rule.name]
+    errors = [
+        Problem(("spec", "rules"), f"no rule is named {name}", f"available: {', '.join(names) or 'none'}")
         for name in (*options.rules, *options.preview_rules)
         if name not in names
     ]
     switched = switched_services(rollout)
-    concerned = [one for one in rules if _concerns(one, rollout, options, switched)]
+    concerned = [candidate for candidate in rules if _concerns(candidate, rollout, options, switched)]
     for rule in concerned:
-        found += _rule_problems(rule, rollout, options, switched)
-    if not found and not any(one.name not in options.preview_rules for one in concerned):
+        errors += _rule_problems(rule, rollout, options, switched)
+    if not errors and not any(rule.name not in options.preview_rules for rule in concerned):
         service = options.root_service or options.pools[0]
-        remedy = f"write backendRefs: [{{name: {service}, port: ...}}] in the one that is to be switched"
-        found.append(Problem(("spec", "rules"), f"no rule leads to Service {service}", remedy))
-    return found + list(_profile_problems(route, rollout, profiles))
+        remedy = f"write backendRefs: [{{name: {service}, port: ...}}] in the rule to be switched"
+        errors.append(Problem(("spec", "rules"), f"no rule routes to Service {service}", remedy))
+    return errors + list(_profile_problems(route, rollout, profiles))
 
 
 def _concerns(rule: RouteRule, rollout: Rollout, options: GatewayApiOptions, switched: Collection[str]) -> bool:
     if rule.name and rule.name in (*options.rules, *options.preview_rules):
         return True
-    services = [service_in(one, rollout.namespace) for one in rule.backends]
-    return not options.rules and any(one in switched or is_ours(one, options) for one in services)
+    services = [service_in(backend, rollout.namespace) for backend in rule.backends]
+    return not options.rules and any(service in switched or is_ours(service, options) for service in services)
 
 
 def is_ours(service: str, options: GatewayApiOptions) -> bool:
-    """Whether it is one of the Services by which the layer reaches a revision."""
+    """Return True if the router uses this Service to reach a revision."""
     root = options.root_service
     return service in options.pools or (bool(root) and (service == root or service.startswith(f"{root}-")))
 
@@ -54,23 +54,23 @@ def _rule_problems(
     rule: RouteRule, rollout: Rollout, options: GatewayApiOptions, switched: Collection[str]
 ) -> Iterator[Problem]:
     path = ("spec", "rules", rule.index)
-    for service in (service_in(one, rollout.namespace) for one in rule.backends):
+    for service in (service_in(backend, rollout.namespace) for backend in rule.backends):
         if service in switched:
-            message = f"it leads to Service {service}, whose selector the layer `service` switches already"
-            apart = options.root_service or " or ".join(options.pools)
+            message = f"it routes to Service {service}, whose selector the `service` router already switches"
+            unswitched = options.root_service or " or ".join(options.pools)
             remedy = (
-                "so this route needs no layer of its own: leave the router `gatewayApi` out; or, for the gateway to "
-                f"switch, write `name: {apart}`"
+                "remove the `gatewayApi` router, which this route does not need; or, to let the gateway switch, "
+                f"write `name: {unswitched}`"
             )
             yield Problem((*path, "backendRefs"), message, remedy)
             return
     if not rule.backends:
         service = options.root_service or options.pools[0]
         remedy = f"write backendRefs: [{{name: {service}, port: ...}}]"
-        yield Problem((*path, "backendRefs"), "it leads nowhere, so that nothing says on which port", remedy)
+        yield Problem((*path, "backendRefs"), "it has no backend, so the port is unknown", remedy)
     if rule.body.get("sessionPersistence"):
-        message = "it keeps each client on the revision that answered first, also after a promotion and back"
-        remedy = "leave it out, and keep sessions where all revisions read them"
+        message = "it pins each client to the revision that answered first, even after a promotion or a rollback"
+        remedy = "remove it, and store sessions where all revisions can read them"
         yield Problem((*path, "sessionPersistence"), message, remedy)
 
 
@@ -79,7 +79,7 @@ def _profile_problems(route: Object, rollout: Rollout, profiles: Collection[Obje
         if parent.get("kind") != "Service":
             continue
         host = f"{parent['name']}.{parent.get('namespace', rollout.namespace)}.svc."
-        for name in (one["metadata"]["name"] for one in profiles):
+        for name in (profile["metadata"]["name"] for profile in profiles):
             if name.startswith(host):
-                message = f"Linkerd goes by ServiceProfile {name}, and not by this route"
+                message = f"Linkerd uses ServiceProfile {name} and ignores this route"
                 yield Problem(("spec", "parentRefs", index), message, "delete the ServiceProfile")

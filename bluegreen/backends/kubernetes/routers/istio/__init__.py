@@ -1,10 +1,10 @@
-"""The router `istio`: the routes of a VirtualService lead to one revision at a time.
+"""The `istio` router, which routes a VirtualService to one revision at a time.
 
-A revision is a destination: a subset of a DestinationRule, or a Service of its own. `prepare` makes those of all
-revisions that are needed, and gives the proxies time to hear of them; `point` then changes the routes in one write.
+Each revision is a destination: either a subset of a DestinationRule, or its own Service. `prepare` creates the
+destinations and waits for the proxies to learn of them. `point` then changes the routes in a single write.
 
-To read: `options` (what the policy says), `destinations`, `routes`, `router`. `validation` finds what keeps a
-VirtualService from being switched, also from manifests alone:
+Read `options`, `destinations`, `routes` and `router` in this order. `validation` finds out why a VirtualService
+cannot be switched, and also works on manifests alone:
 `problems(virtual_service, rollout, read(layer), root_of(destination_rule, namespace))`.
 """
 

@@ -1,4 +1,4 @@
-"""Istio's objects, in whichever version of its API the cluster serves."""
+"""Reads and patches Istio objects, in whichever API version the cluster serves."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from bluegreen.backends.kubernetes.client.kinds import VIRTUAL_SERVICE, Kind, Ob
 from bluegreen.core.spec import JSON
 
 _OLD: Final = "networking.istio.io/v1beta1"
-_NO_NOTES: Final[Mapping[str, str | None]] = {}
+_NO_ANNOTATIONS: Final[Mapping[str, str | None]] = {}
 
 
 class IstioClient:
-    """The objects of one namespace. An Istio older than 1.22 serves v1beta1 alone, which says the same as v1."""
+    """A client for one namespace. Istio before 1.22 serves only v1beta1, which has the same schema as v1."""
 
     def __init__(self, api: Api, namespace: str) -> None:
         self.api = api
@@ -25,42 +25,44 @@ class IstioClient:
         self._old = False
 
     def kind(self, kind: Kind) -> Kind:
-        """The kind in the version that is served, as far as that is known yet."""
+        """Return the kind in the API version that the cluster is currently believed to serve."""
         return evolve(kind, version=_OLD) if self._old and kind.version == VIRTUAL_SERVICE.version else kind
 
     async def find(self, kind: Kind, name: str) -> tuple[Object | None, str]:
-        """One object, read live, or None, and the resourceVersion at which that was so."""
+        """Return an object or None, and the resourceVersion at which it was read."""
         try:
-            found, version = await self.api.list(self.kind(kind), self.namespace, fields=f"metadata.name={name}")
+            objects, version = await self.api.list(self.kind(kind), self.namespace, fields=f"metadata.name={name}")
         except NotInstalled:
             self._old = not self._old
-            if not self._old:  # neither of them, or not yet: a server that has just started does not know its kinds
+            if not self._old:  # neither version is served, perhaps because the API server has just started
                 raise
             return await self.find(kind, name)
-        return (found[0] if found else None), version
+        return (objects[0] if objects else None), version
 
     async def all(self, kind: Kind) -> list[Object]:
-        """All objects of a kind, read live, once one of them has been."""
+        """Return all objects of a kind. Call `find` first, so that the API version is known."""
         return (await self.api.list(self.kind(kind), self.namespace))[0]
 
     async def get(self, kind: Kind, name: str) -> Object:
-        """One object, read live. Raises `NotFound`."""
-        return self.needed(kind, name, (await self.find(kind, name))[0])
+        """Return an object. Raises `NotFound`."""
+        return self.required(kind, name, (await self.find(kind, name))[0])
 
-    def needed(self, kind: Kind, name: str, found: Object | None) -> Object:
-        """What was found, if it was. Raises `NotFound`."""
-        if found is None:
-            raise NotFound(f"{kind.name} {self.namespace}/{name} does not exist: create it, and the layer goes on")
-        return found
+    def required(self, kind: Kind, name: str, obj: Object | None) -> Object:
+        """Return `obj`, or raise `NotFound` if it is None."""
+        if obj is None:
+            raise NotFound(f"{kind.name} {self.namespace}/{name} does not exist: create it, and the release continues")
+        return obj
 
     async def patch(
-        self, kind: Kind, found: Object, *steps: Object, notes: Mapping[str, str | None] = _NO_NOTES
+        self, kind: Kind, obj: Object, *steps: Object, notes: Mapping[str, str | None] = _NO_ANNOTATIONS
     ) -> None:
-        """Changes an object by a JSON patch, if it is still as it was found; else raises `Conflict`. `notes` are
-        annotations; None removes one."""
-        meta = found["metadata"]
+        """Apply a JSON patch. Raises `Conflict` if the object has changed since it was read.
+
+        `notes` are annotations to set. A value of None removes the annotation.
+        """
+        meta = obj["metadata"]
         annotations = {**(meta.get("annotations") or {}), **new_write(), **notes}
-        written = {key: one for key, one in annotations.items() if one is not None}
+        written = {key: value for key, value in annotations.items() if value is not None}
         body = [
             set_field("/metadata/resourceVersion", meta["resourceVersion"]),
             set_field("/metadata/annotations", written),
@@ -70,5 +72,5 @@ class IstioClient:
 
 
 def set_field(pointer: str, value: JSON) -> Object:
-    """The step of a JSON patch that adds or replaces the field at this pointer."""
+    """Return the JSON patch operation that adds or replaces the field at `pointer`."""
     return {"op": "add", "path": pointer, "value": value}

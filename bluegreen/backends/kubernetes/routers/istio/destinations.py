@@ -1,4 +1,4 @@
-"""What the routes of a VirtualService lead to: a subset for each revision, or a Service for each."""
+"""Manages the destinations of a VirtualService's routes: one subset, or one Service, for each revision."""
 
 from __future__ import annotations
 
@@ -17,18 +17,18 @@ from bluegreen.errors import PermanentBackendError
 
 
 def service_of(host: str, namespace: str) -> str:
-    """The Service of this namespace that a host means, by its short name, `name.namespace` or in full; else nothing."""
+    """Return the Service name for a short or qualified host in this namespace, or "" for any other host."""
     name, _, rest = host.partition(".")
-    here = rest in ("", namespace, f"{namespace}.svc") or rest.startswith(f"{namespace}.svc.")
-    return name if here else ""
+    is_local = rest in ("", namespace, f"{namespace}.svc") or rest.startswith(f"{namespace}.svc.")
+    return name if is_local else ""
 
 
 @frozen
 class Root:
-    """The Service that selects all revisions, and what there is to reach one of them by.
+    """The Service that selects all revisions, and the way to address a single revision behind it.
 
-    With `subsets` that is a subset that has the revision's name, else a Service `SERVICE-REVISION`. `revisions` are
-    those that can be reached now; `foreign` are subsets that somebody else made for something else.
+    With `subsets`, a revision is a subset with its name. Otherwise it is a Service `SERVICE-REVISION`. `revisions` are
+    the revisions that have such a destination. `foreign` are the subsets that bluegreen did not create.
     """
 
     service: str
@@ -38,7 +38,7 @@ class Root:
     foreign: frozenset[str] = field(default=frozenset())
 
     def shown(self, destination: Object) -> Shown | None:
-        """What a destination leads to; None when that is not this rollout."""
+        """Return what a destination routes to, or None if it is not this rollout's."""
         service = service_of(destination["host"], self.namespace)
         subset = destination.get("subset")
         if service == self.service:
@@ -49,7 +49,7 @@ class Root:
         return _named(service.removeprefix(own)) if service.startswith(own) and not self.subsets else None
 
     def pointed(self, destination: Object, revision: RevisionId | Nothing) -> Object:
-        """The same destination, led to this revision, or to none."""
+        """Return the destination changed to route to this revision, or to no pods."""
         name = NO_REVISION if isinstance(revision, Nothing) else revision
         if self.subsets:
             return {**destination, "subset": name}
@@ -57,9 +57,9 @@ class Root:
         return {**destination, "host": f"{self.service}-{name}{dot}{domain}"}
 
     def whole(self, destination: Object) -> Object:
-        """The same destination, led to all revisions."""
+        """Return the destination changed to route to all revisions."""
         if self.subsets:
-            return {key: one for key, one in destination.items() if key != "subset"}
+            return {key: value for key, value in destination.items() if key != "subset"}
         _, dot, domain = destination["host"].partition(".")
         return {**destination, "host": f"{self.service}{dot}{domain}"}
 
@@ -69,35 +69,37 @@ def _named(name: str) -> Shown:
 
 
 def root_of(destination_rule: Object, namespace: str) -> Root:
-    """What a DestinationRule has: the subsets of this rollout's revisions, and others."""
+    """Return the `Root` for a DestinationRule, sorting its subsets into revisions and others."""
     host = destination_rule["spec"]["host"]
     subsets = destination_rule["spec"].get("subsets") or ()
     return Root(
         service_of(host, namespace) or host,
         namespace,
         subsets=True,
-        revisions=frozenset(RevisionId(one["name"]) for one in subsets if _is_revision(one)),
-        foreign=frozenset(one["name"] for one in subsets if not _is_revision(one)),
+        revisions=frozenset(RevisionId(subset["name"]) for subset in subsets if _is_revision(subset)),
+        foreign=frozenset(subset["name"] for subset in subsets if not _is_revision(subset)),
     )
 
 
 def _is_revision(subset: Object) -> bool:
-    """It has the name that its label selects."""
+    """Return True if the subset is named after the revision that it selects."""
     return bool((subset.get("labels") or {}).get(HASH_LABEL) == subset["name"])
 
 
 def hiding_rules(rule: Object, others: Iterable[Object], namespace: str) -> list[str]:
-    """The names of the DestinationRules that hide the subsets of this one: Istio merges those of a host only where
-    they have the same `exportTo`, and else has proxies know the newest alone."""
+    """Return the names of the DestinationRules that hide this rule's subsets.
+
+    Istio merges the rules for a host only if they have the same `exportTo`. Otherwise proxies get only the newest.
+    """
     host = service_of(rule["spec"]["host"], namespace)
     return [
-        one["metadata"]["name"]
-        for one in others
+        other["metadata"]["name"]
+        for other in others
         if host
-        and service_of(one["spec"]["host"], namespace) == host
-        and "workloadSelector" not in one["spec"]
-        and set(one["spec"].get("exportTo") or ()) != set(rule["spec"].get("exportTo") or ())
-        and _age(one) > _age(rule)
+        and service_of(other["spec"]["host"], namespace) == host
+        and "workloadSelector" not in other["spec"]
+        and set(other["spec"].get("exportTo") or ()) != set(rule["spec"].get("exportTo") or ())
+        and _age(other) > _age(rule)
     ]
 
 
@@ -106,23 +108,23 @@ def _age(rule: Object) -> tuple[str, str]:
 
 
 class RevisionDestinations(Protocol):
-    """Makes revisions destinations that a route can lead to."""
+    """Creates a route destination for each revision."""
 
     async def read(self) -> Root:
-        """What there is, read live."""
+        """Read the existing destinations."""
         ...
 
     async def ensure_only(self, revisions: Collection[RevisionId]) -> None:
-        """These revisions are destinations, and no others."""
+        """Create destinations for these revisions, and remove those of all others."""
         ...
 
     async def changed(self, caches: Informers, version: str) -> None:
-        """Returns when the destinations may have changed after this resourceVersion."""
+        """Wait until the destinations may have changed after this resourceVersion."""
         ...
 
 
 class SubsetDestinations:
-    """`RevisionDestinations` by the subsets of a DestinationRule. Those of others stay."""
+    """Implements `RevisionDestinations` with subsets of a DestinationRule. Unrelated subsets are kept."""
 
     def __init__(self, client: IstioClient, rule: str) -> None:
         self._client = client
@@ -133,22 +135,22 @@ class SubsetDestinations:
 
     async def ensure_only(self, revisions: Collection[RevisionId]) -> None:
         rule = await self._client.get(DESTINATION_RULE, self._rule)
-        there = list(rule["spec"].get("subsets") or ())
-        kept = [one for one in there if not _is_revision(one) or one["name"] in revisions]
-        new = sorted(set(revisions) - {one["name"] for one in kept})
-        wanted = [*kept, *({"name": one, "labels": {HASH_LABEL: one}} for one in new)]
+        existing = list(rule["spec"].get("subsets") or ())
+        kept = [subset for subset in existing if not _is_revision(subset) or subset["name"] in revisions]
+        new = sorted(set(revisions) - {subset["name"] for subset in kept})
+        wanted = [*kept, *({"name": revision, "labels": {HASH_LABEL: revision}} for revision in new)]
         if new:
             await self._check_visible(rule)
-        if wanted != there:
+        if wanted != existing:
             await self._client.patch(DESTINATION_RULE, rule, set_field("/spec/subsets", wanted))
 
     async def _check_visible(self, rule: Object) -> None:
         namespace = self._client.namespace
         if names := hiding_rules(rule, await self._client.all(DESTINATION_RULE), namespace):
             raise PermanentBackendError(
-                f"no proxy would know the subsets of DestinationRule {namespace}/{self._rule}: {', '.join(names)} is "
-                "newer, and has the same host and another exportTo",
-                remedy="write the same exportTo in both, and Istio merges them",
+                f"no proxy would receive the subsets of DestinationRule {namespace}/{self._rule}: {', '.join(names)} "
+                "is newer, and has the same host but a different exportTo",
+                remedy="give both the same exportTo, so that Istio merges them",
             )
 
     async def changed(self, caches: Informers, version: str) -> None:
@@ -156,8 +158,8 @@ class SubsetDestinations:
 
 
 class ServiceDestinations(RevisionServices):
-    """`RevisionDestinations` by a Service for each revision, beside the one that selects them all."""
+    """Implements `RevisionDestinations` with one Service for each revision, next to the Service that selects all."""
 
     async def read(self) -> Root:
-        """What there is, read live."""
+        """Read the existing destinations."""
         return Root(self._root, self._namespace, subsets=False, revisions=await self.revisions())

@@ -1,4 +1,4 @@
-"""Leads the routes of a VirtualService back to all revisions, once no rollout switches them."""
+"""Restores a VirtualService's routes to all revisions when no rollout manages it any more."""
 
 from __future__ import annotations
 
@@ -22,57 +22,57 @@ from bluegreen.core.spec import RevisionId
 
 
 class PointedRoutes:
-    """One live look at a VirtualService that a rollout has pointed. `revisions` are those that its routes lead to."""
+    """A snapshot of a VirtualService that a rollout has switched. `revisions` are the revisions that it routes to."""
 
     def __init__(self, client: IstioClient, virtual_service: Object, roots: Iterable[Root]) -> None:
         self._client = client
         self._virtual_service = virtual_service
         self._roots = tuple(roots)
         self.owner = str((virtual_service["metadata"].get("annotations") or {}).get(MANAGED_BY, ""))
-        destinations = [one for route in routes_of(virtual_service) for one in route.destinations]
-        found = [root.shown(one) for one in destinations if (root := self._root(one))]
-        self.revisions = frozenset(RevisionId(one) for one in found if isinstance(one, str))
+        destinations = [destination for route in routes_of(virtual_service) for destination in route.destinations]
+        targets = [root.shown(destination) for destination in destinations if (root := self._root(destination))]
+        self.revisions = frozenset(RevisionId(target) for target in targets if isinstance(target, str))
 
     @classmethod
     async def read(cls, api: Api, namespace: str, name: str) -> PointedRoutes:
-        """Reads it. Raises `NotFound`."""
+        """Read the VirtualService and the destinations that it may use. Raises `NotFound`."""
         client = IstioClient(api, namespace)
-        there = await client.get(VIRTUAL_SERVICE, name)
-        roots = [root_of(one, namespace) for one in await client.all(DESTINATION_RULE)]
+        virtual_service = await client.get(VIRTUAL_SERVICE, name)
+        roots = [root_of(rule, namespace) for rule in await client.all(DESTINATION_RULE)]
         services, _ = await api.list(SERVICE, namespace, labels=f"{HASH_LABEL},{ROLLOUT_LABEL}")
-        for one in services:
-            revision = RevisionId(one["metadata"]["labels"][HASH_LABEL])
-            service = one["metadata"]["name"].removesuffix(f"-{revision}")
-            roots.append(Root(service, namespace, subsets=False, revisions=frozenset({revision})))
-        return cls(client, there, roots)
+        for service in services:
+            revision = RevisionId(service["metadata"]["labels"][HASH_LABEL])
+            root = service["metadata"]["name"].removesuffix(f"-{revision}")
+            roots.append(Root(root, namespace, subsets=False, revisions=frozenset({revision})))
+        return cls(client, virtual_service, roots)
 
     async def release(self, *, to: str = "") -> None:
-        """Leads the routes to all revisions, unless another rollout takes them over; and forgets whose they were."""
+        """Remove the Rollout annotation, and route to all revisions unless the rollout `to` takes the routes over."""
         steps = () if to else tuple(self.steps())
         await self._client.patch(VIRTUAL_SERVICE, self._virtual_service, *steps, notes={MANAGED_BY: None})
 
     def steps(self) -> Iterator[Object]:
-        """The JSON patch that takes all revisions out of the routes. What leads elsewhere stays."""
+        """Yield the JSON patch that removes all revisions from the routes. Other destinations are kept."""
         for route in routes_of(self._virtual_service):
-            if any(self._root(one) for one in (*route.destinations, *route.mirrors)):
-                yield {"op": "replace", "path": route.pointer, "value": self._whole(route)}
+            if any(self._root(destination) for destination in (*route.destinations, *route.mirrors)):
+                yield {"op": "replace", "path": route.pointer, "value": self._without_revisions(route)}
 
-    def _whole(self, route: Route) -> Mapping[str, object]:
-        """The same route, which leads to no revision by name, and copies nothing to one."""
+    def _without_revisions(self, route: Route) -> Mapping[str, object]:
+        """Return the route without any revision-specific destination or mirror."""
         body = dict(route.body)
-        entries = [(one, self._root(one["destination"])) for one in body.get("route") or ()]
+        entries = [(entry, self._root(entry["destination"])) for entry in body.get("route") or ()]
         body["route"] = [
-            {**one, "destination": root.whole(one["destination"])} if root else one for one, root in entries
+            {**entry, "destination": root.whole(entry["destination"])} if root else entry for entry, root in entries
         ]
         if body.get("mirrors"):
-            body["mirrors"] = [one for one in body["mirrors"] if not self._root(one["destination"])]
+            body["mirrors"] = [entry for entry in body["mirrors"] if not self._root(entry["destination"])]
         if body.get("mirror") and self._root(body["mirror"]):
             del body["mirror"]
             body.pop("mirrorPercentage", None)
         return body
 
     def _root(self, destination: Object) -> Root | None:
-        """Of which revisions this destination is one; None when it is somebody else's."""
+        """Return the `Root` that a destination belongs to, or None if it is not a rollout's."""
         for root in self._roots:
             shown = root.shown(destination)
             if shown == NOTHING or shown in root.revisions:

@@ -1,4 +1,4 @@
-"""The router `istio`: a VirtualService whose routes lead to one revision."""
+"""The `istio` router, which switches the routes of a VirtualService."""
 
 from __future__ import annotations
 
@@ -28,11 +28,11 @@ from bluegreen.errors import BackendError, Conflict, PermanentBackendError
 
 
 class IstioRouter:
-    """Keeps the promises of `Router`. Raises `SpecError` when the options are wrong.
+    """Implements `Router` with a VirtualService. The constructor raises `SpecError` if the options are invalid.
 
-    The API server does not know when proxies follow (within a quarter of a second, mostly), nor what is in flight: a
-    look says that it has converged and drained, and leaves the rest to a probe, or to the policy's delays. `prepare`
-    gives them `settleSeconds` to hear of a new revision.
+    The API server knows neither when proxies apply a change (usually within a quarter of a second) nor which requests
+    are in flight. So an observation reports converged and drained, and a probe or the policy's delays cover the rest.
+    `prepare` waits `settleSeconds` for the proxies to learn of a new revision.
     """
 
     def __init__(self, api: Api, caches: Informers, layer: RouterContext) -> None:
@@ -48,26 +48,26 @@ class IstioRouter:
             if rule
             else ServiceDestinations(api, layer.rollout.namespace, root, layer.rollout.name)
         )
-        self._asked: dict[RevisionId, tuple[str, ...]] = {}
+        self._addresses: dict[RevisionId, tuple[str, ...]] = {}
         self._seen = LastLook("0")
-        self._last_look: SlotRoutes | None = None
-        self._known_at = 0.0
+        self._last_routes: SlotRoutes | None = None
+        self._settled_at = 0.0
 
     async def observe(self) -> RouterState:
-        # What comes first gives the version: whatever is read later, and changes later, is newer.
-        found, seen = await self._client.find(VIRTUAL_SERVICE, self._options.virtual_service)
+        # Take the version from the first read, so that any change after the later reads is newer than it.
+        virtual_service, seen = await self._client.find(VIRTUAL_SERVICE, self._options.virtual_service)
         self._seen.look(seen)
-        slots = self._last_look = await self._look(found)
+        slots = self._last_routes = await self._slot_routes(virtual_service)
         active = slots.shown(Slot.ACTIVE)
-        there = slots.root.revisions
-        lost = isinstance(active, str) and active not in there
+        reachable = slots.root.revisions
+        lost = isinstance(active, str) and active not in reachable
         return RouterState(
             active=active,
             version=_version(slots),
             preview=slots.shown(Slot.PREVIEW) if self._options.has_preview else None,
             converged=not lost,
-            prepared=frozenset(Target(one, self._asked.get(one, ())) for one in there),
-            note=f"revision {active} cannot be reached until it is prepared anew" if lost else "",
+            prepared=frozenset(Target(revision, self._addresses.get(revision, ())) for revision in reachable),
+            note=f"revision {active} is unreachable until its destination is recreated" if lost else "",
         )
 
     async def prepare(self, targets: Collection[Target]) -> None:
@@ -75,24 +75,25 @@ class IstioRouter:
         now = asyncio.get_running_loop().time
         wanted = {target.revision for target in targets} | slots.used()
         if not wanted <= slots.root.revisions:
-            self._known_at = now() + self._rollout.policy.settle_seconds
+            self._settled_at = now() + self._rollout.policy.settle_seconds
         await self._destinations.ensure_only(wanted)
-        # A revision is reached by its name. The addresses are kept to be compared with what was asked for.
-        self._asked.update((target.revision, target.addresses) for target in targets)
-        # A proxy that hears of a route together with what it leads to answers 503 until it has looked that up.
-        await asyncio.sleep(self._known_at - now())
+        # Routes use the revision's name. The addresses are kept only so that `observe` can report the same targets.
+        self._addresses.update((target.revision, target.addresses) for target in targets)
+        # A proxy that receives a route together with its new destination returns 503 until it has resolved that.
+        await asyncio.sleep(self._settled_at - now())
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
-        slots = self._last_look
+        slots = self._last_routes
         empty = isinstance(revision, Nothing)
         if slots is None or _version(slots) != if_version or not (empty or revision in slots.root.revisions):
             slots = await self._read()
         if _version(slots) != if_version:
             raise Conflict(f"{self._where} changed since it was read")
         if not empty and revision not in slots.root.revisions:
-            raise BackendError(f"revision {revision} is not prepared on layer {self.name} yet")
-        notes = {MANAGED_BY: self._rollout.name}  # by which it is released when no Rollout names it any more
-        await self._client.patch(VIRTUAL_SERVICE, slots.virtual_service, *slots.pointed(slot, revision), notes=notes)
+            raise BackendError(f"revision {revision} is not prepared on router {self.name} yet")
+        annotations = {MANAGED_BY: self._rollout.name}  # lets the controller clean up after the Rollout is deleted
+        steps = slots.pointed(slot, revision)
+        await self._client.patch(VIRTUAL_SERVICE, slots.virtual_service, *steps, notes=annotations)
 
     async def changed(self) -> None:
         kind = self._client.kind(VIRTUAL_SERVICE)
@@ -104,17 +105,18 @@ class IstioRouter:
         )
 
     async def _read(self) -> SlotRoutes:
-        found, _ = await self._client.find(VIRTUAL_SERVICE, self._options.virtual_service)
-        return await self._look(found)
+        virtual_service, _ = await self._client.find(VIRTUAL_SERVICE, self._options.virtual_service)
+        return await self._slot_routes(virtual_service)
 
-    async def _look(self, found: Object | None) -> SlotRoutes:
-        """What the VirtualService shows. Raises `PermanentBackendError` when it cannot be this layer."""
-        there = self._client.needed(VIRTUAL_SERVICE, self._options.virtual_service, found)
+    async def _slot_routes(self, virtual_service: Object | None) -> SlotRoutes:
+        """Interpret the VirtualService. Raises `PermanentBackendError` if it cannot serve as this router."""
+        virtual_service = self._client.required(VIRTUAL_SERVICE, self._options.virtual_service, virtual_service)
         root = await self._destinations.read()
-        if wrong := problems(there, self._rollout, self._options, root):
-            what = "; ".join(str(evolve(one, remedy="")) for one in wrong)
-            raise PermanentBackendError(f"{self._where}: {what}", remedy="; ".join({one.remedy: 1 for one in wrong}))
-        return SlotRoutes.of(there, self._options, root)
+        if errors := problems(virtual_service, self._rollout, self._options, root):
+            what = "; ".join(str(evolve(error, remedy="")) for error in errors)
+            remedy = "; ".join(dict.fromkeys(error.remedy for error in errors))
+            raise PermanentBackendError(f"{self._where}: {what}", remedy=remedy)
+        return SlotRoutes.of(virtual_service, self._options, root)
 
     @property
     def _where(self) -> str:

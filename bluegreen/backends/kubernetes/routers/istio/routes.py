@@ -1,4 +1,4 @@
-"""The routes of a VirtualService: which are a slot's, what they lead to, and the patch that leads them elsewhere."""
+"""Finds a slot's routes in a VirtualService, reads their targets, and builds the patch that switches them."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ KINDS: Final = ("http", "tls", "tcp")
 
 @frozen
 class Route:
-    """One route of a VirtualService: its kind (`http`, `tls` or `tcp`), its place among those, and what it says."""
+    """One route of a VirtualService: its kind (`http`, `tls` or `tcp`), its index in that list, and its content."""
 
     kind: str
     index: int
@@ -28,74 +28,74 @@ class Route:
 
     @property
     def name(self) -> str:
-        """Only http routes have one."""
+        """The route's name. Only http routes have one."""
         return str(self.body.get("name", ""))
 
     @property
     def pointer(self) -> str:
-        """Where it is in the object, as a JSON pointer."""
+        """The JSON pointer to the route in the VirtualService."""
         return f"/spec/{self.kind}/{self.index}"
 
     @property
     def destinations(self) -> list[Object]:
-        """All of them, in their order."""
-        return [one["destination"] for one in self.body.get("route") or ()]
+        """All of the route's destinations, in order."""
+        return [entry["destination"] for entry in self.body.get("route") or ()]
 
     @property
     def live(self) -> list[Object]:
-        """Those that get traffic: a weight is left out where there is only one."""
+        """The destinations that receive traffic. A single destination needs no weight."""
         entries = self.body.get("route") or ()
-        return [one["destination"] for one in entries if one.get("weight") or len(entries) == 1]
+        return [entry["destination"] for entry in entries if entry.get("weight") or len(entries) == 1]
 
     @property
     def mirrors(self) -> list[Object]:
-        """What its requests are copied to. Istio takes a list of them, or a single one."""
+        """The destinations that requests are mirrored to, from both `mirrors` and `mirror`."""
         single = self.body.get("mirror")
-        return [one["destination"] for one in self.body.get("mirrors") or ()] + ([single] if single else [])
+        return [entry["destination"] for entry in self.body.get("mirrors") or ()] + ([single] if single else [])
 
     @property
     def delegate(self) -> str:
-        """The VirtualService that this route is left to, `namespace/name`, if it is."""
-        left_to = self.body.get("delegate") or {}
-        return "/".join(left_to[key] for key in ("namespace", "name") if left_to.get(key))
+        """The `namespace/name` of the VirtualService that this route delegates to, or an empty string."""
+        delegate = self.body.get("delegate") or {}
+        return "/".join(delegate[key] for key in ("namespace", "name") if delegate.get(key))
 
 
 def routes_of(virtual_service: Object) -> list[Route]:
-    """All of them, in their order."""
+    """Return all routes of a VirtualService, in order."""
     spec = virtual_service.get("spec") or {}
     return [Route(kind, index, body) for kind in KINDS for index, body in enumerate(spec.get(kind) or ())]
 
 
-def active_routes(virtual_service: Object, options: Options, ours: Callable[[Object], bool]) -> tuple[Route, ...]:
-    """The routes that the options name for live traffic; when they name none, those that lead to ours."""
-    routes = [one for one in routes_of(virtual_service) if one.name not in options.preview_routes]
+def active_routes(virtual_service: Object, options: Options, is_managed: Callable[[Object], bool]) -> tuple[Route, ...]:
+    """Return the routes for live traffic that the options name, or by default those with a managed destination."""
+    routes = [route for route in routes_of(virtual_service) if route.name not in options.preview_routes]
     if options.routes or options.tls_routes or options.tcp_routes:
-        return tuple(one for one in routes if _named(one, options))
-    return tuple(one for one in routes if any(ours(destination) for destination in one.live))
+        return tuple(route for route in routes if _named(route, options))
+    return tuple(route for route in routes if any(is_managed(destination) for destination in route.live))
 
 
 def preview_routes(virtual_service: Object, options: Options) -> tuple[Route, ...]:
-    """The http routes that the options name for the preview."""
-    return tuple(one for one in routes_of(virtual_service) if one.name in options.preview_routes)
+    """Return the http routes that the options name for the preview."""
+    return tuple(route for route in routes_of(virtual_service) if route.name in options.preview_routes)
 
 
 def picks(match: Match, route: Route) -> bool:
-    """One of the route's own matches has this port and all these server names."""
+    """Return True if one of the route's match conditions has this port and all these SNI hosts."""
     return any(
-        match.port in (None, one.get("port")) and match.sni_hosts <= set(one.get("sniHosts") or ())
-        for one in route.body.get("match") or ()
+        match.port in (None, condition.get("port")) and match.sni_hosts <= set(condition.get("sniHosts") or ())
+        for condition in route.body.get("match") or ()
     )
 
 
 def _named(route: Route, options: Options) -> bool:
     if route.kind == "http":
         return route.name in options.routes
-    return any(picks(one, route) for one in (options.tls_routes if route.kind == "tls" else options.tcp_routes))
+    return any(picks(match, route) for match in (options.tls_routes if route.kind == "tls" else options.tcp_routes))
 
 
 @frozen
 class SlotRoutes:
-    """One look at a VirtualService, with the routes that are each slot's."""
+    """A snapshot of a VirtualService, with the routes of each slot."""
 
     virtual_service: Object
     root: Root
@@ -105,63 +105,67 @@ class SlotRoutes:
 
     @classmethod
     def of(cls, virtual_service: Object, options: Options, root: Root) -> SlotRoutes:
-        """The routes as the options have them."""
-        active = active_routes(virtual_service, options, lambda one: root.shown(one) is not None)
+        """Assign the routes to slots according to the options."""
+        active = active_routes(virtual_service, options, lambda target: root.shown(target) is not None)
         return cls(virtual_service, root, active, preview_routes(virtual_service, options), options.mirror_percentage)
 
     def shown(self, slot: Slot) -> Shown:
-        """What all routes of the slot lead to, those of the preview together with what live traffic is mirrored to."""
+        """Return what the slot's routes point to. For the preview, this includes where live traffic is mirrored."""
         routes = self.active if slot is Slot.ACTIVE else self.preview
-        found = {self.root.shown(one) for route in routes for one in route.live}
+        targets = {self.root.shown(target) for route in routes for target in route.live}
         if slot is Slot.PREVIEW:
-            found |= {self._mirrored(route) for route in self._mirroring()}
-        return combined_shown(found)
+            targets |= {self._mirrored(route) for route in self._mirroring()}
+        return combined_shown(targets)
 
     def used(self) -> frozenset[RevisionId]:
-        """Each revision that anything in the VirtualService leads to, whatever its weight."""
+        """Return every revision that the VirtualService refers to, even with a weight of 0."""
         routes = routes_of(self.virtual_service)
-        destinations = [one for route in routes for one in (*route.destinations, *route.mirrors)]
-        return frozenset(RevisionId(shown) for one in destinations if isinstance(shown := self.root.shown(one), str))
+        destinations = [target for route in routes for target in (*route.destinations, *route.mirrors)]
+        return frozenset(
+            RevisionId(shown) for target in destinations if isinstance(shown := self.root.shown(target), str)
+        )
 
     def pointed(self, slot: Slot, revision: RevisionId | Nothing) -> list[Object]:
-        """The JSON patch that leads the slot's routes to the revision (or to nobody, who is mirrored nothing either).
-        Weights stay, and so do other destinations."""
+        """Return the JSON patch that routes the slot to the revision. Weights and other destinations are kept.
+
+        An empty preview also receives no mirrored traffic.
+        """
         return list(self._steps(slot, revision))
 
     def _steps(self, slot: Slot, revision: RevisionId | Nothing) -> Iterator[Object]:
         for route in self.active if slot is Slot.ACTIVE else self.preview:
             for index, destination in enumerate(route.destinations):
                 if self.root.shown(destination) is not None:
-                    led = self.root.pointed(destination, revision)
-                    yield set_field(f"{route.pointer}/route/{index}/destination", led)
-        shown = {one: self.shown(one) for one in Slot} | {slot: revision}
+                    switched = self.root.pointed(destination, revision)
+                    yield set_field(f"{route.pointer}/route/{index}/destination", switched)
+        shown = {any_slot: self.shown(any_slot) for any_slot in Slot} | {slot: revision}
         mirrored = shown[Slot.PREVIEW]
         if isinstance(mirrored, str) or slot is Slot.PREVIEW:
-            # A revision with live traffic does not get it a second time.
+            # Do not mirror traffic to the revision that already serves it.
             percentage = self.mirror_percentage if mirrored not in (shown[Slot.ACTIVE], NOTHING) else 0
             for route in self._mirroring():
                 yield from self._mirror_steps(route, _revision(mirrored), {"value": percentage})
 
     def _mirror_steps(self, route: Route, revision: RevisionId | Nothing, percentage: Object) -> Iterator[Object]:
-        """Copies requests of a route to the revision, beside whatever else gets copies."""
-        ours = next(one for one in route.destinations if self.root.shown(one) is not None)
-        led = self.root.pointed(ours, revision)
-        if several := route.body.get("mirrors"):  # Istio refuses a `mirror` beside them
-            others = [one for one in several if self.root.shown(one["destination"]) is None]
-            yield set_field(f"{route.pointer}/mirrors", [*others, {"destination": led, "percentage": percentage}])
+        """Yield the patch that mirrors a route's requests to the revision, keeping its other mirrors."""
+        managed = next(entry for entry in route.destinations if self.root.shown(entry) is not None)
+        switched = self.root.pointed(managed, revision)
+        if several := route.body.get("mirrors"):  # Istio rejects `mirror` together with `mirrors`
+            others = [entry for entry in several if self.root.shown(entry["destination"]) is None]
+            yield set_field(f"{route.pointer}/mirrors", [*others, {"destination": switched, "percentage": percentage}])
         else:
-            yield set_field(f"{route.pointer}/mirror", led)
+            yield set_field(f"{route.pointer}/mirror", switched)
             yield set_field(f"{route.pointer}/mirrorPercentage", percentage)
 
     def _mirroring(self) -> list[Route]:
-        """The routes whose requests are copied to the preview."""
+        """Return the routes whose requests are mirrored to the preview."""
         if self.mirror_percentage is None:
             return []
         return [route for route in self.active if route.kind == "http"]
 
     def _mirrored(self, route: Route) -> Shown:
-        """What gets copies of a route's requests now, of this rollout."""
-        return combined_shown({self.root.shown(one) for one in route.mirrors})
+        """Return which of the rollout's revisions a route's requests are mirrored to."""
+        return combined_shown({self.root.shown(mirror) for mirror in route.mirrors})
 
 
 def _revision(shown: Shown) -> RevisionId | Nothing:

@@ -1,4 +1,4 @@
-"""What keeps a VirtualService from being switched: layers in series, routes that live elsewhere, names that miss."""
+"""Finds why a VirtualService cannot be switched: routers in series, delegated routes, or unknown route names."""
 
 from __future__ import annotations
 
@@ -14,20 +14,18 @@ from bluegreen.errors import Problem
 
 
 def problems(virtual_service: Object, rollout: Rollout, options: Options, root: Root | None = None) -> list[Problem]:
-    """Everything that keeps this VirtualService from being a layer of the rollout; empty when it is fine.
+    """Return the problems that keep this VirtualService from serving as one of the rollout's routers.
 
-    Paths are those of the VirtualService. `root` is what its DestinationRule has (`root_of`); where that is not at
-    hand, what only it can tell is left out.
+    Paths are relative to the VirtualService. `root` describes its DestinationRule (see `root_of`). Without it, the
+    checks that need the DestinationRule are skipped.
     """
     if options.root_service:
         root = root or Root(options.root_service, rollout.namespace, subsets=False)
     switched = switched_services(rollout)
-    found = list(_missing_route_problems(virtual_service, options))
+    errors = list(_missing_route_problems(virtual_service, options))
     if root is not None and root.service in switched:
-        message = f"the subsets are those of Service {root.service}, whose selector the layer `service` switches"
-        found.append(
-            Problem((), message, "the host of the DestinationRule has to be a Service that selects all revisions")
-        )
+        message = f"the subsets belong to Service {root.service}, whose selector the `service` router switches"
+        errors.append(Problem((), message, "set the DestinationRule's host to a Service that selects all revisions"))
         root = None
 
     def concerns(destination: Object) -> bool:
@@ -37,61 +35,65 @@ def problems(virtual_service: Object, rollout: Rollout, options: Options, root: 
 
     active = active_routes(virtual_service, options, concerns)
     for route in (*active, *preview_routes(virtual_service, options)):
-        found += _in_series_problems(route, rollout, root) or _no_route_problems(route, root)
+        errors += _in_series_problems(route, rollout, root) or _no_route_problems(route, root)
     if options.mirror_percentage is not None and root is not None:
-        found += [one for route in active for one in _mirror_problems(route, root)]
-    if not active and not found:
-        found += [
-            one for route in routes_of(virtual_service) if route.delegate for one in _no_route_problems(route, root)
+        errors += [problem for route in active for problem in _mirror_problems(route, root)]
+    if not active and not errors:
+        errors += [
+            problem
+            for route in routes_of(virtual_service)
+            if route.delegate
+            for problem in _no_route_problems(route, root)
         ]
-    if not active and not found and root is not None:
-        message = f"no route leads to Service {root.service}"
-        found.append(Problem(("spec",), message, f"write `host: {root.service}` in the one that is to be switched"))
-    return found
+    if not active and not errors and root is not None:
+        message = f"no route points to Service {root.service}"
+        errors.append(Problem(("spec",), message, f"write `host: {root.service}` in the route to be switched"))
+    return errors
 
 
 def _missing_route_problems(virtual_service: Object, options: Options) -> Iterator[Problem]:
     routes = routes_of(virtual_service)
-    there = [one.name for one in routes if one.name]
+    names = [route.name for route in routes if route.name]
     for name in (*options.routes, *options.preview_routes):
-        if name not in there:
-            yield Problem(("spec", "http"), f"no route is named {name}", f"there are: {', '.join(there) or 'none'}")
-    for kind, wanted in (("tls", options.tls_routes), ("tcp", options.tcp_routes)):
-        for match in wanted:
-            if not any(picks(match, one) for one in routes if one.kind == kind):
-                asked = f"port {match.port}" if match.port else ", ".join(sorted(match.sni_hosts))
-                yield Problem(("spec", kind), f"no route has a match for {asked}", "name one that is there, or none")
+        if name not in names:
+            yield Problem(("spec", "http"), f"no route is named {name}", f"available: {', '.join(names) or 'none'}")
+    for kind, matches in (("tls", options.tls_routes), ("tcp", options.tcp_routes)):
+        for match in matches:
+            if not any(picks(match, route) for route in routes if route.kind == kind):
+                what = f"port {match.port}" if match.port else ", ".join(sorted(match.sni_hosts))
+                yield Problem(("spec", kind), f"no route has a match for {what}", "name an existing route, or none")
 
 
 def _in_series_problems(route: Route, rollout: Rollout, root: Root | None) -> list[Problem]:
-    """A destination whose Service another layer switches: the two would switch twice, or meet an empty pool."""
+    """Find a destination whose Service another router switches. Traffic would move twice, or reach no pods."""
     switched = switched_services(rollout)
     for destination in route.destinations:
         if (service := service_of(destination["host"], rollout.namespace)) in switched:
-            apart = root.service if root else f"{service}-all"
-            message = f"it leads to Service {service}, whose selector the layer `service` switches already"
+            unswitched = root.service if root else f"{service}-all"
+            message = f"it routes to Service {service}, whose selector the `service` router already switches"
             remedy = (
-                "so this VirtualService needs no layer of its own: leave the router `istio` out; or, for Istio to "
-                f"switch, write `host: {apart}`, a Service that selects all revisions"
+                "remove the `istio` router, which this VirtualService does not need; or, to let Istio switch, "
+                f"write `host: {unswitched}`, a Service that selects all revisions"
             )
             return [Problem(("spec", route.kind, route.index), message, remedy)]
     return []
 
 
 def _mirror_problems(route: Route, root: Root) -> list[Problem]:
-    """A `mirror` to somewhere else, which the revision's would replace."""
+    """Find a `mirror` to another destination, which mirroring to the preview would overwrite."""
     mirror = route.body.get("mirror")
     if mirror is None or root.shown(mirror) is not None:
         return []
     message = f"its requests are mirrored to {mirror['host']}, and `mirror` is a single destination"
-    remedy = "write that one as an item of `mirrors`: the new revision is added there"
+    remedy = "move that destination into the `mirrors` list, where the new revision can be added"
     return [Problem(("spec", route.kind, route.index, "mirror"), message, remedy)]
 
 
 def _no_route_problems(route: Route, root: Root | None) -> list[Problem]:
     path = ("spec", route.kind, route.index)
     if route.delegate:
-        return [Problem(path, f"it is delegated to VirtualService {route.delegate}", "name that one as virtualService")]
-    if root is None or any(root.shown(one) is not None for one in route.live):
+        remedy = "set virtualService to that VirtualService"
+        return [Problem(path, f"it is delegated to VirtualService {route.delegate}", remedy)]
+    if root is None or any(root.shown(destination) is not None for destination in route.live):
         return []
-    return [Problem(path, f"it leads no traffic to Service {root.service}", f"write `host: {root.service}` in it")]
+    return [Problem(path, f"it routes no traffic to Service {root.service}", f"write `host: {root.service}` in it")]
