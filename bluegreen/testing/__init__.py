@@ -1,32 +1,32 @@
-"""Tools that test policies, adapters and the engine itself. All but `conformance` simulate, and call nothing outside.
+"""Tools for testing policies, adapters and the engine. All except `conformance` are simulations with no external I/O.
 
     world = SimulatedWorld.of(rollout, Build("v2", live_metrics=step(120)))
     trace = simulate(rollout, world)
     invariants.check(trace)
     assert trace.live(world.bad) <= timedelta(minutes=2), trace
 
-Which tool for which question
-    What happens when this build is released?                     `simulator`, or `bluegreen simulate`
-    Is my policy good enough?                                     `verification`, or `bluegreen verify`
-    Does my own rule hold, whatever goes wrong?                   `strategies` draw worlds and faults for Hypothesis
-    Does this exact course of events still end as it did?         `scripts`: prose that is played and compared
-    Does my router, backend or metric provider keep its port?     `conformance`, with the real system
-    Does the engine keep its promises in any interleaving?        `explorer`: bounded model checking of `decide`
-    ... and in long random runs with everything at once?          `soak`, for as long as there is time
+Which tool to use
+    See what happens when a build is released              `simulator`, or `bluegreen simulate`
+    Check whether a policy is good enough                  `verification`, or `bluegreen verify`
+    Check your own property under arbitrary faults         `strategies`: Hypothesis strategies for worlds and faults
+    Keep a sequence of events as a regression test         `scripts`: text scripts with their expected output
+    Test a router, backend or metric provider              `conformance`, against the real system
+    Check the invariants in every interleaving             `explorer`: bounded model checking of `decide`
+    Check them in long random runs with all faults         `soak`, which runs for a given time
 
-How one simulated release travels through
-    simulator     builds a world in memory and starts real engines on it; `virtual_time` jumps to the next timer
-    simulator     makes each fault happen at its moment, in the world or between an engine and its ports
-    trace         records what engines observe, decide and save, with the truth of the world at each moment
-    invariants    hold the trace against the eight rules of `bluegreen.core.decide`; `Violation` shows what led there
+How a release is simulated
+    simulator     builds an in-memory world and starts real engines; `virtual_time` skips ahead to the next timer
+    simulator     injects each fault at its scheduled time, into the world or between an engine and its ports
+    trace         records what engines observe, decide and save, along with the actual state of the world
+    invariants    checks the trace against the eight invariants of `bluegreen.core.decide`, and raises `Violation`
 
-What always holds
-    The same arguments give the same trace. Engines are the real ones; only the world and the clock are simulated.
-    Whatever a search finds can be kept: `explorer` prints a trace script, `soak` Python, Hypothesis the arguments.
+Guarantees
+    The same arguments produce the same trace. The engines are real; only the world and the clock are simulated.
+    Every failure is reproducible: `explorer` prints a trace script, `soak` Python code, and Hypothesis the arguments.
 
-Read `simulator`, `trace` and `invariants` first; all others but `conformance` build on these. `parameter_space` has the
-values that `soak` and `strategies` draw. `pytest_plugin` adds the fixture `virtual_time`, and the time line of a trace
-to the report of a test that fails.
+Read `simulator`, `trace` and `invariants` first, because every other tool except `conformance` builds on them.
+`parameter_space` lists the values that `soak` and `strategies` draw from. `pytest_plugin` provides the `virtual_time`
+fixture and adds a trace's timeline to the report of a failed test.
 """
 
 from typing import TYPE_CHECKING

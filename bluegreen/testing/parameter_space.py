@@ -1,7 +1,7 @@
-"""The values from which random rollouts and faults are made, by `soak` (from a seed) and `strategies` (by Hypothesis).
+"""The values from which `soak` (with a seed) and `strategies` (with Hypothesis) build random rollouts and faults.
 
-The simplest value of a field stands first, since Hypothesis shrinks towards it. One that stands twice comes up twice as
-often.
+The simplest value of each field comes first, because Hypothesis shrinks towards it. A value that is listed twice is
+drawn twice as often.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from bluegreen.testing.simulator.faults import (
 )
 
 Choices: TypeAlias = Mapping[str, tuple[Any, ...]]
-"""Values by the names of fields."""
+"""The possible values of each field, by field name."""
 
 # Rollouts.
 
@@ -69,18 +69,20 @@ CLOCK_GATE: Final[Choices] = {"seconds": (5, 0, 60), "name": ("soaked",), "stage
 
 
 def hook(point: HookPoint) -> Choices:
-    """How long a hook at this point may take, and what follows when it takes longer."""
-    late = tuple(one for one in OnDeadline if not (one is OnDeadline.HOLD and point is HookPoint.ON_ABORT))
-    return {"deadline_seconds": (600, 5, 60), "on_deadline": late, "on_failure": (None, None, *OnHookFailure)}
+    """Return the choices for the deadline and the failure handling of a hook that runs at `point`."""
+    on_deadline = tuple(
+        action for action in OnDeadline if not (action is OnDeadline.HOLD and point is HookPoint.ON_ABORT)
+    )
+    return {"deadline_seconds": (600, 5, 60), "on_deadline": on_deadline, "on_failure": (None, None, *OnHookFailure)}
 
 
 def metric(count: int, streak: int) -> Choices:
-    """How a metric is judged that is measured `count` times, `streak` of which have to be good in a row."""
-    least = -1 if streak else 0
+    """Return the choices for a metric that is measured `count` times and needs `streak` consecutive successes."""
+    min_limit = -1 if streak else 0
     return {
         "interval_seconds": (5.0, 1.0, 30.0) if count > 1 else (0.0,),
         "initial_delay_seconds": (0.0, 0.0, 5.0, 60.0),
-        "failure_limit": tuple(sorted(range(least, min(count - streak, 3) + 1), key=abs)),
+        "failure_limit": tuple(sorted(range(min_limit, min(count - streak, 3) + 1), key=abs)),
         "inconclusive_limit": tuple(range(min(count, 2) + 1)),
         "consecutive_error_limit": (4, 0, 1),
         "dry_run": (False, False, False, True),
@@ -96,19 +98,19 @@ def metric(count: int, streak: int) -> Choices:
 # Faults.
 
 BUILDS: Final = ("stable", "next", "later")
-"""The builds that faults are about."""
+"""The names of the builds that faults can target."""
 WRITES: Final = (
     *("point", "point", "records save", "prepare"),
     *("workloads retire", "workloads ensure", "workloads forget"),
 )
 READS: Final = ("records load", "workloads observe", "observe")
 CALLS: Final = (*WRITES, *WRITES, *READS, "measure", "hooks start", "hooks poll")
-"""The calls of the ports, by words in their names; those that change something come more often."""
+"""Substrings of the names of port calls. Writes are listed twice, so that they are drawn more often."""
 EVENTS: Final = ("Saved", "Saved", "Decided", "SnapshotTaken", "Acting", "Acted", "Resting", "Transition")
-"""What an engine reports of itself, and may die after."""
+"""The engine events after which a simulated crash can happen."""
 
 Fault: TypeAlias = tuple[type[Any], Choices]
-"""A class of `simulator.faults`, and its fields besides the moment."""
+"""A fault class from `simulator.faults`, and the choices for each of its fields except `at_s`."""
 
 
 def faults(
@@ -119,20 +121,21 @@ def faults(
     clocks_s: tuple[float, ...],
     twins_clocks_s: tuple[float, ...],
 ) -> Mapping[str, tuple[Fault, ...]]:
-    """Every fault there is, by the names that `strategies.fault_plans` has for them.
+    """Return all faults, grouped under the names that `strategies.fault_plans` uses.
 
-    The `rollout` names layers and gates; without one the layers are `first` and `last`. A dead engine is followed after
-    `back_after_s` by one whose clock is off by one of `clocks_s`, and a second engine's by one of `twins_clocks_s`.
+    Router and gate names come from `rollout`. Without a rollout, the routers are `first` and `last`.
+    A crashed engine restarts after a delay from `back_after_s`, with a clock offset from `clocks_s`.
+    A second engine gets a clock offset from `twins_clocks_s`.
     """
-    layers = tuple(one.name for one in rollout.policy.routers) if rollout else ("first", "last")
+    layers = tuple(router.name for router in rollout.policy.routers) if rollout else ("first", "last")
     gates = tuple(gate.name for stage in Stage for gate in gates_of(rollout, stage)) if rollout else ("promotion",)
     who = {"who": engines}
     times = {"times": (1, 1, 2, 3)}
     crash = {**who, "back_after_s": back_after_s, "clock_s": clocks_s}
     commands = ("promote", "abort", "abort", "retry", "retry", "promote-full", "pause", "resume")
-    about = (*(f"apply {one}" for one in BUILDS), *(f"approve {one}" for one in gates))
-    parts = ("workloads", "records", "layer", *(f"layer {one}" for one in layers), "metrics", "hooks")
-    shown = ("nothing", "everything", "foreign", *BUILDS, *BUILDS)
+    build_and_gate_commands = (*(f"apply {build}" for build in BUILDS), *(f"approve {name}" for name in gates))
+    parts = ("workloads", "records", "layer", *(f"layer {layer}" for layer in layers), "metrics", "hooks")
+    targets = ("nothing", "everything", "foreign", *BUILDS, *BUILDS)
     return {
         "crashes": (
             (Crash, crash),
@@ -150,9 +153,9 @@ def faults(
         "pod_failures": ((PodsFail, {"build": BUILDS, "count": (1, 2, 9), "for_s": (60.0, 5.0, 20.0, 3600.0)}),),
         "slow_layers": ((Slow, {"layer": layers, "converge_after_s": (30.0, 0.0, 3.0)}),),
         "outsiders": (
-            (PointElsewhere, {"layer": layers, "at": shown, "slot": (Slot.ACTIVE, Slot.ACTIVE, Slot.PREVIEW)}),
+            (PointElsewhere, {"layer": layers, "at": targets, "slot": (Slot.ACTIVE, Slot.ACTIVE, Slot.PREVIEW)}),
             (ScaleElsewhere, {"build": BUILDS, "replicas": (0, 1, 4)}),
         ),
         "deletions": ((DeleteElsewhere, {"build": BUILDS}),),
-        "commands": ((Ask, {"what": (*commands, *about, "scale 1", "scale 2", "scale 3")}),),
+        "commands": ((Ask, {"what": (*commands, *build_and_gate_commands, "scale 1", "scale 2", "scale 3")}),),
     }

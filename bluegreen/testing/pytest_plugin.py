@@ -1,7 +1,7 @@
-"""The pytest plugin that comes with the package: virtual time, and the time line of a trace that breaks a rule.
+"""The bundled pytest plugin. It provides virtual time, and prints a trace's timeline when a test fails.
 
-pytest loads it by itself wherever bluegreen is installed; so it imports nothing before a test asks for it. Its name is
-`bluegreen`: `-p no:bluegreen` leaves it out.
+pytest loads the plugin wherever bluegreen is installed, so it defers its imports until a test needs them.
+Disable it with `-p no:bluegreen`.
 """
 
 from __future__ import annotations
@@ -13,14 +13,14 @@ from typing import Any, TypeAlias
 import pytest
 
 RunInVirtualTime: TypeAlias = Callable[[Coroutine[Any, Any, Any]], Any]
-"""What the fixture gives: it runs a coroutine to its end, and returns what that returns."""
+"""The type of the `virtual_time` fixture: a function that runs a coroutine to completion and returns its result."""
 
 
 @pytest.fixture(scope="session")
 def virtual_time() -> RunInVirtualTime:
-    """Runs a coroutine to its end on a loop whose clock jumps: `virtual_time(main())`.
+    """Return a function that runs a coroutine to completion in virtual time: `virtual_time(main())`.
 
-    Each call has a loop of its own: nothing is carried over between tests, nor between the examples of `@given`.
+    Each call uses a new event loop, so no state is shared between tests or between the examples of `@given`.
     """
     from bluegreen.testing.virtual_time import run
 
@@ -31,7 +31,7 @@ def virtual_time() -> RunInVirtualTime:
 def pytest_runtest_makereport(
     call: pytest.CallInfo[None],
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """pytest shows of `assert rule, trace` what the trace is in one line; the time line is added to the report."""
+    """Add the timeline to the report of a failed `assert rule, trace`, for which pytest prints only a one-line repr."""
     report = yield
     if call.excinfo is not None and report.failed:
         report.sections += [(f"time line of {name}", text.lstrip("\n")) for name, text in _named_traces(call.excinfo)]
@@ -39,7 +39,7 @@ def pytest_runtest_makereport(
 
 
 def _named_traces(failure: pytest.ExceptionInfo[BaseException]) -> Iterator[tuple[str, str]]:
-    """The time lines of the traces that the failure's message names, by the names of their variables; each once."""
+    """Yield the variable name and the timeline of each trace that the failure message mentions, once per trace."""
     recorder = sys.modules.get("bluegreen.testing.trace.recorder")
     if recorder is None:
         return

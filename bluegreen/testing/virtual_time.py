@@ -1,4 +1,4 @@
-"""An event loop whose clock jumps: a day of rollout takes milliseconds."""
+"""An event loop that skips ahead instead of sleeping, so that a day-long rollout runs in milliseconds."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ T = TypeVar("T")
 
 
 class Deadlock(RuntimeError):
-    """Every task waits, and nothing will ever wake one; the message names who waits."""
+    """All tasks are waiting and no timer is pending. The message lists the waiting tasks."""
 
 
 class _JumpingSelector(selectors.SelectSelector):
-    """Instead of sleeping until the next timer, it moves the clock there."""
+    """A selector that advances the clock to the next timer instead of sleeping."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -23,30 +23,30 @@ class _JumpingSelector(selectors.SelectSelector):
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
         if timeout == 0.0:
-            return []  # there is something to do at once, and nobody outside to be heard meanwhile
+            return []  # callbacks are ready to run, and there is no external I/O to poll for
         ready = super().select(0)
         if ready:
             return ready
         if timeout is None:
             waiting = "; ".join(sorted(task.get_name() for task in asyncio.all_tasks(asyncio.get_event_loop())))
-            raise Deadlock(f"nothing will ever happen again, and these wait for it: {waiting}")
+            raise Deadlock(f"no timer is pending, so these tasks would wait forever: {waiting}")
         self.now += max(timeout, 0.0)
         return ready
 
 
 class VirtualTimeLoop(asyncio.SelectorEventLoop):
-    """A loop in which sleeping takes no time. For code that does no real I/O."""
+    """An event loop in which sleeping takes no real time. Use it only for code that does no real I/O."""
 
     def __init__(self) -> None:
-        self._jumping = _JumpingSelector()
-        super().__init__(self._jumping)
+        self._virtual_selector = _JumpingSelector()
+        super().__init__(self._virtual_selector)
 
     def time(self) -> float:
-        """Seconds since this loop was made, all of them virtual."""
-        return self._jumping.now
+        """Return the virtual seconds since the loop was created."""
+        return self._virtual_selector.now
 
 
 def run(main: Coroutine[Any, Any, T]) -> T:
-    """Runs a coroutine to its end in virtual time, and returns what it returns."""
+    """Run a coroutine to completion in virtual time and return its result."""
     with asyncio.Runner(loop_factory=VirtualTimeLoop) as runner:
         return runner.run(main)

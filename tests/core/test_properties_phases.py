@@ -16,10 +16,10 @@ from bluegreen.core.gates import CannotSay, No
 from bluegreen.core.record import Promoting
 from bluegreen.testing import virtual_time
 from bluegreen.testing.explorer.coverage import PhaseChange, add_phase_change, record_phase_changes
-from bluegreen.testing.explorer.phase_diagram import documented_phase_changes
 from tests.support import faults
 from tests.support.plants import plant
 from tests.support.worlds import V2, Play, Says, healthy, released
+from tests.testing.explorer.phase_diagram import documented_phase_changes
 
 
 @contextmanager

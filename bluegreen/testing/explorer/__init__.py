@@ -1,41 +1,47 @@
-"""Bounded model checking: a search through every interleaving of engines, faults and people's commands.
+"""Bounded model checking: searches every interleaving of engines, faults and operator commands.
 
-    found = explore(rollout, crashes=1, outsiders=1, limit_states=50_000)
-    if found.violation:
-        print(found.violation.script())
+    result = explore(rollout, crashes=1, outsiders=1, limit_states=50_000)
+    if result.violation:
+        print(result.violation.script())
 
-The real `decide` decides; the world around it is a model. Engines look, decide, save and act step by step, in every
-order; between any two steps an engine may stall for as long as it likes, or die; a part of the world may be hidden, a
-write refused, pods fail, people and outsiders interfere, and time pass to the next moment at which something is due.
-Safety: every decision, and every action that lands, is held against the invariants. Liveness: from every world that was
-reached, once nothing goes wrong any more, one engine alone must come to rest.
+The search calls the real `decide` on a model of the world. Engines observe, decide, save and act one step at a time, in
+every possible order. Between any two steps, an engine may stall indefinitely or crash. A component may become
+unreachable, a write may be refused, pods may fail, and operators or other processes may interfere. Time may advance to
+the next deadline.
+
+Safety: every decision, and every action that takes effect, is checked against the invariants.
+Liveness: from every reachable world, a single engine must settle once the faults stop.
 
 How a state is expanded
-    search                   takes the next state of the frontier, breadth first, until a counterexample or the bounds
-    successors               gives its successors: transitions of the environment, and of each engine
-    engine_transitions       an engine decides and saves, or carries out an action, or crashes
-    draft_transitions        with `drafts`, it also decides on a cache that lags
-    decisions, safety        calls `decide` once for each different input, and checks what it decides
-    state_tables             interns the new states, and says what other engines may have read just before the change
-    liveness                 lets one engine go on from each new world without faults
+    search                   takes states breadth first, until it finds a counterexample or reaches a limit
+    successors               computes a state's successors from the transitions of the environment and of each engine
+    engine_transitions       an engine decides and saves, carries out an action, or crashes
+    draft_transitions        with `drafts`, an engine also decides from a lagging cache
+    decisions, safety        call `decide` once for each distinct input, and check the decision
+    state_tables             interns new states, and tracks what other engines may have read just before a change
+    liveness                 runs a single engine from each new world, without faults
 
-Read `bounds` and `states` first, then these in their order. `canonical_records` says which records are the same to
-`decide`; `counterexample` writes the path to a violation as a trace script; `coverage` counts what was met;
-`phase_diagram` draws the docs' diagram from it.
+Read `bounds` and `states` first, then the modules above in order. `canonical_records` defines which records are
+equivalent for `decide`. `counterexample` writes the path to a violation as a trace script. `coverage` counts the
+situations that the search reached.
 
-What makes it small: a look is not split in two. It is one step, but whenever something changes, each engine that is not
-in the middle of acting may have read it just before. That is every order in which the parts of a look can be read.
-A record that another engine saved over ends a look, since its save would lose.
+How the state space is kept small
+    An observation is a single step. Instead of splitting it, each change lets every engine that is not carrying out
+    actions have read the old value just before. This covers every order in which the parts of an observation can be
+    read. An observation is discarded when another engine saves the record, because its own save would conflict.
 
-A write may be given up by its engine and stay on its way: the engine looks again, or dies, and it lands at any time
-after (`given_up` says how often). A save that is refused needs no step: the engine looks anew, and an engine that has
-not looked yet is a state of its own already.
+    An engine may abandon a write that is still in flight, and then observe again or crash. The write can take effect
+    at any later time; `given_up` limits how many writes are abandoned. A refused save needs no step of its own, because
+    the engine observes again, and an engine that has not observed yet is already a state.
 
-What it leaves out: a save that is stored and whose reply is lost, and an action that is dropped for it was not begun in
-time (a crash between the two is there); looks at a cache (only with `drafts` or `Guards.caches`); clocks that
-jump; layers that have yet to drain; slots that show something foreign; outsiders who edit the preview, add replicas or
-delete the record; people who pause, resume, scale or approve; and, of an analysis, all but what it comes to.
-Simulations do most of these.
+What the model leaves out (simulations cover most of these)
+    - A save that succeeds but whose reply is lost, and an action that is dropped because it did not start in time.
+      A crash between the save and the action is modelled.
+    - Cached observations, unless `drafts` or `Guards.caches` is set.
+    - Clock jumps, connection draining, and slots with a foreign target.
+    - External changes that edit the preview, add replicas or delete the record.
+    - The operator commands pause, resume, scale and approve.
+    - The details of an analysis, apart from its verdict.
 """
 
 from __future__ import annotations
@@ -71,12 +77,15 @@ def explore(
     seconds: float | None = None,
     **more: Any,
 ) -> Explored:
-    """Searches through all that may happen to this rollout within bounds; `more` are other fields of `Scope`.
+    """Search every interleaving of events for the rollout, within the given bounds.
 
-    It ends at the first invariant that is broken, by one of the shortest paths; or when there are so many states, or it
-    has taken so many seconds. An analysis is one measurement here, which may say yes, no, or nothing. Delays are as the
-    rollout has them: few different ones make a small search. Raises `ValueError` for bounds that there are not, and
-    when the first template does not even settle in a calm world.
+    Extra keyword arguments set other fields of `Scope`. The search stops at the first invariant violation, which it
+    reports with a shortest path. It also stops after `limit_states` states or after `seconds` seconds.
+
+    Each analysis is modelled as one measurement that passes, fails or is inconclusive. The rollout's delays are used
+    unchanged, and fewer distinct delays make the search smaller.
+
+    Raises `ValueError` if the bounds are invalid, or if the first template does not settle even without faults.
     """
     scope = Scope(
         rollout,

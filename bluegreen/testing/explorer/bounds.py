@@ -1,4 +1,4 @@
-"""The bounds of a search: what may happen, how often, and which guarantees hold; and a gate with any answer."""
+"""The bounds of a search (which events may happen, how often, and which guarantees hold), and a stand-in gate."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 
 @frozen
 class Check:
-    """Measures once, and says what came back: True yes, False no, anything else that it cannot say.
+    """A gate that takes one measurement. True passes, False fails, and any other value is inconclusive.
 
-    Then a person's wish (`promote`) has it measure once more.
+    After an inconclusive result, an operator's `promote` makes the gate measure again.
     """
 
     name: str = "check"
@@ -30,72 +30,77 @@ class Check:
     on_deadline: OnDeadline = field(default=OnDeadline.HOLD, init=False)
 
     def answer(self, release: Release, now: datetime) -> Answer:
-        """Pure: it rests on the outcomes of this attempt alone."""
+        """Return the gate's verdict. It is a pure function of this attempt's outcomes."""
         key = Key(release.revision, release.attempt, self.name, number=release.again)
-        came = next((one for one in release.outcomes if one.key == key), None)
-        if came is None:
-            return CannotSay("is measured", (Measure(key, "search"),))
-        if came.value is True:
-            return Yes("measured well")
-        if came.value is False or came.error:
-            return No(came.error or "measured badly")
-        return CannotSay("came to no verdict", pause=PauseReason.INCONCLUSIVE)
+        outcome = next((candidate for candidate in release.outcomes if candidate.key == key), None)
+        if outcome is None:
+            return CannotSay("measurement running", (Measure(key, "search"),))
+        if outcome.value is True:
+            return Yes("measurement passed")
+        if outcome.value is False or outcome.error:
+            return No(outcome.error or "measurement failed")
+        return CannotSay("measurement inconclusive", pause=PauseReason.INCONCLUSIVE)
 
 
 def replace_analyses(rollout: Rollout) -> Rollout:
-    """The rollout with a check in the place of each analysis: it is one measurement then, which may say anything."""
+    """Return the rollout with each analysis replaced by a `Check`, a single measurement that can have any result."""
     strategy = rollout.strategy
-    found = list(rollout.gates)
+    gates = list(rollout.gates)
     if strategy.pre_promotion_analysis is not None:
-        found.append(Check(PRE_ANALYSIS))
+        gates.append(Check(PRE_ANALYSIS))
     if strategy.post_promotion_analysis is not None:
-        found.append(Check(POST_ANALYSIS, Stage.POST_PROMOTION))
+        gates.append(Check(POST_ANALYSIS, Stage.POST_PROMOTION))
     bare = evolve(strategy, pre_promotion_analysis=None, post_promotion_analysis=None)
-    return evolve(rollout, strategy=bare, gates=tuple(found))
+    return evolve(rollout, strategy=bare, gates=tuple(gates))
 
 
 COMMANDS: Final = ("abort", "promote", "promote-full", "retry", "apply", "undo")
-"""What people may do: the last two declare the next template, and the one before."""
+"""The operator commands that a search can use. `apply` declares the next template, and `undo` the previous one."""
 
 BEGINS: Final = ("applied", "promoting", "promoted")
-"""Where a search may begin; see `Scope`."""
+"""The possible starting points of a search. See `Scope`."""
 
 CACHES: Final = ("", "marked", "live")
-"""What a look may read instead of the world; see `Guards`."""
+"""The kinds of cache that an observation may read from. See `Guards`."""
 
 FAULTS: Final = ("crashes", "refusals", "given_up", "blind", "outsiders", "pod_failures")
-"""What may go wrong: fields of `Scope` that say how often."""
+"""The names of the `Scope` fields that limit how often each kind of fault occurs."""
 
 
 @frozen
 class Guards:
-    """What the world and the engine guarantee. A search with one of them taken away shows what it is needed for."""
+    """The guarantees of the backend and the engine. Disable one in a search to see which failure it prevents."""
 
     cas_layers: bool = True
     cas_workloads: bool = True
     cas_record: bool = True
     tokens_are_unique: bool = True
-    """False: a layer's token is a hash of its content, and comes back with it."""
+    """If False, a router's version is a hash of its content, so an earlier version can recur."""
     record_first: bool = True
-    """False: a look reads the world, and loads the record only then."""
+    """If False, an observation reads the world before it loads the record."""
     caches: str = ""
-    """`marked`: what a look shows may be older than the record, and says so; `live`: it does not say so."""
+    """Lets observations be older than the record. They are flagged as cached with `marked`, but not with `live`."""
     drafts_are_followed: bool = True
-    """False: an engine goes on deciding on its cache after another one has saved."""
+    """If False, an engine keeps deciding from its cache after another engine has saved."""
 
 
 @frozen
 class Scope:
-    """The bounds of a search. Raises `ValueError` for what there is not.
+    """The bounds of a search. Raises `ValueError` for invalid values.
 
-    An analysis of the rollout is replaced by a `Check`: one measurement, which may say anything.
-    `templates` are the revisions after the first, `v1`; with none at all the search begins with nothing deployed. Else
-    `begins` says when: with v1 settled and the next one just `applied`; `promoting`, once the first layer has been
-    pointed at it; or `promoted`, once it is Healthy. Numbers say how often a thing may happen in one run, and `ticks`
-    how often time may pass (None: without end); `given_up` is for writes that their engine waits for no longer, and
-    that may still land. `commands` may be named several times. `answers` is what a measurement may come back with; of a
-    hook: True success, False failure, None that it did not begin. `preview`, `prepared` and `probed`: what the layers
-    are like. `drafts`: engines also decide on a cache that lags, as the controller's do.
+    Each analysis of the rollout is replaced by a `Check`, a single measurement that can have any result.
+
+    - `crashes`, `refusals`, `blind`, `outsiders`, `pod_failures`: how often each fault may occur on one path.
+    - `given_up`: how many writes an engine may stop waiting for. Such a write can still take effect later.
+    - `commands`: the operator commands that may be run. Repeat a name to allow it several times.
+    - `ticks`: how often time may advance. None means no limit.
+    - `templates`: the revisions after the first, `v1`. If it is empty, the search starts with nothing deployed.
+    - `begins`: the starting point otherwise. With `applied`, v1 has settled and the next template was just applied.
+      With `promoting`, the first router has been pointed at that template. With `promoted`, it is Healthy.
+    - `answers`: the possible results of a measurement. For a hook, True is success, False is failure, and None means
+      that it did not start.
+    - `preview`, `prepared`, `probed`: whether the routers have a preview slot, need preparing, and have a probe.
+    - `drafts`: whether engines also decide from a lagging cache, as the controller does.
     """
 
     rollout: Rollout = field(converter=replace_analyses)
@@ -118,50 +123,50 @@ class Scope:
     drafts: bool = False
 
     def __attrs_post_init__(self) -> None:
-        """A misspelt bound would make a smaller search that calls itself complete."""
-        _known("commands", self.commands, COMMANDS)
-        _known("begins", (self.begins,), BEGINS)
-        _known("caches", (self.guards.caches,), CACHES)
+        """Validate the bounds, because a typo would silently shrink a search that still reports itself as complete."""
+        _check_choices("commands", self.commands, COMMANDS)
+        _check_choices("begins", (self.begins,), BEGINS)
+        _check_choices("caches", (self.guards.caches,), CACHES)
         if self.engines < 1:
-            raise ValueError(f"a search needs at least one engine; engines is {self.engines}")
+            raise ValueError(f"engines must be at least 1, got {self.engines}")
         for name in (*FAULTS, "ticks"):
             if (getattr(self, name) or 0) < 0:
-                raise ValueError(f"{name} says how often a thing may happen: 0 or more; it is {getattr(self, name)}")
-        if not self.answers or any(isinstance(one, dict | list) for one in self.answers):
-            raise ValueError(f"answers needs at least one, and each a single value; it is {self.answers}")
+                raise ValueError(f"{name} must be 0 or more, got {getattr(self, name)}")
+        if not self.answers or any(isinstance(answer, dict | list) for answer in self.answers):
+            raise ValueError(f"answers must contain one or more scalar values, got {self.answers}")
         if len(set(self.revisions)) < len(self.revisions):
-            raise ValueError(f"templates are named once each, and v1 is there already; they are {self.templates}")
+            raise ValueError(f"templates must be unique and must not include v1, got {self.templates}")
         if "apply" in self.commands and len(self.templates) < 2 and "undo" not in self.commands:
-            raise ValueError("apply declares the template after the next one: name two or more templates")
+            raise ValueError("the command apply needs two or more templates, because the first is applied at the start")
 
     @property
     def revisions(self) -> tuple[RevisionId, ...]:
-        """All revisions that there may be, oldest first."""
-        return tuple(RevisionId(one) for one in ("v1", *self.templates))
+        """All revisions that can exist in the search, oldest first."""
+        return tuple(RevisionId(name) for name in ("v1", *self.templates))
 
     @property
     def layers(self) -> tuple[str, ...]:
-        """The layers' names, in the order of promotion."""
-        return tuple(one.name for one in self.rollout.policy.routers)
+        """The router names, in promotion order."""
+        return tuple(router.name for router in self.rollout.policy.routers)
 
     @property
     def costs(self) -> tuple[str, ...]:
-        """What has a budget, by name; the number of a cost is its place here, and the first costs nothing."""
+        """The names of the events that have a budget. A cost number is an index into this tuple, and 0 is free."""
         return ("", "crash", "refuse", "give up", "hide", "outsider", "fail", "tick", *COMMANDS)
 
     def budget(self) -> tuple[int, ...]:
-        """How often each cost may be paid."""
+        """Return how often each event in `costs` may occur."""
         return (
             0,
-            *(getattr(self, one) for one in FAULTS),
+            *(getattr(self, name) for name in FAULTS),
             self.ticks or 0,
-            *(self.commands.count(one) for one in COMMANDS),
+            *(self.commands.count(name) for name in COMMANDS),
         )
 
 
-def _known(name: str, given: Iterable[str], there: tuple[str, ...]) -> None:
-    for one in given:
-        if one not in there:
-            near = get_close_matches(one, there, 1)
-            meant = f"did you mean {near[0]}? " if near else ""
-            raise ValueError(f"{name}: there is no {one!r}; {meant}There is {', '.join(filter(None, there))}")
+def _check_choices(name: str, values: Iterable[str], choices: tuple[str, ...]) -> None:
+    for value in values:
+        if value not in choices:
+            matches = get_close_matches(value, choices, 1)
+            hint = f"did you mean {matches[0]}? " if matches else ""
+            raise ValueError(f"{name}: unknown value {value!r}; {hint}Choose from: {', '.join(filter(None, choices))}")

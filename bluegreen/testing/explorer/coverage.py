@@ -1,4 +1,4 @@
-"""Coverage: what a search went through. That no scale-down does harm says little where nothing is scaled down."""
+"""Counts the situations that a search reached. A search without scale-downs, for example, proves nothing about them."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from bluegreen.core.decide.decision import Plan
 from bluegreen.core.record import Record
 from bluegreen.testing.explorer.bounds import COMMANDS
 from bluegreen.testing.explorer.draft_transitions import DRAFT
-from bluegreen.testing.explorer.engine_transitions import LATE
+from bluegreen.testing.explorer.engine_transitions import LATE, RESULT, SAVES
 from bluegreen.testing.invariants.trace_queries import has_failed
 
 if TYPE_CHECKING:
@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 PHASES: Final = ("Progressing", "Paused", "Promoting", "Healthy", "Degraded")
 LANDED: Final = ("landed: ensure", "landed: point", "landed: scale down", "landed: measure")
 HAPPENED: Final = tuple(
-    f"happened: {one}"
-    for one in ("crash", "refuse", "give up", "a late landing", "hide", "outsider", "fail", "a command", "an answer")
+    f"happened: {event}"
+    for event in ("crash", "refuse", "give up", "a late landing", "hide", "outsider", "fail", "a command", "an answer")
 )
 JUDGED: Final = (
     "invariant 1: traffic moved",
@@ -36,29 +36,29 @@ JUDGED: Final = (
     "invariant 7: left alone",
     "invariant 8: decided",
 )
-"""In how many decisions, or worlds left alone, there was something that the invariant could have objected to."""
+"""The coverage keys that count the decisions, or fault-free runs, to which each invariant applied."""
 
 
 def coverage(space: StateSpace, steps: Iterable[WorldTransition], unfaulted: int) -> Mapping[str, int]:
-    """How often each thing was met, in different situations; 0 for what never was.
+    """Return the number of distinct situations in which each event occurred, including events with a count of 0.
 
-    `steps` are all transitions found, each once for the situation that it starts from; `unfaulted` is the number of
-    worlds from which one engine went on without faults.
+    `steps` holds every transition found, once for each situation that it starts from. `unfaulted` is the number of
+    worlds from which a single engine was run without faults.
     """
-    found = Counter(dict.fromkeys((*LANDED, *(f"saved: {one}" for one in PHASES), *HAPPENED, *JUDGED), 0))
+    counts = Counter(dict.fromkeys((*LANDED, *(f"saved: {phase}" for phase in PHASES), *HAPPENED, *JUDGED), 0))
     for step in steps:
-        found.update(_met(space, step))
-    found[JUDGED[6]] = unfaulted
-    for shown, decision in space.decisions.decided():
-        found.update(_could_break(decision, shown))
-    return found
+        counts.update(_events_of(space, step))
+    counts[JUDGED[6]] = unfaulted
+    for targets, decision in space.decisions.decided():
+        counts.update(_applicable_invariants(decision, targets))
+    return counts
 
 
-def _met(space: StateSpace, step: WorldTransition) -> Iterator[str]:
+def _events_of(space: StateSpace, step: WorldTransition) -> Iterator[str]:
     cost = space.scope.costs[step.cost]
     if cost:
         yield f"happened: {'a command' if cost in COMMANDS else cost}"
-    elif step.label == "{} saves":
+    elif step.label == SAVES:
         record = space.records.record(space.worlds.values[step.world].record_id)
         if record is not None:
             yield f"saved: {type(record.phase).__name__}"
@@ -66,36 +66,36 @@ def _met(space: StateSpace, step: WorldTransition) -> Iterator[str]:
         yield "saved: a draft"
     elif step.label.startswith(LATE):
         yield "happened: a late landing"
-    elif " of {} says " in step.label:
+    elif RESULT in step.label:
         yield "happened: an answer"
     elif " does " in step.label and (step.change or "measure" in step.label):
-        what = "scale down" if step.label.endswith(" down") else step.label.split()[2]
-        yield f"landed: {what}"
+        kind = "scale down" if step.label.endswith(" down") else step.label.split()[2]
+        yield f"landed: {kind}"
 
 
-def _could_break(decision: Decision, shown: tuple[object, ...]) -> Iterator[str]:
+def _applicable_invariants(decision: Decision, targets: tuple[object, ...]) -> Iterator[str]:
     record = decision.record
-    moved = [one for one in decision.actions if isinstance(one, Point)]
+    moved = [action for action in decision.actions if isinstance(action, Point)]
     yield JUDGED[7]
     if moved:
         yield JUDGED[0]
         yield JUDGED[1]
-    if any(isinstance(one, Retire | Forget) for one in decision.actions):
+    if any(isinstance(action, Retire | Forget) for action in decision.actions):
         yield JUDGED[2]
-    if any(one.revision != record.stable for one in moved):
+    if any(action.revision != record.stable for action in moved):
         yield JUDGED[3]
-    if has_failed(record) and any(one not in (None, record.stable) for one in shown):
+    if has_failed(record) and any(target not in (None, record.stable) for target in targets):
         yield JUDGED[4]
-    if len(set(shown) - {None}) > 1:
+    if len(set(targets) - {None}) > 1:
         yield JUDGED[5]
 
 
 PhaseChange = tuple[str, str]
-"""From which phase to which."""
+"""The names of the old phase and the new phase."""
 
 
 def add_phase_change(changes: set[PhaseChange], before: Record, after: Record) -> None:
-    """Adds the change from one record's phase to the other's, if they differ."""
+    """Add the phase change between two records to `changes`, if their phases differ."""
     change = (type(before.phase).__name__, type(after.phase).__name__)
     if change[0] != change[1]:
         changes.add(change)
@@ -103,11 +103,11 @@ def add_phase_change(changes: set[PhaseChange], before: Record, after: Record) -
 
 @contextmanager
 def record_phase_changes(changes: set[PhaseChange]) -> Generator[None]:
-    """Adds every change of phase that decisions of this process make meanwhile, also those inside one decision."""
+    """Collect every phase change that `decide` makes in this process, including those within a single decision."""
     slot: Any = Plan.__dict__["record"]
 
     def change(plan: Plan, record: Record) -> None:
-        before = getattr(plan, "record", record)  # a plan in the making has none
+        before = getattr(plan, "record", record)  # the attribute is unset while the plan is being constructed
         if before is not record:
             add_phase_change(changes, before, record)
         slot.__set__(plan, record)
@@ -116,7 +116,7 @@ def record_phase_changes(changes: set[PhaseChange]) -> Generator[None]:
         record: Record = slot.__get__(plan, Plan)
         return record
 
-    setattr(Plan, "record", property(read, change))  # noqa: B010 (a checker takes it for a plain field)
+    setattr(Plan, "record", property(read, change))  # noqa: B010 (type checkers treat it as a plain field)
     try:
         yield
     finally:

@@ -1,4 +1,4 @@
-"""Calls the real `decide`: builds from a state what an engine observes, and takes its decision back into a state."""
+"""Calls the real `decide`: converts a search state into a snapshot, and the decision back into a search state."""
 
 from __future__ import annotations
 
@@ -50,13 +50,13 @@ from bluegreen.testing.trace import Turn
 
 SEEN = "seen"
 EARLIER = "earlier"
-"""The token that a look shows, and one that it does not."""
+"""Stand-ins for object versions: the version that an observation returned, and any other version."""
 
 
 class DecisionInput(NamedTuple):
-    """What a decision depends on: the record, what is outstanding by the tokens of this look, and the look itself.
+    """The inputs of a decision: the record, the observation, and the pending writes relative to the observed versions.
 
-    A part is None when it could not be seen. `cached` are the bits of the parts that say they may be out of date.
+    A part is None if it could not be observed. `cached` is a bit mask of the parts that are flagged as possibly stale.
     """
 
     record_id: int
@@ -70,9 +70,10 @@ class DecisionInput(NamedTuple):
 
 
 class DecisionResult(NamedTuple):
-    """What was decided. `outstanding` are bits by the tokens of the look, `wake_s` says when it is due again.
+    """The result of a decision.
 
-    `broken` is the first invariant that the decision breaks.
+    `outstanding` holds each object's pending-write bits, relative to the observed versions. `wake_s` is the number of
+    seconds until the next decision is due. `broken` describes the first invariant violation, if there is one.
     """
 
     record_id: int
@@ -84,7 +85,7 @@ class DecisionResult(NamedTuple):
 
 
 class DecisionCache:
-    """Decides, and never twice on the same input."""
+    """Calls `decide` once for each distinct input, and caches the result."""
 
     def __init__(self, scope: Scope, records: RecordTable) -> None:
         self.keys: InternTable[Key] = InternTable()
@@ -93,7 +94,7 @@ class DecisionCache:
         self._scope = scope
         self._records = records
         self._names = scope.revisions
-        self._objects = (*(f"layer:{one}" for one in scope.layers), *(f"revision:{one}" for one in self._names))
+        self._objects = (*(f"layer:{name}" for name in scope.layers), *(f"revision:{name}" for name in self._names))
         self._layer_number = {name: number for number, name in enumerate(scope.layers)}
         self._number = {name: number for number, name in enumerate(self._names)}
         self._results: dict[DecisionInput, DecisionResult] = {}
@@ -103,39 +104,39 @@ class DecisionCache:
     def __len__(self) -> int:
         return len(self._results)
 
-    def decide(self, given: DecisionInput) -> DecisionResult:
-        """What `decide` says."""
-        found = self._results.get(given)
-        if found is None:
-            found = self._results[given] = self._decide(given)
-        return found
+    def decide(self, inputs: DecisionInput) -> DecisionResult:
+        """Return the decision for these inputs."""
+        result = self._results.get(inputs)
+        if result is None:
+            result = self._results[inputs] = self._decide(inputs)
+        return result
 
     def decided(self) -> Iterator[tuple[tuple[Shown | None, ...], Decision]]:
-        """All decisions so far, each with what the layers showed; None where one could not be looked at."""
-        for given, result in self._results.items():
-            yield tuple(one and self.slot(one.active) for one in given.layers), result.decision
+        """Yield each router's observed target (None if unobserved) and the decision, for every decision so far."""
+        for inputs, result in self._results.items():
+            yield tuple(layer and self.slot(layer.active) for layer in inputs.layers), result.decision
 
-    def look(self, given: DecisionInput) -> tuple[Record | None, Snapshot]:
-        """What the engine sees."""
-        record = self._records.record(given.record_id)
+    def look(self, inputs: DecisionInput) -> tuple[Record | None, Snapshot]:
+        """Return the record and the snapshot that an engine observes for these inputs."""
+        record = self._records.record(inputs.record_id)
         if record is not None:
-            record = evolve(record, outstanding=tuple(self._writes(given.outstanding)))
-        running = frozenset(self.keys.values[key] for key, how in given.tasks if how == RUNNING)
-        ended = tuple(self._outcome(key, how) for key, how in given.tasks if how != RUNNING)
+            record = evolve(record, outstanding=tuple(self._writes(inputs.outstanding)))
+        running = frozenset(self.keys.values[key] for key, status in inputs.tasks if status == RUNNING)
+        ended = tuple(self._outcome(key, status) for key, status in inputs.tasks if status != RUNNING)
         snapshot = Snapshot(
-            self._workloads(given.workloads, given.declared, not given.cached & 1),
+            self._workloads(inputs.workloads, inputs.declared, not inputs.cached & 1),
             tuple(
-                self._layer(number, layer, not given.cached >> number + 1 & 1)
-                for number, layer in enumerate(given.layers)
+                self._layer(number, layer, not inputs.cached >> number + 1 & 1)
+                for number, layer in enumerate(inputs.layers)
             ),
-            NOW - timedelta(seconds=given.age),
+            NOW - timedelta(seconds=inputs.age),
             outcomes=ended,
             running=running,
         )
         return record, snapshot
 
-    def _decide(self, given: DecisionInput) -> DecisionResult:
-        record, snapshot = self.look(given)
+    def _decide(self, inputs: DecisionInput) -> DecisionResult:
+        record, snapshot = self.look(inputs)
         decision = decide(self._scope.rollout, record, snapshot, NOW)
         wake_s = None if decision.wake_at is None else (decision.wake_at - NOW).total_seconds()
         turn = Turn(0, 0.0, "an engine", SnapshotTaken(record, snapshot, NOW, self._scope.rollout), decision)
@@ -143,22 +144,22 @@ class DecisionCache:
         return DecisionResult(
             self._records.intern(after),
             self._bits(decision.record),
-            tuple(sorted({self._pending(one, decision.record, given) for one in decision.actions})),
+            tuple(sorted({self._pending(action, decision.record, inputs) for action in decision.actions})),
             wake_s,
             decision,
             self._checker.check_decision(turn),
         )
 
-    # From a state to what is seen.
+    # Converting a state into an observation.
 
     def _writes(self, outstanding: tuple[int, ...]) -> list[Write]:
-        found: list[Write] = []
+        writes: list[Write] = []
         for name, bits in zip(self._objects, outstanding, strict=True):
             if bits & STALE:
-                found.append(Write(name, EARLIER))
+                writes.append(Write(name, EARLIER))
             if bits & FRESH:
-                found.append(Write(name, SEEN))
-        return found
+                writes.append(Write(name, SEEN))
+        return writes
 
     def _workloads(
         self, workloads: Workloads | None, declared: int, live: bool
@@ -166,31 +167,31 @@ class DecisionCache:
         if workloads is None:
             return Unobserved(NOW, "connection refused")
         key = (workloads, declared, live)
-        found = self._parts.get(key)
-        if found is None:
+        cached = self._parts.get(key)
+        if cached is None:
             states = tuple(
-                RevisionState(self._names[number], number + 1, one[0], one[1], SEEN, ready=one[1])
-                for number, one in enumerate(workloads)
-                if one is not None
+                RevisionState(self._names[number], number + 1, counts[0], counts[1], SEEN, ready=counts[1])
+                for number, counts in enumerate(workloads)
+                if counts is not None
             )
-            found = self._parts[key] = Observed(WorkloadsState(self._names[declared], states), NOW, live)
-        seen: Observed[WorkloadsState] = found
-        return seen
+            cached = self._parts[key] = Observed(WorkloadsState(self._names[declared], states), NOW, live)
+        observation: Observed[WorkloadsState] = cached
+        return observation
 
     def _layer(self, number: int, layer: LayerState | None, live: bool) -> LayerSeen:
         key = (number, layer, live)
-        found = self._parts.get(key)
-        if found is None:
-            found = self._parts[key] = LayerSeen(self._scope.layers[number], self._state(layer, live))
-        seen: LayerSeen = found
-        return seen
+        cached = self._parts.get(key)
+        if cached is None:
+            cached = self._parts[key] = LayerSeen(self._scope.layers[number], self._state(layer, live))
+        observation: LayerSeen = cached
+        return observation
 
     def _state(self, layer: LayerState | None, live: bool) -> Observed[RouterState] | Unobserved:
         if layer is None:
             return Unobserved(NOW, "connection refused")
         prepared = None
         if layer.prepared != NOT_NEEDED:
-            prepared = frozenset(Target(one) for bit, one in enumerate(self._names) if layer.prepared >> bit & 1)
+            prepared = frozenset(Target(name) for bit, name in enumerate(self._names) if layer.prepared >> bit & 1)
         state = RouterState(
             active=self.slot(layer.active),
             version=SEEN,
@@ -202,19 +203,20 @@ class DecisionCache:
         return Observed(state, NOW, live)
 
     def slot(self, number: int) -> Shown:
-        """What a slot of this number shows."""
+        """Return the routing target that a slot's number stands for."""
         return NOTHING if number == NO_REVISION else EVERYTHING if number == ALL_REVISIONS else self._names[number]
 
-    def _outcome(self, key: int, how: int) -> Outcome:
+    def _outcome(self, key: int, status: int) -> Outcome:
         name = self.keys.values[key]
-        if how == CANCELLED:
+        if status == CANCELLED:
             return Outcome(name, NOW, NOW, error="cancelled", retry=False)
-        answer = self._scope.answers[how - 1]
+        answer = self._scope.answers[status - 1]
         if isinstance(self.tasks[key], Measure) or answer is True:
             return Outcome(name, NOW, NOW, None if isinstance(self.tasks[key], RunHook) else answer)
-        return Outcome(name, NOW, NOW, error="it failed" if answer is False else "it did not begin", retry=not answer)
+        error = "the hook failed" if answer is False else "the hook did not start"
+        return Outcome(name, NOW, NOW, error=error, retry=not answer)
 
-    # From a decision back to a state.
+    # Converting a decision into a state.
 
     def _bits(self, record: Record) -> tuple[int, ...]:
         if not record.outstanding:
@@ -224,13 +226,13 @@ class DecisionCache:
             bits[write.object] |= FRESH if write.token == SEEN else STALE
         return tuple(bits.values())
 
-    def _pending(self, action: Action, record: Record, given: DecisionInput) -> PendingAction:
+    def _pending(self, action: Action, record: Record, inputs: DecisionInput) -> PendingAction:
         match action:
             case Point(layer, slot, revision):
                 on = self._layer_number[layer]
                 forward = slot is Slot.ACTIVE and revision != record.stable
                 kind = "point" if slot is Slot.ACTIVE else "preview"
-                seen = given.layers[on] if not self._scope.guards.tokens_are_unique else None
+                seen = inputs.layers[on] if not self._scope.guards.tokens_are_unique else None
                 number = self._number[revision] if isinstance(revision, str) else -1
                 return PendingAction(kind, on, number, 0, record.attempt if forward else 0, seen)
             case Ensure(revision, replicas):
@@ -240,7 +242,7 @@ class DecisionCache:
             case Forget(revision):
                 return PendingAction("forget", self._number[revision], self._number[revision])
             case Prepare(layer, targets):
-                bits = sum(1 << self._number[one.revision] for one in targets)
+                bits = sum(1 << self._number[target.revision] for target in targets)
                 return PendingAction("prepare", self._layer_number[layer], 0, bits)
             case Measure(key) | RunHook(key):
                 number = self.keys.intern(key)
@@ -251,10 +253,13 @@ class DecisionCache:
 
 
 def outstanding_as_seen(part: ObservedPart, now: tuple[int, ...]) -> tuple[int, ...]:
-    """What is outstanding on the part's objects, by the tokens that it shows; `now` is by those of the world."""
+    """Return the pending-write bits of a part's objects, relative to the versions that were observed.
+
+    `now` holds the bits relative to the current versions.
+    """
     if part.outstanding is not None and part.value is not None:
         return part.outstanding
     if part.outstanding is not None:
         return now
-    # Read before the record was loaded: what is outstanding on a later token than the one read looks like an earlier.
+    # The part was read before the record. A write on a newer version then looks like a write on an earlier version.
     return tuple(bits if part.fresh >> number & 1 else STALE if bits else 0 for number, bits in enumerate(now))

@@ -1,10 +1,10 @@
-"""Engines that also decide on a followed cache, as the controller's do (`Scope.drafts`).
+"""Transitions of engines that also decide from a watch cache, as the controller's engines do (`Scope.drafts`).
 
-A cache is followed from a look that saw everything until another engine saves. Each part of it is as new as that look
-at least, and may lag behind the world for as long as it likes, behind the engine's own writes too.
+An engine may use its cache from a complete observation until another engine saves. Each part of the cache is at least
+as new as that observation. It may lag arbitrarily far behind the world, including behind the engine's own writes.
 
-More is allowed here than the controller does: any decision is saved from the cache, and acted on unconfirmed. So the
-rule holds whichever of them it lets stand.
+The model allows more than the controller does: any decision from the cache may be saved, and acted on without
+confirmation. The result therefore holds for whichever subset of these decisions the controller accepts.
 """
 
 from __future__ import annotations
@@ -13,27 +13,27 @@ from collections.abc import Iterator
 from itertools import product
 
 from bluegreen.testing.explorer.decisions import DecisionInput, DecisionResult
-from bluegreen.testing.explorer.engine_transitions import EngineTransitions
+from bluegreen.testing.explorer.engine_transitions import SAVES, EngineTransitions
 from bluegreen.testing.explorer.states import WORKLOADS, EngineState, ObservedPart, WorldState, WorldTransition
 
 DRAFT = "{} saves a draft from its cache of "
-"""The names of the parts that lag follow."""
+"""The label prefix of a save that was decided from the cache. The names of the lagging parts follow it."""
 _Parts = tuple[ObservedPart | None, ...]
 
 
 class DraftTransitions(EngineTransitions):
-    """All that an engine can do on live looks, and all that it can do on its cache."""
+    """The transitions of an engine that decides from both uncached reads and its cache."""
 
     def _decide(self, world: WorldState, engine: EngineState) -> Iterator[WorldTransition]:
         yield from super()._decide(world, engine)
         if engine.cache is None or engine.observed is not None:
             return
         names = ("workloads", *self._scope.layers)
-        for look in _lagging_looks(engine.cache, world.hidden):
-            label = DRAFT + " and ".join(name for name, part in zip(names, look, strict=True) if part)
-            for step in super()._decide(world, engine._replace(observed=look)):
+        for observation in _lagging_observations(engine.cache, world.hidden):
+            label = DRAFT + " and ".join(name for name, part in zip(names, observation, strict=True) if part)
+            for step in super()._decide(world, engine._replace(observed=observation)):
                 yield step._replace(label=label)
-                if (after := self._space.engines.values[step.engine]).pending:  # a live look does not confirm it
+                if (after := self._space.engines.values[step.engine]).pending:  # an uncached read may not confirm it
                     unconfirmed = self._space.engines.intern(after._replace(pending=()))
                     yield step._replace(label=f"{label}, and does not act on it", engine=unconfirmed)
 
@@ -42,25 +42,25 @@ class DraftTransitions(EngineTransitions):
         world: WorldState,
         engine: EngineState,
         result: DecisionResult,
-        given: DecisionInput,
+        inputs: DecisionInput,
         fresh: tuple[bool, ...],
     ) -> Iterator[WorldTransition]:
-        steps = list(super()._save(world, engine, result, given, fresh))
-        if not steps and engine.cache is None:  # a look that finds nothing to do is followed, too
-            steps = [self._step("{} saves", world, engine._replace(observed=None))]
-        cache = self._cache_of(engine, result) if given.workloads is not None and None not in given.layers else None
+        steps = list(super()._save(world, engine, result, inputs, fresh))
+        if not steps and engine.cache is None:  # an observation that leads to no change also starts a cache
+            steps = [self._step(SAVES, world, engine._replace(observed=None))]
+        cache = self._cache_of(engine, result) if inputs.workloads is not None and None not in inputs.layers else None
         for step in steps:
             after = self._space.engines.values[step.engine]._replace(cache=cache)
             yield step._replace(engine=self._space.engines.intern(after))
 
     def _cache_of(self, engine: EngineState, result: DecisionResult) -> _Parts:
-        """The oldest cache that there may be: the look itself, with what is outstanding now by its tokens."""
+        """Return the oldest possible cache: the observation itself, with the pending writes after the decision."""
 
         def outstanding(part: int) -> tuple[int, ...]:
             return result.outstanding[self._layers :] if part == WORKLOADS else result.outstanding[part - 1 : part]
 
         parts = enumerate(engine.observed or (None,) * self._space.parts)
-        return tuple(one and one._replace(outstanding=outstanding(part)) for part, one in parts)
+        return tuple(cached and cached._replace(outstanding=outstanding(part)) for part, cached in parts)
 
     def _act(self, world: WorldState, engine: EngineState) -> Iterator[WorldTransition]:
         for step in super()._act(world, engine):
@@ -68,7 +68,9 @@ class DraftTransitions(EngineTransitions):
                 yield step._replace(engine=self._space.engines.intern(after))
 
 
-def _lagging_looks(cache: _Parts, hidden: int) -> Iterator[_Parts]:
-    """Each part has caught up, unless it is hidden, or not. A look at which all have is a live one."""
-    each = [(one,) if one is None or hidden >> part & 1 else (one, None) for part, one in enumerate(cache)]
-    return (look for look in product(*each) if any(look))
+def _lagging_observations(cache: _Parts, hidden: int) -> Iterator[_Parts]:
+    """Yield each way the cache can lag. Any reachable part may have caught up, but at least one part must lag."""
+    options = [
+        (cached,) if cached is None or hidden >> part & 1 else (cached, None) for part, cached in enumerate(cache)
+    ]
+    return (observation for observation in product(*options) if any(observation))

@@ -1,4 +1,4 @@
-"""What happens without any engine: pods, layers that follow, time, people's commands, outsiders, and what is hidden."""
+"""The environment's transitions: pods, router propagation, time, operator commands, external changes and outages."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _COMMANDS: dict[str, Callable[..., Record]] = {
 
 
 class EnvironmentTransitions:
-    """The transitions that no engine takes, from every world."""
+    """Generates the transitions that no engine takes, for any world."""
 
     def __init__(self, space: StateSpace, engines: EngineTransitions) -> None:
         self._space = space
@@ -31,18 +31,18 @@ class EnvironmentTransitions:
         self._engines = engines
 
     def steps(self, number: int) -> tuple[WorldTransition, ...]:
-        """All that may happen now."""
+        """Return every environment transition from the world with this number."""
         world = self._space.worlds.values[number]
         return tuple(self._steps(world))
 
     def _steps(self, world: WorldState) -> Iterator[WorldTransition]:
         yield from self._pods(world)
-        yield from self._layers_follow(world)
+        yield from self._propagation(world)
         yield from self._time(world)
         yield from self._engines.late(world)
-        yield from self._people(world)
+        yield from self._operator_commands(world)
         if self._scope.outsiders:
-            yield from self._outsiders(world)
+            yield from self._external_changes(world)
         if self._scope.blind:
             yield from self._hide(world)
 
@@ -57,16 +57,16 @@ class EnvironmentTransitions:
             if replicas is None:
                 continue
             name = self._names[number]
-            (wanted, available) = replicas
-            if available < wanted:
-                after = _with_replicas(world, number, (wanted, available + 1))
+            (desired, available) = replicas
+            if available < desired:
+                after = _with_replicas(world, number, (desired, available + 1))
                 yield self._step(f"pods of {name} become ready 1", world, after, WORKLOADS)
             for fewer in range(available if self._scope.pod_failures else 0):
-                after = _with_replicas(world, number, (wanted, fewer))
-                words = f"pods of {name} fail {available - fewer}"
-                yield self._step(words, world, after, WORKLOADS, cost="fail")
+                after = _with_replicas(world, number, (desired, fewer))
+                label = f"pods of {name} fail {available - fewer}"
+                yield self._step(label, world, after, WORKLOADS, cost="fail")
 
-    def _layers_follow(self, world: WorldState) -> Iterator[WorldTransition]:
+    def _propagation(self, world: WorldState) -> Iterator[WorldTransition]:
         for number, layer in enumerate(world.layers):
             if not layer.converged:
                 after = _with_layer(world, number, layer._replace(converged=True))
@@ -78,14 +78,14 @@ class EnvironmentTransitions:
             if wake_s:
                 yield self._engines.later(world, None, wake_s)
 
-    # People.
+    # Operator commands.
 
-    def _people(self, world: WorldState) -> Iterator[WorldTransition]:
+    def _operator_commands(self, world: WorldState) -> Iterator[WorldTransition]:
         record = self._space.records.record(world.record_id)
         if record is None:
             return
-        wanted = set(self._scope.commands)
-        for name in sorted(wanted & set(_COMMANDS)):
+        allowed = set(self._scope.commands)
+        for name in sorted(allowed & set(_COMMANDS)):
             try:
                 after = _COMMANDS[name](record, record.current, "ann", NOW)
             except (IllegalCommand, StaleCommand):
@@ -93,33 +93,35 @@ class EnvironmentTransitions:
             changed = world._replace(record_id=self._space.records.intern(after))
             add_phase_change(self._space.decisions.phase_changes, record, after)
             if changed != world:
-                words = "promote --full" if name == "promote-full" else name
-                yield self._saved(words, world, changed, name)
+                label = "promote --full" if name == "promote-full" else name
+                yield self._saved(label, world, changed, name)
         last = len(self._names) - 1
-        if "apply" in wanted and world.declared < last:
-            words = f"apply {self._names[world.declared + 1]}"
-            yield self._saved(words, world, world._replace(declared=world.declared + 1), "apply")
-        if "undo" in wanted and world.declared:
-            words = f"apply {self._names[world.declared - 1]}"
-            yield self._saved(words, world, world._replace(declared=world.declared - 1), "undo")
+        if "apply" in allowed and world.declared < last:
+            label = f"apply {self._names[world.declared + 1]}"
+            yield self._saved(label, world, world._replace(declared=world.declared + 1), "apply")
+        if "undo" in allowed and world.declared:
+            label = f"apply {self._names[world.declared - 1]}"
+            yield self._saved(label, world, world._replace(declared=world.declared - 1), "undo")
 
     def _saved(self, label: str, before: WorldState, after: WorldState, cost: str) -> WorldTransition:
         return WorldTransition(
             label, self._space.worlds.intern(after), -1, self._space.recorded(before), self._space.cost[cost]
         )
 
-    # Outsiders.
+    # External changes.
 
-    def _outsiders(self, world: WorldState) -> Iterator[WorldTransition]:
+    def _external_changes(self, world: WorldState) -> Iterator[WorldTransition]:
         for number, layer in enumerate(world.layers):
-            there = [one for one, replicas in enumerate(world.workloads) if replicas is not None]
-            for shown in (*there, NO_REVISION, ALL_REVISIONS):
-                if shown == layer.active:
+            existing = [revision for revision, replicas in enumerate(world.workloads) if replicas is not None]
+            for target in (*existing, NO_REVISION, ALL_REVISIONS):
+                if target == layer.active:
                     continue
-                words = {NO_REVISION: "nothing", ALL_REVISIONS: "everything"}.get(shown) or self._names[shown]
-                after = _with_layer(world, number, layer._replace(active=shown, converged=False))
-                after = self._space.rewritten(after._replace(ours=world.ours & ~(1 << number)), number)
-                label = f"somebody points {self._scope.layers[number]} at {words}"
+                target_name = {NO_REVISION: "nothing", ALL_REVISIONS: "everything"}.get(target) or self._names[target]
+                after = _with_layer(world, number, layer._replace(active=target, converged=False))
+                after = self._space.rewritten(
+                    after._replace(engine_routed=world.engine_routed & ~(1 << number)), number
+                )
+                label = f"somebody points {self._scope.layers[number]} at {target_name}"
                 yield self._step(label, world, after, number + 1, cost="outsider", rewritten=1)
         first = len(world.layers)
         for number, replicas in enumerate(world.workloads):

@@ -1,4 +1,4 @@
-"""Liveness: faults stop, and one engine runs by itself. Does it settle, agreed, on something available?"""
+"""The liveness check: once faults stop, a single engine must settle with all routers on an available revision."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from bluegreen.testing.explorer.states import RUNNING, WorldTransition
 from bluegreen.testing.trace import Turn
 
 STEPS_MAX = 2000
-"""So many steps of one engine by itself are an end that never comes."""
+"""The number of steps after which a single engine is considered never to settle."""
 
 
 class LivenessCheck:
-    """What becomes of each world once nothing goes wrong any more.
+    """Checks that each world settles correctly once the faults stop.
 
-    `answer` is the number of what all measurements come back with then.
+    `answer` selects the result of every measurement from then on. It is a 1-based index into `Scope.answers`.
     """
 
     def __init__(self, space: StateSpace, engines: EngineTransitions, *, answer: int = 1) -> None:
@@ -27,69 +27,69 @@ class LivenessCheck:
         self._engines = engines
         self._answer = answer
         self._checker = InvariantChecker(space.scope.rollout)
-        self._known: dict[tuple[int, int], str] = {}
+        self._results: dict[tuple[int, int], str] = {}
 
     def violation(self, number: int) -> str:
-        """Why an engine that is left alone in this world does not settle as it should; empty when it does."""
-        state = (self._calm(number), self._space.engines.intern(self._space.idle))
-        passed: dict[tuple[int, int], None] = {}
-        why = ""
-        while state not in self._known:
-            if state in passed or len(passed) > STEPS_MAX:
-                why = "invariant 7: one engine by itself never comes to rest"
+        """Return why a single engine fails to settle correctly from this world, or an empty string if it settles."""
+        state = (self._without_faults(number), self._space.engines.intern(self._space.idle))
+        visited: dict[tuple[int, int], None] = {}
+        violation = ""
+        while state not in self._results:
+            if state in visited or len(visited) > STEPS_MAX:
+                violation = "invariant 7: a single engine never settles"
                 break
-            passed[state] = None
+            visited[state] = None
             step = self._next(*state)
             if step is None:
-                why = self._end(state[0])
+                violation = self._check_final_state(state[0])
                 break
-            if step.harm:
-                why = step.harm
+            if step.violation:
+                violation = step.violation
                 break
-            state = (self._calm(step.world), step.engine)
+            state = (self._without_faults(step.world), step.engine)
         else:
-            why = self._known[state]
-        self._known.update(dict.fromkeys(passed, why))
-        return why
+            violation = self._results[state]
+        self._results.update(dict.fromkeys(visited, violation))
+        return violation
 
     def worlds(self, number: int) -> Iterator[int]:
-        """The worlds through which an engine that is left alone takes this one, until it comes to rest."""
-        state = (self._calm(number), self._space.engines.intern(self._space.idle))
+        """Yield the worlds that a single engine passes through from this world until it settles."""
+        state = (self._without_faults(number), self._space.engines.intern(self._space.idle))
         for _ in range(STEPS_MAX):
             yield state[0]
             step = self._next(*state)
             if step is None:
                 return
-            state = (self._calm(step.world), step.engine)
+            state = (self._without_faults(step.world), step.engine)
 
     def labels(self, number: int) -> list[str]:
-        """The labels of the steps that one engine takes from this world, until they begin to repeat themselves."""
-        state = (self._calm(number), self._space.engines.intern(self._space.idle))
+        """Return the labels of the steps that a single engine takes from this world, up to the first repeated state."""
+        state = (self._without_faults(number), self._space.engines.intern(self._space.idle))
         labels = list[str]()
-        passed = set[tuple[int, int]]()
-        while state not in passed and (step := self._next(*state)) is not None:
-            passed.add(state)
+        visited = set[tuple[int, int]]()
+        while state not in visited and (step := self._next(*state)) is not None:
+            visited.add(state)
             labels.append(step.label)
-            if step.harm:
+            if step.violation:
                 break
-            state = (self._calm(step.world), step.engine)
+            state = (self._without_faults(step.world), step.engine)
         return labels
 
-    def _calm(self, number: int) -> int:
-        """The same world with nothing hidden or on its way, pods ready that can be, and layers where pointed."""
+    def _without_faults(self, number: int) -> int:
+        """Return the world with all parts reachable, no writes in flight, all pods ready and all routers converged."""
         world = self._space.worlds.values[number]
-        workloads = tuple(one and (one[0], one[0]) for one in world.workloads)
+        workloads = tuple(counts and (counts[0], counts[0]) for counts in world.workloads)
         layers = tuple(layer._replace(converged=True) for layer in world.layers)
         return self._space.worlds.intern(world._replace(hidden=0, workloads=workloads, layers=layers, late=()))
 
     def _next(self, number: int, engine_id: int) -> WorldTransition | None:
         engine = self._space.engines.values[engine_id]
-        running = [place for place, (_, how) in enumerate(engine.tasks) if how == RUNNING]
+        running = [index for index, (_, status) in enumerate(engine.tasks) if status == RUNNING]
         if running:
             tasks = list(engine.tasks)
             tasks[running[0]] = (tasks[running[0]][0], self._answer)
             answered = engine._replace(tasks=tuple(tasks))
-            return WorldTransition("a measurement comes back", number, self._space.engines.intern(answered))
+            return WorldTransition("a measurement finishes", number, self._space.engines.intern(answered))
         for step in self._engines.steps(number, engine_id):
             if not step.cost:
                 return step
@@ -101,10 +101,10 @@ class LivenessCheck:
                 return step
         return None
 
-    def _end(self, number: int) -> str:
+    def _check_final_state(self, number: int) -> str:
         world = self._space.worlds.values[number]
-        given, _ = self._space.decision_input(world, self._space.idle)
-        record, snapshot = self._space.decisions.look(given)
-        decision = self._space.decisions.decide(given).decision
+        inputs, _ = self._space.decision_input(world, self._space.idle)
+        record, snapshot = self._space.decisions.look(inputs)
+        decision = self._space.decisions.decide(inputs).decision
         turn = Turn(0, 0.0, "an engine", SnapshotTaken(record, snapshot, NOW, self._space.scope.rollout), decision)
         return self._checker.check_end(turn, truth_as_observed(turn))

@@ -20,7 +20,7 @@ from bluegreen.testing.explorer.successors import WORLD_SHIFT, StateGraph
 
 @frozen
 class SearchProgress:
-    """How far a search has come: states found, those of them that were expanded (`done`), worlds, depth, seconds."""
+    """The progress of a search: states found, states expanded (`done`), worlds, depth and elapsed seconds."""
 
     states: int
     done: int
@@ -31,12 +31,16 @@ class SearchProgress:
 
 @frozen
 class Explored:
-    """What a search found. `complete`: it came to its end, and has seen everything there is within its bounds.
+    """The result of a search.
 
-    `states` are those found, `worlds` the different worlds (records included) in those that were expanded, `depth` the
-    steps of the longest path, `decisions` how many were made on different inputs, `ways` from which phase to which the
-    rollout went, inside of decisions too. `exercised` says what was met, and how often: what landed, was saved, or
-    happened, and how many decisions each invariant could have objected to.
+    - `states`: the number of states found.
+    - `worlds`: the number of distinct worlds, including their records, among the expanded states.
+    - `depth`: the number of steps in the longest path.
+    - `decisions`: the number of distinct inputs on which `decide` was called.
+    - `complete`: whether the search covered every state within its bounds.
+    - `ways`: the phase changes reached, as `(old, new)` pairs, including those within a single decision.
+    - `exercised`: coverage counts of the actions that took effect, the phases saved, the events that happened, and the
+      decisions to which each invariant applied.
     """
 
     states: int
@@ -51,7 +55,7 @@ class Explored:
 
 
 class Search:
-    """One search through one scope. With `liveness`, one engine by itself must bring every world to rest."""
+    """A search of one `Scope`. With `liveness`, it also checks that a single engine can settle every world."""
 
     def __init__(self, scope: Scope, *, liveness: bool = True) -> None:
         self._graph = StateGraph(scope, liveness=liveness)
@@ -66,22 +70,22 @@ class Search:
         progress: Callable[[SearchProgress], None] | None = None,
         every_s: float = 5.0,
     ) -> Explored:
-        """Searches until everything was seen, an invariant is broken, or there are so many states or seconds.
+        """Search until all states are covered, an invariant is violated, or `limit_states` or `seconds` is reached.
 
-        `progress` is told every so many seconds how far it is.
+        `progress` is called every `every_s` seconds.
         """
-        began = told_at = time.monotonic()
+        began = reported_at = time.monotonic()
         depth = 0
         level_ends = 1
         done = 0
         graph = self._graph
         ends_s = math.inf if seconds is None else seconds
-        collecting = gc.isenabled()
-        gc.disable()  # nothing that is kept here forms a cycle, and there are millions of it
+        gc_was_enabled = gc.isenabled()
+        gc.disable()  # the search keeps millions of objects, and none of them form reference cycles
         try:
             with record_phase_changes(graph.space.decisions.phase_changes):
                 self._add(graph.first(), -1)
-                while done < len(self._states) and not graph.harm:
+                while done < len(self._states) and not graph.violation:
                     if done == level_ends:
                         depth = depth + 1
                         level_ends = len(self._states)
@@ -90,15 +94,15 @@ class Search:
                     if done & 255:
                         continue
                     now = time.monotonic()
-                    if progress and now - told_at > every_s:
-                        told_at = now
+                    if progress and now - reported_at > every_s:
+                        reported_at = now
                         progress(SearchProgress(len(self._states), done, graph.worlds, depth, now - began))
                     if len(self._states) >= (limit_states or math.inf) or now - began >= ends_s:
                         break
         finally:
-            if collecting:
+            if gc_was_enabled:
                 gc.enable()
-        complete = done == len(self._states) and not graph.harm
+        complete = done == len(self._states) and not graph.violation
         return Explored(
             states=len(self._states),
             worlds=graph.worlds,
@@ -106,33 +110,33 @@ class Search:
             seconds=time.monotonic() - began,
             decisions=len(graph.space.decisions),
             complete=complete,
-            violation=counterexample(graph, self._path(done - 1)) if graph.harm else None,
+            violation=counterexample(graph, self._path(done - 1)) if graph.violation else None,
             ways=frozenset(graph.space.decisions.phase_changes),
             exercised=coverage(graph.space, graph.steps(), graph.worlds if graph.liveness else 0),
         )
 
     def worlds(self) -> frozenset[tuple[WorldState, Record | None]]:
-        """The worlds of all states found, each with its record, whatever numbers they have here."""
+        """Return the world and the record of every state found, independent of this search's record numbering."""
         space = self._graph.space
-        found = (space.worlds.values[number] for number in {state >> WORLD_SHIFT for state in self._states})
-        return frozenset((one._replace(record_id=0), space.records.record(one.record_id)) for one in found)
+        worlds = (space.worlds.values[number] for number in {state >> WORLD_SHIFT for state in self._states})
+        return frozenset((world._replace(record_id=0), space.records.record(world.record_id)) for world in worlds)
 
-    def _expand(self, at: int) -> None:
+    def _expand(self, index: int) -> None:
         seen = self._seen
-        for one in self._graph.successors(self._states[at]):
-            if one not in seen:
-                seen.add(one)
-                self._states.append(one)
-                self._parents.append(at)
+        for state in self._graph.successors(self._states[index]):
+            if state not in seen:
+                seen.add(state)
+                self._states.append(state)
+                self._parents.append(index)
 
     def _add(self, state: int, parent: int) -> None:
         self._seen.add(state)
         self._states.append(state)
         self._parents.append(parent)
 
-    def _path(self, at: int) -> list[int]:
-        """The states that lead to this one, the first of all first."""
-        path = [at]
+    def _path(self, index: int) -> list[int]:
+        """Return the states on the path from the initial state to the state at `index`."""
+        path = [index]
         while self._parents[path[-1]] >= 0:
             path.append(self._parents[path[-1]])
         return [self._states[number] for number in reversed(path)]

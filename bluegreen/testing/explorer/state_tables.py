@@ -1,4 +1,4 @@
-"""The state space of a search: all worlds and engine states met, interned; and how a change affects other engines."""
+"""The state space of a search: the interned worlds and engine states, and how a change affects other engines."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from bluegreen.testing.explorer.states import (
 
 
 class StateSpace:
-    """The tables of one search. `observe_change` says what becomes of an engine when something changes around it."""
+    """The interning tables of one search. `observe_change` computes how a change affects an engine."""
 
     def __init__(self, scope: Scope) -> None:
         self.scope = scope
@@ -41,10 +41,10 @@ class StateSpace:
         self.cost = {name: number for number, name in enumerate(scope.costs)}
         self.idle = EngineState(self.records.life_s)
         self._layer_count = len(scope.layers)
-        self._known: dict[tuple[int, int], tuple[int, ...]] = {}
+        self._states_after_change: dict[tuple[int, int], tuple[int, ...]] = {}
 
     def empty(self) -> WorldState:
-        """Nothing is deployed, and nothing remembered."""
+        """Return the world with nothing deployed and no record."""
         layer = LayerState(-1, -1 if self.scope.preview else NO_SLOT, True, 0 if self.scope.prepared else NOT_NEEDED)
         count = self._layer_count
         return WorldState(
@@ -54,7 +54,7 @@ class StateSpace:
     # Reading.
 
     def part(self, world: WorldState, number: int) -> ObservedPart:
-        """What a look at this part shows now."""
+        """Return the result of observing this part of the world now."""
         hidden = world.hidden >> number & 1
         if number == WORKLOADS:
             fresh = (1 << len(world.workloads)) - 1
@@ -63,14 +63,16 @@ class StateSpace:
         return ObservedPart(value, 1, world.outstanding[number - 1 : number])
 
     def decision_input(self, world: WorldState, engine: EngineState) -> tuple[DecisionInput, tuple[bool, ...]]:
-        """What `decide` is given when this engine looks at all that it has not looked at yet; and which objects still
-        have the tokens that it saw."""
+        """Return the input to `decide` once the engine has read all remaining parts.
+
+        Also return, for each object, whether it still has the version that the engine observed.
+        """
         record_id, outstanding, declared = engine.loaded or (world.record_id, world.outstanding, world.declared)
         if engine.observed is None:
             seen = world.layers if not world.hidden else self._seen_layers(world)
             workloads = None if world.hidden & 1 else world.workloads
-            given = DecisionInput(record_id, declared, engine.age, engine.tasks, workloads, seen, outstanding)
-            return given, (True,) * len(outstanding)
+            inputs = DecisionInput(record_id, declared, engine.age, engine.tasks, workloads, seen, outstanding)
+            return inputs, (True,) * len(outstanding)
         layers: list[LayerState | None] = []
         bits: list[int] = []
         fresh: list[bool] = []
@@ -87,34 +89,36 @@ class StateSpace:
         ]
         cached = 0
         if self.scope.guards.caches == "marked":
-            cached = sum(1 << number for number, one in enumerate(engine.observed) if one and one.outstanding is None)
+            cached = sum(
+                1 << number for number, read in enumerate(engine.observed) if read and read.outstanding is None
+            )
         workloads = cast("Workloads | None", workloads_part.value)
-        given = DecisionInput(
+        inputs = DecisionInput(
             record_id, declared, engine.age, engine.tasks, workloads, tuple(layers), tuple(bits), cached
         )
-        return given, tuple(fresh)
+        return inputs, tuple(fresh)
 
     def _seen_layers(self, world: WorldState) -> tuple[LayerState | None, ...]:
-        return tuple(None if world.hidden >> number + 1 & 1 else one for number, one in enumerate(world.layers))
+        return tuple(None if world.hidden >> number + 1 & 1 else layer for number, layer in enumerate(world.layers))
 
     def decide(self, world: WorldState) -> DecisionResult:
-        """What an idle engine that looks at everything now decides."""
+        """Return the decision of an idle engine that observes the whole world now."""
         return self.decisions.decide(self.decision_input(world, self.idle)[0])
 
     # Changing.
 
     def rewritten(self, world: WorldState, number: int) -> WorldState:
-        """The world once this object has another token: what was on its way to it with the old one never lands."""
-        outstanding = tuple(STALE if one and at == number else one for at, one in enumerate(world.outstanding))
+        """Return the world after object `number` gets a new version, dropping in-flight writes on the old one."""
+        outstanding = tuple(STALE if bits and index == number else bits for index, bits in enumerate(world.outstanding))
         if not world.late:
             return world._replace(outstanding=outstanding)
         part = WORKLOADS if number >= self._layer_count else number + 1
         bit = 1 << number - self._layer_count if part == WORKLOADS else 1
-        late = tuple(one for one in world.late if not self._lost(one, part, bit))
+        late = tuple(action for action in world.late if not self._is_fenced(action, part, bit))
         return world._replace(outstanding=outstanding, late=late)
 
     def changed(self, before: WorldState, after: WorldState, part: int, rewritten: int = 0) -> int:
-        """The number of the change that others notice: this part is another now."""
+        """Intern the change to a part that other engines can notice, and return its number (0 for no change)."""
         old = self.part(before, part)
         new = self.part(after, part)
         if old == new and not rewritten:
@@ -122,97 +126,103 @@ class StateSpace:
         return self.changes.intern(Change(part, old, new, rewritten))
 
     def recorded(self, before: WorldState, *, decided: bool = False) -> int:
-        """The number of the change: another record was saved, by an engine if it was `decided`."""
+        """Intern a change of the record and return its number. `decided` means that an engine saved it."""
         loaded = None
         if not self.scope.guards.cas_record:
             loaded = LoadedRecord(before.record_id, before.outstanding, before.declared)
         return self.changes.intern(Change(RECORD, loaded=loaded, decided=decided and self.scope.drafts))
 
-    # What other engines make of it.
+    # Effects on other engines.
 
     def observe_change(self, engine: int, change: int) -> tuple[int, ...]:
-        """The states that this engine may be in after the change: it may have looked just before, or not."""
+        """Return the engine's possible states after a change. It may or may not have read the part just before."""
         if not change:
             return (engine,)
-        found = self._known.get((engine, change))
-        if found is None:
-            made = self._affected(self.engines.values[engine], self.changes.values[change])
-            made = [lagging for one in made for lagging in self.lagging(one, change)]
-            found = self._known[engine, change] = tuple(dict.fromkeys(self.engines.intern(one) for one in made))
-        return found
+        numbers = self._states_after_change.get((engine, change))
+        if numbers is None:
+            states = self._affected(self.engines.values[engine], self.changes.values[change])
+            states = [lagging for state in states for lagging in self.lagging(state, change)]
+            numbers = self._states_after_change[engine, change] = tuple(
+                dict.fromkeys(self.engines.intern(state) for state in states)
+            )
+        return numbers
 
     def lagging(self, engine: EngineState, number: int) -> list[EngineState]:
-        """What may become of the engine's cache by this change: it stays as it is, or catches up until just before."""
+        """Return the engine's possible cache states after a change: unchanged, or caught up to just before it."""
         cache = engine.cache
         change = self.changes.values[number]
         if cache is None or change is None:
             return [engine]
         if change.decided:
-            kept = tuple(one and one._replace(outstanding=None) for one in cache)
+            kept = tuple(part and part._replace(outstanding=None) for part in cache)
             return [engine._replace(cache=None if self.scope.guards.drafts_are_followed else kept)]
         if change.before is None:
             return [engine]
-        at = change.part
-        shown = [one for one in (cache[at], change.before) if one and one.value is not None]
-        aged = [one._replace(fresh=one.fresh & ~change.rewritten) for one in shown]
-        parts = [None if one == change.after else one for one in aged]
-        return [engine._replace(cache=(*cache[:at], one, *cache[at + 1 :])) for one in parts] or [engine]
+        index = change.part
+        candidates = [part for part in (cache[index], change.before) if part and part.value is not None]
+        aged = [part._replace(fresh=part.fresh & ~change.rewritten) for part in candidates]
+        parts = [None if part == change.after else part for part in aged]
+        return [engine._replace(cache=(*cache[:index], part, *cache[index + 1 :])) for part in parts] or [engine]
 
     def _affected(self, engine: EngineState, change: Change | None) -> list[EngineState]:
-        assert change is not None  # number 0 is noticed by nobody
+        assert change is not None  # `observe_change` handles change number 0
         if change.part == TIME:
             loaded = engine.loaded
             if loaded is not None:
                 loaded = loaded._replace(record_id=self.records.older(loaded.record_id, change.seconds))
             return [engine._replace(age=min(engine.age + change.seconds, self.records.life_s), loaded=loaded)]
         if change.part == RECORD:
-            return self._outdated(engine, change)
+            return self._after_record_change(engine, change)
         if engine.loaded is not None:
             engine = engine._replace(loaded=self._rewritten_since(engine, change))
         if engine.pending:
             return [
                 engine._replace(
-                    pending=tuple(one for one in engine.pending if not self._lost(one, change.part, change.rewritten))
+                    pending=tuple(
+                        action
+                        for action in engine.pending
+                        if not self._is_fenced(action, change.part, change.rewritten)
+                    )
                 )
             ]
         observed = engine.observed or (None,) * self.parts
         stored = observed[change.part]
         if stored is not None:
             kept = stored._replace(fresh=stored.fresh & ~change.rewritten)
-            return [_with(engine, observed, change.part, None if kept == change.after else kept)]
+            return [_with_observed_part(engine, observed, change.part, None if kept == change.after else kept)]
         before = change.before
-        assert before is not None  # a part that changes had a value
+        assert before is not None  # a change to a part always has the old value
         fresh = before._replace(fresh=before.fresh & ~change.rewritten)
         if not self.scope.guards.record_first:
             fresh = fresh._replace(outstanding=None)
-        return [engine, _with(engine, observed, change.part, fresh)]
+        return [engine, _with_observed_part(engine, observed, change.part, fresh)]
 
-    def _outdated(self, engine: EngineState, change: Change) -> list[EngineState]:
-        """Its save would be lost, unless this world does not notice; it begins anew."""
+    def _after_record_change(self, engine: EngineState, change: Change) -> list[EngineState]:
+        """Return the engine's states after the record changed. It starts over, unless a disabled guard hides that."""
         if engine.pending:
             return [engine]
         guards = self.scope.guards
-        kept = engine.observed and tuple(one and one._replace(outstanding=None) for one in engine.observed)
+        kept = engine.observed and tuple(part and part._replace(outstanding=None) for part in engine.observed)
         if not guards.record_first:
             return [engine._replace(observed=kept)]
-        found = [engine._replace(observed=None, loaded=None)]
+        states = [engine._replace(observed=None, loaded=None)]
         if guards.caches and engine.observed:
-            found.append(engine._replace(observed=kept))
+            states.append(engine._replace(observed=kept))
         if not guards.cas_record:
-            found.append(engine if engine.loaded else engine._replace(loaded=change.loaded))
-        return found
+            states.append(engine if engine.loaded else engine._replace(loaded=change.loaded))
+        return states
 
     def _rewritten_since(self, engine: EngineState, change: Change) -> LoadedRecord:
-        assert engine.loaded is not None  # asked only then
+        assert engine.loaded is not None  # the caller checks this
         first = change.part - 1 if change.part != WORKLOADS else self._layer_count
         lost = change.rewritten << first
         outstanding = tuple(
-            STALE if one and lost >> at & 1 else one for at, one in enumerate(engine.loaded.outstanding)
+            STALE if bits and lost >> index & 1 else bits for index, bits in enumerate(engine.loaded.outstanding)
         )
         return engine.loaded._replace(outstanding=outstanding)
 
-    def _lost(self, action: PendingAction, part: int, rewritten: int) -> bool:
-        """The action carries a token that the object does not have any more: it can never land."""
+    def _is_fenced(self, action: PendingAction, part: int, rewritten: int) -> bool:
+        """Return True if the action carries an outdated version of its object, so that it can never take effect."""
         guards = self.scope.guards
         if action.kind in ("point", "preview"):
             return part == action.on + 1 and bool(rewritten) and guards.cas_layers and guards.tokens_are_unique
@@ -221,7 +231,7 @@ class StateSpace:
         return False
 
 
-def _with(
+def _with_observed_part(
     engine: EngineState, observed: tuple[ObservedPart | None, ...], number: int, part: ObservedPart | None
 ) -> EngineState:
     changed = (*observed[:number], part, *observed[number + 1 :])

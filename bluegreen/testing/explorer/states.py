@@ -1,7 +1,9 @@
-"""The states of the search: small, immutable, and equal for the same situation; `InternTable` gives each a number.
+"""The states of the search. They are small and immutable, and equal situations have equal states.
 
-A token is never named. Whoever holds one (a look, an action that is about to begin, a write that may still land)
-holds one bit instead: nobody has written the object since. Objects are numbered, the layers first, then the revisions.
+`InternTable` gives each state a number. Objects are numbered too: first the routers, then the revisions.
+
+Object versions are never stored. Whatever holds a version (an observation, an action about to start, or a write in
+flight) holds one bit instead, which is set if the object has not been written since.
 """
 
 from __future__ import annotations
@@ -13,25 +15,25 @@ T = TypeVar("T")
 NO_REVISION = -1
 ALL_REVISIONS = -2
 NO_SLOT = -3
-"""What a slot may show besides the number of a revision."""
+"""The values that a slot can have other than a revision number."""
 NOT_NEEDED = -1
-"""A layer that needs no preparing; else the bits of the revisions that it is prepared for."""
+"""The `prepared` value of a router that needs no preparing. Other values are bit masks of prepared revisions."""
 FRESH = 1
 STALE = 2
-"""Bits of what is outstanding on an object: writes on its present token, and writes on earlier ones."""
+"""An object's pending-write bits: `FRESH` for writes on its current version, `STALE` for writes on earlier ones."""
 WORKLOADS = 0
-"""The first part of a look; the layers follow."""
+"""The part number of the workloads in an observation. The routers follow, from 1."""
 RUNNING = 0
 CANCELLED = -1
-"""How a measurement or hook stands; from 1 on it is the number of its answer."""
+"""The status of a measurement or hook. Values from 1 are the 1-based index of its result in `Scope.answers`."""
 
 ReplicaCounts: TypeAlias = tuple[int, int] | None
-"""A revision: replicas asked for, replicas available; None = there is no such revision."""
+"""A revision's desired and available replica counts, or None if the revision does not exist."""
 Workloads: TypeAlias = tuple[ReplicaCounts, ...]
 
 
 class LayerState(NamedTuple):
-    """What a look shows of a layer."""
+    """The observable state of a router."""
 
     active: int
     preview: int = NO_SLOT
@@ -40,12 +42,15 @@ class LayerState(NamedTuple):
 
 
 class WorldState(NamedTuple):
-    """All that engines share: the world, and the record that is stored.
+    """The state that all engines share: the workloads, the routers and the stored record.
 
-    `outstanding` has the bits of each object, `hidden` those of the parts that cannot be observed; `declared` is the
-    revision of the declared template, `record_id` the record's number. `emptied` are the bits of the revisions that an
-    engine scaled down, `ours` those of the layers that show what an engine made them show.
-    `late` are the actions that an engine has given up, and that may still land.
+    - `outstanding`: the pending-write bits of each object.
+    - `hidden`: a bit mask of the parts that cannot be observed.
+    - `declared`: the revision number of the declared template.
+    - `record_id`: the number of the stored record.
+    - `emptied`: a bit mask of the revisions that an engine scaled down.
+    - `engine_routed`: a bit mask of the routers whose target was set by an engine.
+    - `late`: the actions that an engine has abandoned and that may still take effect.
     """
 
     workloads: Workloads
@@ -55,15 +60,17 @@ class WorldState(NamedTuple):
     declared: int = 0
     record_id: int = 0
     emptied: int = 0
-    ours: int = 0
+    engine_routed: int = 0
     late: tuple[PendingAction, ...] = ()
 
 
 class PendingAction(NamedTuple):
-    """An action that is saved and has not begun.
+    """An action whose decision is saved but that has not started.
 
-    `on` is the layer, the revision or the number of the key; `amount` the replicas, or the bits of the targets;
-    `attempt` that of a write that goes forward, else 0. `seen` is what the layer showed when it was decided.
+    - `on`: the number of the router, the revision or the key.
+    - `amount`: the replica count, or a bit mask of the targets to prepare.
+    - `attempt`: the attempt number of a write that promotes a revision, otherwise 0.
+    - `seen`: the router's state when the action was decided.
     """
 
     kind: str
@@ -75,10 +82,11 @@ class PendingAction(NamedTuple):
 
 
 class ObservedPart(NamedTuple):
-    """A part of a look, as it was when it was read.
+    """One part of an observation, as it was when it was read.
 
-    `fresh` are the bits of its objects (one for a layer) that nobody wrote since, `outstanding` what was so on
-    each of them then; None when that has to be taken from the record as it is in the end.
+    `fresh` is a bit mask of the part's objects (a router is one object) that have not been written since.
+    `outstanding` holds each object's pending-write bits at the time of the read. It is None if they must be taken from
+    the record that the engine eventually loads.
     """
 
     value: LayerState | Workloads | None
@@ -87,7 +95,7 @@ class ObservedPart(NamedTuple):
 
 
 class LoadedRecord(NamedTuple):
-    """A record as it was loaded, for a world in which a save does not notice that it changed since."""
+    """A record as an engine loaded it. Used only when saves do not detect concurrent changes (`Guards.cas_record`)."""
 
     record_id: int
     outstanding: tuple[int, ...]
@@ -95,12 +103,13 @@ class LoadedRecord(NamedTuple):
 
 
 class EngineState(NamedTuple):
-    """What one engine knows and has not saved.
+    """The unsaved, in-memory state of one engine.
 
-    `age` is how long its process has lived, in seconds; `tasks` are its measurements and hooks. `observed` are the
-    parts of a look that were read and have changed since (a part that has not changed reads now as it did then);
-    `pending` is what it is about to do. It never has both. `cache` has the parts that a followed cache may still show
-    though they have changed; None: it has no such cache.
+    - `age`: the uptime of its process, in seconds.
+    - `tasks`: its measurements and hooks.
+    - `observed`: the parts that it has read and that have changed since. An unchanged part can simply be read again.
+    - `pending`: the actions that it is about to run. An engine never has both `observed` and `pending`.
+    - `cache`: the outdated parts that its watch cache may still return, or None if it has no such cache.
     """
 
     age: float
@@ -112,10 +121,11 @@ class EngineState(NamedTuple):
 
 
 class Change(NamedTuple):
-    """A change, as far as another engine may notice: it may have read `part` just before.
+    """A change as another engine can notice it. That engine may have read `part` just before the change.
 
-    `rewritten` are the bits of that part's objects whose tokens changed. A part of -1: the record changed, from
-    `loaded`; by a person, unless it was `decided`. A part of -2: time passed, `seconds` of it.
+    `rewritten` is a bit mask of the part's objects whose versions changed. If `part` is `RECORD`, the record changed
+    from `loaded`; an engine saved it if `decided` is set, and an operator otherwise. If `part` is `TIME`, time advanced
+    by `seconds`.
     """
 
     part: int
@@ -132,10 +142,12 @@ TIME = -2
 
 
 class WorldTransition(NamedTuple):
-    """A step from one world to another. `engine` is the state after it of the engine that took it, -1 when none did.
+    """A step from one world to another.
 
-    `change` is the number of what others notice (0: nothing), `cost` of what it takes from the budget (0: nothing).
-    `harm` says which invariant it breaks, in words.
+    - `engine`: the new state of the engine that took the step, or -1 if no engine did.
+    - `change`: the number of the change that other engines can notice, or 0 for none.
+    - `cost`: the number of the budget entry that the step uses, or 0 for none.
+    - `violation`: a description of the invariant that the step violates, if any.
     """
 
     label: str
@@ -143,23 +155,23 @@ class WorldTransition(NamedTuple):
     engine: int
     change: int = 0
     cost: int = 0
-    harm: str = ""
+    violation: str = ""
 
 
 class InternTable(Generic[T]):
-    """Interns values: equal ones have the same number."""
+    """Assigns a number to each distinct value. Equal values get the same number."""
 
     def __init__(self) -> None:
         self._numbers: dict[T, int] = {}
         self.values: list[T] = []
 
     def intern(self, value: T) -> int:
-        """The value's number, from 0 on in the order in which they came."""
-        found = self._numbers.get(value)
-        if found is None:
-            found = self._numbers[value] = len(self.values)
+        """Return the value's number. Numbers start at 0, in the order in which values are first interned."""
+        number = self._numbers.get(value)
+        if number is None:
+            number = self._numbers[value] = len(self.values)
             self.values.append(value)
-        return found
+        return number
 
     def __len__(self) -> int:
         return len(self.values)

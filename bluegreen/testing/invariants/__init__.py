@@ -1,13 +1,13 @@
-"""What must always be true of a rollout, as checks on a trace.
+"""Checks a trace against the invariants that every rollout must satisfy.
 
     invariants.check(trace)
 
-The eight are those of `bluegreen.core.decide`. A turn is one look and what was decided on it. Each action is
-judged by the
-look that it was decided on, since pods may fail and outsiders may edit between a look and a write; what our own
-engines do to each other is judged by the truth. Once `trace.end_faults()` was called, the end of the trace is
-judged too:
-the rollout must have come to rest, in the time the trace went on.
+The eight invariants are those listed in `bluegreen.core.decide`. A turn is one observation and the decision made from
+it. Each action is checked against the observation that it was decided on, because pods may fail and other processes
+may make changes between an observation and a write. Races between engines are checked against the actual state.
+
+If `trace.end_faults()` was called, the final state is checked too: the rollout must have settled by the end of the
+trace.
 """
 
 from __future__ import annotations
@@ -15,12 +15,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from bluegreen.testing.invariants.convergence import all_layers_agree, an_abort_takes_traffic_back, it_finishes
-from bluegreen.testing.invariants.determinism import deciding_again_is_the_same
-from bluegreen.testing.invariants.promotion import every_gate_said_yes
-from bluegreen.testing.invariants.replicas import what_is_needed_keeps_running
+from bluegreen.testing.invariants.convergence import check_abort_rolls_back, check_rollout_finishes, check_routers_agree
+from bluegreen.testing.invariants.determinism import check_decisions_deterministic
+from bluegreen.testing.invariants.promotion import check_all_gates_passed
+from bluegreen.testing.invariants.replicas import check_needed_replicas_kept
 from bluegreen.testing.invariants.trace_queries import Broken, Facts
-from bluegreen.testing.invariants.traffic import nothing_is_left_pointing_at_nothing, only_the_available_gets_traffic
+from bluegreen.testing.invariants.traffic import check_no_router_left_empty, check_traffic_needs_availability
 from bluegreen.testing.trace import Trace
 
 __all__ = ["INVARIANTS", "Broken", "Violation", "check", "violations"]
@@ -28,37 +28,45 @@ __all__ = ["INVARIANTS", "Broken", "Violation", "check", "violations"]
 Invariant = Callable[[Facts], Iterator[Broken]]
 
 INVARIANTS: Final[dict[int, tuple[str, Invariant]]] = {
-    1: ("live traffic is pointed only at a revision seen available", only_the_available_gets_traffic),
-    2: ("no decision leaves a layer that had traffic pointing at nothing", nothing_is_left_pointing_at_nothing),
-    3: ("what has traffic, or may have to take it back, is never scaled down", what_is_needed_keeps_running),
-    4: ("nothing is promoted unless every gate said yes in this attempt", every_gate_said_yes),
-    5: ("an abort always takes traffic back", an_abort_takes_traffic_back),
-    6: ("all layers agree, or are being brought to agree", all_layers_agree),
-    7: ("once faults stop, it finishes", it_finishes),
-    8: ("deciding again gives the same, and a settled world gives no actions", deciding_again_is_the_same),
+    1: ("live traffic is routed only to a revision observed as available", check_traffic_needs_availability),
+    2: ("no decision leaves a router that had traffic without a backend", check_no_router_left_empty),
+    3: ("a revision that has traffic or is needed for a rollback is never scaled down", check_needed_replicas_kept),
+    4: ("nothing is promoted unless every gate passed in this attempt", check_all_gates_passed),
+    5: ("an abort always rolls traffic back", check_abort_rolls_back),
+    6: ("all routers agree, or are converging", check_routers_agree),
+    7: ("the rollout finishes once faults stop", check_rollout_finishes),
+    8: ("decisions are deterministic, and a settled world needs no actions", check_decisions_deterministic),
 }
-"""Each invariant's number, its name in a sentence, and its check."""
+"""The description and the check function of each invariant, by number."""
 
 
 class Violation(AssertionError):
-    """A trace breaks an invariant. The message names it, the moment and the objects, and shows what led there."""
+    """A trace violates an invariant. The message names the invariant, moment and objects, and shows earlier events."""
 
 
 def violations(trace: Trace, *numbers: int) -> Iterator[str]:
-    """A sentence for each breach of these invariants (default: all of them), in the order of their numbers."""
+    """Yield a message for each violation of the given invariants (default: all eight), invariant by invariant."""
+    for _, message in _violations_with_moments(trace, *numbers):
+        yield message
+
+
+def check(trace: Trace) -> None:
+    """Raise `Violation` if the trace violates any invariant. The message lists the first five violations."""
+    failures = list(_violations_with_moments(trace))
+    if not failures:
+        return
+    first_moment, _ = failures[0]
+    listed = "\n".join(message for _, message in failures[:5])
+    omitted = f"\n(and {len(failures) - 5} more)" if len(failures) > 5 else ""
+    raise Violation(f"{listed}{omitted}\n\n{trace.around(first_moment)}")
+
+
+def _violations_with_moments(trace: Trace, *numbers: int) -> Iterator[tuple[int, str]]:
+    """Yield the moment number and the message of each violation."""
     facts = Facts.of(trace)
     for number in numbers or INVARIANTS:
         name, invariant = INVARIANTS[number]
         for broken in invariant(facts):
             at_s = trace.moments[broken.number].at_s
-            yield f"Invariant {number} ({name}) is broken at {at_s:.2f} s, moment {broken.number}: {broken.sentence}"
-
-
-def check(trace: Trace) -> None:
-    """Raises `Violation` with the first sentences when the trace breaks any of the eight."""
-    found = list(violations(trace))
-    if not found:
-        return
-    number = int(found[0].split("moment ")[1].split(":")[0])
-    more = f"\n(and {len(found) - 5} more)" if len(found) > 5 else ""
-    raise Violation("\n".join(found[:5]) + more + "\n\n" + trace.around(number))
+            location = f"at {at_s:.2f} s, moment {broken.number}"  # `soak.reproducer` parses "moment N:"
+            yield broken.number, f"Invariant {number} ({name}) is broken {location}: {broken.sentence}"

@@ -1,4 +1,4 @@
-"""Invariants 5, 6 and 7: an abort takes traffic back, all layers agree, and once faults stop it finishes."""
+"""Invariants 5, 6 and 7: an abort rolls traffic back, all routers agree, and the rollout finishes once faults stop."""
 
 from __future__ import annotations
 
@@ -24,78 +24,81 @@ from bluegreen.testing.invariants.traffic import BACK_AT_ONCE
 from bluegreen.testing.trace import Moment, Truth, Turn
 
 
-def an_abort_takes_traffic_back(facts: Facts) -> Iterator[Broken]:
-    """Every turn after an abort moves back what can go back, or says why not; in the end all of it is back."""
+def check_abort_rolls_back(facts: Facts) -> Iterator[Broken]:
+    """Check that each turn after an abort rolls back what it can or explains why not, and that the rollback ends."""
     for turn in facts.turns:
         record = turn.decision.record
         if not has_failed(record) or record.stable is None:
             continue
-        for name, state in _can_go_home(turn, record.stable):
+        for name, state in _routers_not_rolled_back(turn, record.stable):
             yield Broken(
                 turn.number,
-                f"{turn.who} left layer {name} at {state.active} after an abort, although {record.stable}"
+                f"{turn.who} left router {name} at {state.active} after an abort, although {record.stable}"
                 f" had {available(turn, record.stable)} of {turn.look.rollout.replicas} replicas available",
             )
         if none_cached(turn):
-            yield from _says_too_little(turn, record.stable)
+            yield from _check_degraded_message(turn, record.stable)
     for before, moment in zip(facts.trace.moments, facts.trace.moments[1:], strict=False):
-        yield from _keeps_the_aborted(before.truth.record, moment)
-    end = _end(facts)
+        yield from _check_aborted_not_stable(before.truth.record, moment)
+    end = _final_state(facts)
     if end is None:
         return
     truth, record = end
     if has_failed(record) and record.stable is not None and truth.available(record.stable):
         for name, layer in truth.layers.items():
             if layer.active != record.stable:
-                what = f"the attempt is given up, and layer {name} still shows {layer.active}"
-                yield Broken(facts.trace.moments[-1].number, f"{what} in the end, not {record.stable}")
+                problem = f"the attempt has failed, but router {name} still routes to {layer.active}"
+                yield Broken(facts.trace.moments[-1].number, f"{problem} at the end, instead of {record.stable}")
 
 
-def _keeps_the_aborted(before: Record | None, moment: Moment) -> Iterator[Broken]:
-    """A revision aborted after it was Healthy is not the one that traffic goes back to."""
+def _check_aborted_not_stable(before: Record | None, moment: Moment) -> Iterator[Broken]:
+    """Check that a revision that is aborted after becoming Healthy does not remain the stable revision."""
     after = moment.truth.record
     if before is None or after is None or after is before or not isinstance(before.phase, Healthy):
         return
     aborted = before.phase.revision
     if has_failed(after) and after.phase.revision == aborted and after.stable == aborted:
-        yield Broken(moment.number, f"{aborted} was aborted when it was Healthy, and is still called the stable one")
+        yield Broken(moment.number, f"{aborted} was aborted while Healthy, but is still recorded as stable")
 
 
-def _can_go_home(turn: Turn, home: RevisionId) -> Iterator[tuple[str, RouterState]]:
-    """The layers that show something else than they should, could go there at once by rule 1, and were left alone."""
+def _routers_not_rolled_back(turn: Turn, stable: RevisionId) -> Iterator[tuple[str, RouterState]]:
+    """Yield the routers that the turn left on another target, although invariant 1 allows an immediate rollback."""
     record = turn.decision.record
-    wanted = max(turn.look.rollout.replicas, 1)
-    if not none_cached(turn) or scale_down_pending(record, home) or available(turn, home) < BACK_AT_ONCE * wanted:
+    desired = max(turn.look.rollout.replicas, 1)
+    if not none_cached(turn) or scale_down_pending(record, stable) or available(turn, stable) < BACK_AT_ONCE * desired:
         return
-    moved = {one.layer for one in traffic_writes(turn) if one.revision == home}
+    moved = {write.layer for write in traffic_writes(turn) if write.revision == stable}
     for name, state in turn.layers.items():
-        # An outsider insists: his edits are undone more and more slowly.
-        patient = record.layer(name).heals >= 2 and available_behind(turn, state.active, home) > 0
-        if state.active != home and name not in moved and has_address(turn, state, home) and not patient:
+        # When external edits keep recurring, the engine reverts them with an increasing delay.
+        backing_off = record.layer(name).heals >= 2 and available_behind(turn, state.active, stable) > 0
+        if state.active != stable and name not in moved and has_address(turn, state, stable) and not backing_off:
             yield name, state
 
 
-def _says_too_little(turn: Turn, home: RevisionId) -> Iterator[Broken]:
+def _check_degraded_message(turn: Turn, stable: RevisionId) -> Iterator[Broken]:
     record = turn.decision.record
-    seen = turn.look.snapshot.workloads
-    superseded = record.request is not None or (isinstance(seen, Observed) and seen.value.template != record.current)
+    workloads = turn.look.snapshot.workloads
+    superseded = record.request is not None or (
+        isinstance(workloads, Observed) and workloads.value.template != record.current
+    )
     message = record.phase.message
     held = [
         name
         for name, state in turn.layers.items()
-        if state.active != home and isinstance(state.active, str) and available(turn, state.active)
+        if state.active != stable and isinstance(state.active, str) and available(turn, state.active)
     ]
     if not message:
-        yield Broken(turn.number, f"{turn.who} is Degraded and does not say why")
-    elif held and not superseded and all_live(turn) and not available(turn, home) and "promote --full" not in message:
+        yield Broken(turn.number, f"{turn.who} reports Degraded without a message")
+    elif held and not superseded and all_live(turn) and not available(turn, stable) and "promote --full" not in message:
         yield Broken(
             turn.number,
-            f"{turn.who} holds layers {', '.join(held)}, for {home} is dead, and names no way out: {message}",
+            f"{turn.who} leaves routers {', '.join(held)} unchanged because {stable} is unavailable,"
+            f" but the message suggests no remedy: {message}",
         )
 
 
-def all_layers_agree(facts: Facts) -> Iterator[Broken]:
-    """Healthy is said only of layers seen to agree; whoever strays is brought back; in the end all agree."""
+def check_routers_agree(facts: Facts) -> Iterator[Broken]:
+    """Check that Healthy needs all routers observed in agreement, that drift is reverted, and that they end agreed."""
     for turn in facts.turns:
         before = turn.look.record
         record = turn.decision.record
@@ -105,93 +108,104 @@ def all_layers_agree(facts: Facts) -> Iterator[Broken]:
             for layer in turn.look.snapshot.layers:
                 state = turn.layers.get(layer.name)
                 if state is None or state.active != record.stable or not state.converged:
-                    shown = "was not seen" if state is None else f"shows {state.active}, converged: {state.converged}"
-                    yield Broken(
-                        turn.number, f"{turn.who} calls {record.stable} Healthy, and layer {layer.name} {shown}"
+                    problem = (
+                        "was not observed"
+                        if state is None
+                        else f"routes to {state.active}, converged: {state.converged}"
                     )
-        for name, state in _can_go_home(turn, record.stable):
+                    yield Broken(
+                        turn.number, f"{turn.who} reports {record.stable} as Healthy, but router {layer.name} {problem}"
+                    )
+        for name, state in _routers_not_rolled_back(turn, record.stable):
             yield Broken(
-                turn.number, f"{turn.who} is Healthy on {record.stable} and leaves layer {name} at {state.active}"
+                turn.number, f"{turn.who} is Healthy on {record.stable} but leaves router {name} at {state.active}"
             )
-    end = _end(facts)
+    end = _final_state(facts)
     if end is None:
         return
     truth, record = end
     differ = len({layer.active for layer in truth.layers.values()}) > 1
-    said = _stranded(truth, record) or (isinstance(record.phase, Degraded) and record.phase.message)
-    if differ and record.stable is not None and not said:
-        where = ", ".join(f"{name} shows {layer.active}" for name, layer in truth.layers.items())
+    is_reported = _reports_stable_unavailable(truth, record) or (
+        isinstance(record.phase, Degraded) and record.phase.message
+    )
+    if differ and record.stable is not None and not is_reported:
+        routes = ", ".join(f"{name} routes to {layer.active}" for name, layer in truth.layers.items())
         number = facts.trace.moments[-1].number
-        yield Broken(number, f"in the end the layers differ ({where}), and it is {type(record.phase).__name__}")
+        yield Broken(number, f"the routers disagree at the end ({routes}), in phase {type(record.phase).__name__}")
 
 
-def it_finishes(facts: Facts) -> Iterator[Broken]:
-    """In the end it is at rest: nothing is decided, nothing outstanding, and what is said of the world is so."""
+def check_rollout_finishes(facts: Facts) -> Iterator[Broken]:
+    """Check that the rollout ends settled: no actions, no pending writes, and a phase that matches the actual state."""
     if facts.trace.runaway is not None:
-        yield Broken(facts.trace.runaway, "an engine never rested, and had to be stopped")
+        yield Broken(facts.trace.runaway, "an engine was stuck in a busy loop and had to be killed")
         return
-    calm = facts.trace.calm_at_s
-    if calm is None:
+    faults_ended_s = facts.trace.calm_at_s
+    if faults_ended_s is None:
         return
     last = facts.trace.moments[-1]
-    end = _end(facts)
-    turns = [turn for turn in facts.turns if turn.at_s >= calm]
+    end = _final_state(facts)
+    turns = [turn for turn in facts.turns if turn.at_s >= faults_ended_s]
     if end is None or not turns:
-        yield Broken(last.number, "nobody decided anything after the faults had stopped")
+        yield Broken(last.number, "no engine made a decision after the faults stopped")
         return
     truth, record = end
-    after = f"{last.at_s - calm:.0f} s after the faults stopped"
+    after = f"{last.at_s - faults_ended_s:.0f} s after the faults stopped"
     if turns[-1].decision.actions:
-        acts = ", ".join(str(action) for action in turns[-1].decision.actions)
-        yield Broken(last.number, f"{after} it still acts: {acts}")
+        actions = ", ".join(str(action) for action in turns[-1].decision.actions)
+        yield Broken(last.number, f"{after}, the engine still has actions: {actions}")
     if record.outstanding:
-        yield Broken(last.number, f"{after} writes are outstanding: {', '.join(w.object for w in record.outstanding)}")
-    if why := _not_at_rest(turns[-1], truth, record):
-        yield Broken(last.number, f"{after} {why}")
+        pending = ", ".join(write.object for write in record.outstanding)
+        yield Broken(last.number, f"{after}, writes are still pending: {pending}")
+    if reason := _unsettled_reason(turns[-1], truth, record):
+        yield Broken(last.number, f"{after}, {reason}")
 
 
-def _not_at_rest(turn: Turn, truth: Truth, record: Record) -> str:
-    """Why this is no end; empty when it is one."""
+def _unsettled_reason(turn: Turn, truth: Truth, record: Record) -> str:
+    """Return why the rollout has not settled, or an empty string if it has."""
     replicas = turn.look.rollout.replicas
     phase = record.phase
-    frozen = isinstance(phase, Degraded) and phase.reason is Reason.FROZEN  # as declared: it stops where it is
+    frozen = isinstance(phase, Degraded) and phase.reason is Reason.FROZEN  # `onFailure: freeze` leaves traffic as is
     for name, layer in () if frozen else truth.layers.items():
         if not (isinstance(layer.active, str) and truth.available(layer.active)) and truth.available(record.stable):
-            return f"layer {name} shows {layer.active}, which serves nothing, while {record.stable} could"
+            return f"router {name} routes to {layer.active}, which cannot serve, although {record.stable} is available"
     match phase:
         case Promoting():
-            waits = any(one.answer == "" and one.attempt == record.attempt for one in record.gates)
-            return "" if waits else f"it is still Promoting: {phase.message}"
+            waiting = any(memory.answer == "" and memory.attempt == record.attempt for memory in record.gates)
+            return "" if waiting else f"the rollout is still Promoting: {phase.message}"
         case Progressing():
-            return "" if replicas == 0 else f"it is still Progressing: {phase.message}"
+            return "" if replicas == 0 else f"the rollout is still Progressing: {phase.message}"
         case Healthy():
-            off = [name for name, layer in truth.layers.items() if layer.active != record.stable]
-            asked = truth.replicas(record.stable) if record.stable else 0
-            if (off and not _stranded(truth, record)) or asked < replicas:
-                return f"it is Healthy, with {asked} of {replicas} replicas asked for, and not on {off}"
-            whole = truth.available(record.stable) >= replicas  # while it is not, nothing is retired
-            kept = [
-                one.revision
-                for one in record.retained
-                if whole
-                and one.delay_s is not None
-                and (one.since is None or (turn.look.at - one.since).total_seconds() > one.delay_s)
+            drifted = [name for name, layer in truth.layers.items() if layer.active != record.stable]
+            requested = truth.replicas(record.stable) if record.stable else 0
+            if (drifted and not _reports_stable_unavailable(truth, record)) or requested < replicas:
+                return f"the rollout is Healthy with {requested} of {replicas} replicas, and drifted routers {drifted}"
+            fully_available = truth.available(record.stable) >= replicas  # nothing is scaled down until then
+            overdue = [
+                retained.revision
+                for retained in record.retained
+                if fully_available
+                and retained.delay_s is not None
+                and (retained.since is None or (turn.look.at - retained.since).total_seconds() > retained.delay_s)
             ]
-            return f"it still keeps {', '.join(kept)}" if kept else ""
+            return f"the engine has not scaled down {', '.join(overdue)}" if overdue else ""
         case Degraded(reason=Reason.LAYER_DEADLINE | Reason.ABORTED) if phase.revision != record.current:
-            return f"it is Degraded over {phase.revision}, and current is {record.current}"
+            return f"the rollout is Degraded for {phase.revision}, but the current revision is {record.current}"
         case _:
             return ""
 
 
-def _stranded(truth: Truth, record: Record) -> bool:
-    """Traffic cannot go to the stable revision, which is dead, and that is said."""
-    said = record.phase.message
-    return not truth.available(record.stable) and f"{record.stable}" in said and stored_text.NOTHING_AVAILABLE in said
+def _reports_stable_unavailable(truth: Truth, record: Record) -> bool:
+    """Return True if the stable revision has no available replica and the phase's message reports that."""
+    message = record.phase.message
+    return (
+        not truth.available(record.stable)
+        and f"{record.stable}" in message
+        and stored_text.NOTHING_AVAILABLE in message
+    )
 
 
-def _end(facts: Facts) -> tuple[Truth, Record] | None:
-    """The last truth and the stored record, when the faults had stopped before."""
+def _final_state(facts: Facts) -> tuple[Truth, Record] | None:
+    """Return the final actual state and stored record, or None if the faults never stopped or no record exists."""
     truth = facts.trace.moments[-1].truth if facts.trace.moments else None
     if facts.trace.calm_at_s is None or truth is None or truth.record is None:
         return None

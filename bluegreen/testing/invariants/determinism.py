@@ -1,4 +1,4 @@
-"""Invariant 8: the same inputs give the same decision, and what is settled stays settled until `wake_at`."""
+"""Invariant 8: the same inputs produce the same decision, and a settled rollout stays settled until `wake_at`."""
 
 from __future__ import annotations
 
@@ -14,80 +14,84 @@ from bluegreen.core.snapshot import Observed, Unobserved
 from bluegreen.testing.invariants.trace_queries import Broken, Facts
 from bluegreen.testing.trace import Turn, format_action
 
-LONG = timedelta(days=1)
+DEFAULT_HORIZON = timedelta(days=1)
+"""How far ahead a settled decision without a `wake_at` is checked."""
 
 
-def deciding_again_is_the_same(facts: Facts) -> Iterator[Broken]:
-    """Every decision is made again on the same inputs; and later, on the same world, where nothing was to be done.
+def check_decisions_deterministic(facts: Facts) -> Iterator[Broken]:
+    """Check that each decision is reproducible, and that a decision to do nothing also holds at later times.
 
-    A turn at rest that saw what the one at rest before it saw is not: what was found of that one holds for it.
+    An idle turn with the same inputs as the previous idle turn is skipped, because the earlier result applies to it.
     """
     settled: Turn | None = None
     for turn in facts.turns:
-        look = turn.look
+        inputs = turn.look
         decision = turn.decision
-        if decision.wake_at is not None and decision.wake_at < look.at:
-            yield Broken(turn.number, f"{turn.who} asks to be woken in the past, at {decision.wake_at}")
-        at_rest = not decision.actions and same_record(look.record, decision.record)
-        if at_rest and settled is not None and _as_before(settled, turn):
+        if decision.wake_at is not None and decision.wake_at < inputs.at:
+            yield Broken(turn.number, f"{turn.who} schedules a wake-up in the past, at {decision.wake_at}")
+        is_idle = not decision.actions and same_record(inputs.record, decision.record)
+        if is_idle and settled is not None and _same_inputs(settled, turn):
             continue
-        again = decide(look.rollout, look.record, look.snapshot, look.at)
-        if again != decision:
+        repeated = decide(inputs.rollout, inputs.record, inputs.snapshot, inputs.at)
+        if repeated != decision:
             yield Broken(
-                turn.number, f"{turn.who} decides differently on the same look: {_difference(decision, again)}"
+                turn.number, f"{turn.who} decides differently on the same inputs: {_difference(decision, repeated)}"
             )
-        if at_rest:
-            yield from _stays(turn)
+        if is_idle:
+            yield from _check_stays_settled(turn)
             settled = turn
 
 
-def _as_before(earlier: Turn, turn: Turn) -> bool:
-    """Nothing is different from the earlier turn but that time has passed: what was found of it holds for this one."""
+def _same_inputs(earlier: Turn, turn: Turn) -> bool:
+    """Return True if the two turns differ only in their time, so that the earlier turn's result applies to both."""
     before = earlier.look.snapshot
     now = turn.look.snapshot
     return (
         turn.look.record is earlier.look.record
         and turn.look.rollout is earlier.look.rollout
         and turn.decision.wake_at == earlier.decision.wake_at
-        and _undated(now.workloads) == _undated(before.workloads)
-        and [_undated(one.seen) for one in now.layers] == [_undated(one.seen) for one in before.layers]
+        and _without_timestamp(now.workloads) == _without_timestamp(before.workloads)
+        and [_without_timestamp(layer.seen) for layer in now.layers]
+        == [_without_timestamp(layer.seen) for layer in before.layers]
         and (now.outcomes, now.running, now.troubles) == (before.outcomes, before.running, before.troubles)
     )
 
 
-def _undated(seen: Observed[Any] | Unobserved) -> object:
-    return (seen.value, seen.live) if isinstance(seen, Observed) else seen
+def _without_timestamp(observation: Observed[Any] | Unobserved) -> object:
+    return (observation.value, observation.live) if isinstance(observation, Observed) else observation
 
 
-def _stays(turn: Turn) -> Iterator[Broken]:
-    """Time alone changes nothing before `wake_at`: neither half way there nor just before. But gates that must hold may
-    close at any moment, which only they know."""
-    look = turn.look
+def _check_stays_settled(turn: Turn) -> Iterator[Broken]:
+    """Check that time alone changes nothing before `wake_at`, by deciding again halfway there and just before it.
+
+    Rollouts with a `must_hold` gate are skipped, because such a gate can close at a time that only the gate knows.
+    """
+    inputs = turn.look
     wake_at = turn.decision.wake_at
-    if any(getattr(gate, "must_hold", False) for gate in look.rollout.gates):
+    if any(getattr(gate, "must_hold", False) for gate in inputs.rollout.gates):
         return
-    until = wake_at if wake_at is not None else look.at + LONG
-    for at in (look.at + (until - look.at) / 2, until - timedelta(microseconds=1)):
-        later = decide(look.rollout, look.record, look.snapshot, max(at, look.at))
-        if later.actions or not same_record(look.record, later.record):
-            due = "never" if wake_at is None else f"in {(wake_at - look.at).total_seconds():.3f} s"
-            what = f"{turn.who} settles to wake {due}, yet {(at - look.at).total_seconds():.3f} s later it decides"
-            yield Broken(turn.number, f"{what} otherwise: {_difference(turn.decision, later)}")
+    until = wake_at if wake_at is not None else inputs.at + DEFAULT_HORIZON
+    for at in (inputs.at + (until - inputs.at) / 2, until - timedelta(microseconds=1)):
+        later = decide(inputs.rollout, inputs.record, inputs.snapshot, max(at, inputs.at))
+        if later.actions or not same_record(inputs.record, later.record):
+            due = "never" if wake_at is None else f"in {(wake_at - inputs.at).total_seconds():.3f} s"
+            idle = f"{turn.who} is idle (next wake-up: {due}), but {(at - inputs.at).total_seconds():.3f} s later"
+            yield Broken(turn.number, f"{idle} it decides differently: {_difference(turn.decision, later)}")
             return
 
 
-def same_record(one: Record | None, other: Record | None) -> bool:
-    """Two records that remember the same, whenever they were saved."""
-    if one is other:
-        return one is not None
-    return one is not None and other is not None and evolve(one, saved_at=None) == evolve(other, saved_at=None)
+def same_record(first: Record | None, second: Record | None) -> bool:
+    """Return True if both records exist and are equal apart from `saved_at`."""
+    if first is second:
+        return first is not None
+    return first is not None and second is not None and evolve(first, saved_at=None) == evolve(second, saved_at=None)
 
 
-def _difference(one: Decision, other: Decision) -> str:
-    if one.actions != other.actions:
-        return f"{[format_action(a) for a in one.actions]} and {[format_action(a) for a in other.actions]}"
-    if one.wake_at != other.wake_at and one.record == other.record:
-        return f"wake_at {one.wake_at} and {other.wake_at}"
+def _difference(first: Decision, second: Decision) -> str:
+    if first.actions != second.actions:
+        return f"{[format_action(a) for a in first.actions]} and {[format_action(a) for a in second.actions]}"
+    if first.wake_at != second.wake_at and first.record == second.record:
+        return f"wake_at {first.wake_at} and {second.wake_at}"
     names = [field.name for field in fields(Record)]
-    differing = [name for name in names if getattr(one.record, name) != getattr(other.record, name)]
-    return ", ".join(f"{n}: {getattr(one.record, n)} and {getattr(other.record, n)}" for n in differing)
+    differing = [name for name in names if getattr(first.record, name) != getattr(second.record, name)]
+    return ", ".join(f"{n}: {getattr(first.record, n)} and {getattr(second.record, n)}" for n in differing)

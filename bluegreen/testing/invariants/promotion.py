@@ -1,4 +1,4 @@
-"""Invariant 4: nothing is promoted unless every gate said yes, for that revision, in that attempt."""
+"""Invariant 4: a revision is promoted only if every gate passed for that revision in the same attempt."""
 
 from __future__ import annotations
 
@@ -15,10 +15,13 @@ from bluegreen.testing.invariants.trace_queries import Broken, Facts, has_failed
 from bluegreen.testing.trace import Turn
 
 BEFORE_STABLE = (Stage.PRE_PREVIEW, Stage.PRE_PROMOTION, Stage.POST_PROMOTION)
+"""The stages whose gates must pass before a revision becomes stable."""
+UNPROVEN_FAST_TRACK = "it was never stable, or has been rolled back since"
+"""Part of the violation message for an unjustified fast track. The explorer matches on it."""
 
 
-def every_gate_said_yes(facts: Facts) -> Iterator[Broken]:
-    """Every accepted write to a revision that is not stable, every completed promotion, every waiver."""
+def check_all_gates_passed(facts: Facts) -> Iterator[Broken]:
+    """Check the gates for each traffic write to a non-stable revision, each completed promotion and each waiver."""
     for landed in facts.landed:
         action = landed.action
         if not isinstance(action, Point) or not is_active_point(action):
@@ -33,48 +36,63 @@ def every_gate_said_yes(facts: Facts) -> Iterator[Broken]:
             or (state is not None and state.active == revision)
         ):
             continue
-        what = f"{turn.who} promoted {revision} on layer {action.layer} in attempt {record.attempt}"
-        for missing in _unanswered(turn.look.rollout, record, revision, Stage.PRE_PREVIEW, Stage.PRE_PROMOTION):
-            yield Broken(landed.number, f"{what} although {missing}")
-        now = landed.after.record
-        if now is not None and now.attempt != record.attempt and now.stable != revision:
-            yield Broken(landed.number, f"{what}, and the write landed in attempt {now.attempt}")
+        event = f"{turn.who} promoted {revision} on router {action.layer} in attempt {record.attempt}"
+        for problem in _gates_not_passed(turn.look.rollout, record, revision, Stage.PRE_PREVIEW, Stage.PRE_PROMOTION):
+            yield Broken(landed.number, f"{event} although {problem}")
+        current = landed.after.record
+        if current is not None and current.attempt != record.attempt and current.stable != revision:
+            yield Broken(landed.number, f"{event}, but the write took effect in attempt {current.attempt}")
     for turn in facts.turns:
-        yield from _made_stable(turn)
-        yield from _said_yes_for_nothing(turn)
-    yield from _waived(facts)
+        yield from _check_new_stable(turn)
+        yield from _check_passes_justified(turn)
+    yield from _check_waivers(facts)
 
 
-def _unanswered(rollout: Rollout, record: Record, revision: RevisionId | Nothing, *stages: Stage) -> Iterator[str]:
-    """A few words for each gate of these stages that has not said yes to the revision in the record's attempt."""
-    mine = (revision, record.attempt)
+def _gates_not_passed(
+    rollout: Rollout, record: Record, revision: RevisionId | Nothing, *stages: Stage
+) -> Iterator[str]:
+    """Yield a description of each gate of these stages that has not passed for the revision in the current attempt."""
+    attempt_key = (revision, record.attempt)
     if record.current != revision:
-        yield f"the attempt is about {record.current}"
+        yield f"the attempt is for {record.current}"
         return
-    if record.waiver is not None and (record.waiver.revision, record.waiver.attempt) == mine:
+    if record.waiver is not None and (record.waiver.revision, record.waiver.attempt) == attempt_key:
         return
     for gate in [gate for stage in stages for gate in gates_of(rollout, stage)]:
-        answers = [one.answer for one in record.gates if (one.gate, one.revision, one.attempt) == (gate.name, *mine)]
+        answers = [
+            memory.answer
+            for memory in record.gates
+            if (memory.gate, memory.revision, memory.attempt) == (gate.name, *attempt_key)
+        ]
         if answers != ["yes"]:
-            yield f"gate {gate.name} answered {answers[0] if answers and answers[0] else 'nothing'} in it"
+            result = answers[0] if answers and answers[0] else "none"
+            yield f"gate {gate.name} has not passed in that attempt (result: {result})"
 
 
-def _said_yes_for_nothing(turn: Turn) -> Iterator[Broken]:
-    """Every yes that this turn took down is the gate's own, on what was approved and measured in this attempt."""
+def _check_passes_justified(turn: Turn) -> Iterator[Broken]:
+    """Check that each gate that this turn recorded as passed does pass on this attempt's approvals and outcomes."""
     before = turn.look.record
     record = turn.decision.record
     rollout = turn.look.rollout
-    if record is before or not any(one.answer == "yes" for one in record.gates):
+    if record is before or not any(entry.answer == "yes" for entry in record.gates):
         return
-    known = {(one.gate, one.attempt) for one in before.gates if one.answer == "yes"} if before else set()
+    already_passed = (
+        {(entry.gate, entry.attempt) for entry in before.gates if entry.answer == "yes"} if before else set()
+    )
     gates = {gate.name: gate for stage in Stage for gate in gates_of(rollout, stage)}
     for memory in record.gates:
-        if memory.answer != "yes" or (memory.gate, memory.attempt) in known or memory.gate not in gates:
+        if memory.answer != "yes" or (memory.gate, memory.attempt) in already_passed or memory.gate not in gates:
             continue
         gate = gates[memory.gate]
-        mine = (memory.revision, memory.attempt)
-        approvals = [one for one in record.approvals if (one.gate, one.revision, one.attempt) == (gate.name, *mine)]
-        outcomes = tuple(one for one in record.outcomes if (one.key.revision, one.key.attempt) == mine)
+        attempt_key = (memory.revision, memory.attempt)
+        approvals = [
+            approval
+            for approval in record.approvals
+            if (approval.gate, approval.revision, approval.attempt) == (gate.name, *attempt_key)
+        ]
+        outcomes = tuple(
+            outcome for outcome in record.outcomes if (outcome.key.revision, outcome.key.attempt) == attempt_key
+        )
         release = Release(
             rollout,
             memory.revision,
@@ -86,25 +104,34 @@ def _said_yes_for_nothing(turn: Turn) -> Iterator[Broken]:
             again=record.asked_again(gate.name),
             run=memory.run,
         )
-        late = gate.deadline_seconds is not None and gate.on_deadline is OnDeadline.CONTINUE
-        approved = any(not one.again for one in approvals)  # a person's yes opens any gate
-        if not late and not approved and not isinstance(answer := gate.answer(release, turn.look.at), Yes):
-            what = f"{turn.who} took a yes of gate {gate.name} for {memory.revision} in attempt {memory.attempt}"
-            yield Broken(turn.number, f"{what}, and asked again it says: {answer.reason}")
+        may_time_out = gate.deadline_seconds is not None and gate.on_deadline is OnDeadline.CONTINUE
+        approved = any(not approval.again for approval in approvals)  # an operator's approval passes any gate
+        if not may_time_out and not approved and not isinstance(answer := gate.answer(release, turn.look.at), Yes):
+            event = f"{turn.who} recorded gate {gate.name} as passed for {memory.revision} in attempt {memory.attempt}"
+            yield Broken(turn.number, f"{event}, but evaluating it again gives: {answer.reason}")
 
 
-def _made_stable(turn: Turn) -> Iterator[Broken]:
+def _check_new_stable(turn: Turn) -> Iterator[Broken]:
     before = turn.look.record
     after = turn.decision.record
     if before is None or after.stable in (before.stable, None) or not isinstance(after.phase, Healthy):
         return
     revision = after.phase.revision
-    for missing in _unanswered(turn.look.rollout, after, revision, *BEFORE_STABLE):
-        yield Broken(turn.number, f"{turn.who} made {revision} the stable one although {missing}")
+    for problem in _gates_not_passed(turn.look.rollout, after, revision, *BEFORE_STABLE):
+        yield Broken(turn.number, f"{turn.who} made {revision} the stable revision although {problem}")
 
 
-def _waived(facts: Facts) -> Iterator[Broken]:
-    """A first deployment has nothing to fall back on; the fast track is for what was stable and never taken back."""
+def skipped_gates_text(revision: RevisionId) -> str:
+    """Return the part of a waiver's violation message that names the revision. The explorer matches on it."""
+    return f"skips the gates for {revision} in attempt"
+
+
+def _check_waivers(facts: Facts) -> Iterator[Broken]:
+    """Check that gates are skipped only for a valid reason.
+
+    A first deployment must have no stable revision. The fast track is only for a revision that was stable and has not
+    been rolled back. A full promotion must have been requested.
+    """
     proven: set[RevisionId] = set()
     for turn in facts.turns:
         before = turn.look.record
@@ -114,15 +141,15 @@ def _waived(facts: Facts) -> Iterator[Broken]:
         if isinstance(record.phase, Healthy):
             proven.add(record.phase.revision)
         waiver = record.waived()
-        known = before.waived() if before else None
-        if waiver is None or (known and (known.attempt, known.why) == (waiver.attempt, waiver.why)):
+        previous = before.waived() if before else None
+        if waiver is None or (previous and (previous.attempt, previous.why) == (waiver.attempt, waiver.why)):
             continue
-        what = f"{turn.who} asks no gate about {waiver.revision} in attempt {waiver.attempt} ({waiver.why})"
+        event = f"{turn.who} {skipped_gates_text(waiver.revision)} {waiver.attempt} ({waiver.why})"
         if waiver.why == stored_text.FIRST_DEPLOYMENT and before is not None and before.stable is not None:
-            yield Broken(turn.number, f"{what}, but {before.stable} is stable")
+            yield Broken(turn.number, f"{event}, but {before.stable} is stable")
         elif waiver.why.startswith(stored_text.FAST_TRACK) and waiver.revision not in proven:
-            yield Broken(turn.number, f"{what}, but it was not stable before, or was taken back since")
+            yield Broken(turn.number, f"{event}, but {UNPROVEN_FAST_TRACK}")
         elif waiver.why == stored_text.PROMOTE_FULL:
             request = before.request if before else None
             if request is None or (request.what, request.revision) != (stored_text.PROMOTE_FULL, waiver.revision):
-                yield Broken(turn.number, f"{what}, but nobody asked for that")
+                yield Broken(turn.number, f"{event}, but no operator requested that")

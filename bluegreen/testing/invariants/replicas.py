@@ -1,4 +1,4 @@
-"""Invariant 3: who has traffic, or may have to take it back, keeps all the replicas that are wanted."""
+"""Invariant 3: a revision that has traffic, or may be needed for a rollback, keeps all its desired replicas."""
 
 from __future__ import annotations
 
@@ -20,77 +20,80 @@ from bluegreen.testing.invariants.trace_queries import (
 from bluegreen.testing.trace import Landed, Turn
 
 GRACE_S = 30
-"""What was taken off live traffic keeps running for its delay, or for this long when a clock has jumped."""
+"""Seconds that a revision must keep running after it loses live traffic, even if a clock jump shortens its delay."""
 
 
-def what_is_needed_keeps_running(facts: Facts) -> Iterator[Broken]:
-    """Every accepted scale-down, by its look and by the truth; what was lost to others is restored."""
-    emptied: dict[RevisionId, int] = {}  # by us: revision -> the moment
+def check_needed_replicas_kept(facts: Facts) -> Iterator[Broken]:
+    """Check each scale-down against its observation and the actual state, and that lost replicas are restored."""
+    emptied: dict[RevisionId, int] = {}  # the moment number at which an engine scaled each revision down
     for landed in facts.landed:
         action = landed.action
         truth = landed.after
         if isinstance(action, Retire | Forget):
-            yield from _scaled_down(facts, landed)
+            yield from _check_scale_down(facts, landed)
             emptied[action.revision] = landed.number
         elif isinstance(action, Ensure):
             emptied.pop(action.revision, None)
         elif isinstance(action, Point) and is_active_point(action) and action.revision in emptied:
-            what = f"{landed.turn.who} pointed layer {action.layer} at {action.revision}"
-            moved = landed.before.layers[action.layer].active != action.revision  # else it only ends another write
+            event = f"{landed.turn.who} pointed router {action.layer} at {action.revision}"
+            moved = landed.before.layers[action.layer].active != action.revision  # otherwise it only fences a write
             if moved and not truth.replicas(action.revision):
-                yield Broken(landed.number, f"{what}, which was scaled down at moment {emptied[action.revision]}")
+                yield Broken(landed.number, f"{event}, which was scaled down at moment {emptied[action.revision]}")
     for turn in facts.turns:
-        yield from _not_restored(turn)
+        yield from _check_replicas_restored(turn)
 
 
-def _scaled_down(facts: Facts, landed: Landed) -> Iterator[Broken]:
-    assert isinstance(landed.action, Retire | Forget)  # asked for nothing else
+def _check_scale_down(facts: Facts, landed: Landed) -> Iterator[Broken]:
+    assert isinstance(landed.action, Retire | Forget)  # the caller passes only these
     turn = landed.turn
     revision = landed.action.revision
-    wanted = turn.look.rollout.replicas
-    if isinstance(landed.action, Retire) and landed.action.replicas >= wanted:
-        return  # only what was too much
-    what = f"{turn.who} scaled {revision} down"
+    desired = turn.look.rollout.replicas
+    if isinstance(landed.action, Retire) and landed.action.replicas >= desired:
+        return  # only surplus replicas were removed
+    event = f"{turn.who} scaled {revision} down"
     if revision == turn.decision.record.stable:
-        yield Broken(landed.number, f"{what}, which is the stable one")
+        yield Broken(landed.number, f"{event}, although it is the stable revision")
     if not all_live(turn):
-        yield Broken(landed.number, f"{what} on a look that did not show everything live")
+        yield Broken(landed.number, f"{event} without an uncached read of every router and the workloads")
         return
     stable = turn.decision.record.stable
-    for why in _needed_by_layers(turn, stable, revision):
-        yield Broken(landed.number, f"{what} {why}")
+    for reason in _needed_by_layers(turn, stable, revision):
+        yield Broken(landed.number, f"{event} {reason}")
     if isinstance(landed.action, Forget):
         return
-    if stable is not None and (there := available(turn, stable)) < wanted:
-        yield Broken(landed.number, f"{what} while {stable}, which remains, had {there} of {wanted} available")
+    if stable is not None and (count := available(turn, stable)) < desired:
+        yield Broken(landed.number, f"{event} while stable revision {stable} had {count} of {desired} available")
     for name, layer in landed.after.layers.items():
-        seen = turn.layers.get(name)
-        if layer.active == revision and (facts.ours[landed.number][name] or (seen and seen.active == revision)):
-            yield Broken(landed.number, f"{what} while layer {name} shows it")
-    yield from _too_early(facts, landed)
+        state = turn.layers.get(name)
+        if layer.active == revision and (
+            facts.engine_routed[landed.number][name] or (state and state.active == revision)
+        ):
+            yield Broken(landed.number, f"{event} while router {name} routes to it")
+    yield from _check_scale_down_delay(facts, landed)
 
 
 def _needed_by_layers(turn: Turn, stable: RevisionId | None, revision: RevisionId) -> Iterator[str]:
-    """Why the revision was not to be scaled down, by what the turn saw of each layer."""
+    """Yield each reason, from the turn's router observations, why the revision must not be scaled down."""
     for name, state in turn.layers.items():
-        if stable is None:  # the first release was given up
+        if stable is None:  # the first deployment was aborted
             reached = isinstance(state.active, Everything) and available(turn, revision)
             if state.active == revision or reached:
-                yield f"while it saw layer {name} showing {state.active}, with nothing to take its place"
+                yield f"while it observed router {name} routing to {state.active}, with no replacement"
         elif state.active != stable or not state.converged:
-            yield f"while it saw layer {name} showing {state.active}"
+            yield f"while it observed router {name} routing to {state.active}"
         if state.busy(revision) and turn.look.rollout.policy.drain_max_seconds is None:
-            yield f"while somebody was connected to it on layer {name}"
+            yield f"while it had open connections on router {name}"
 
 
-def _too_early(facts: Facts, landed: Landed) -> Iterator[Broken]:
-    """After an engine took live traffic off a revision, its delay passes (or 30 s of it, whatever the clocks did)."""
-    revision, turn = landed.action.revision, landed.turn  # type: ignore[union-attr]
+def _check_scale_down_delay(facts: Facts, landed: Landed) -> Iterator[Broken]:
+    """Check that the scale-down delay, or at least 30 s of it, elapsed after an engine moved live traffic away."""
+    revision = landed.action.revision  # type: ignore[union-attr]
+    turn = landed.turn
     strategy = turn.look.rollout.strategy
     if strategy.scale_down_delay_revision_limit is not None:
         return
     delays = [strategy.scale_down_delay_seconds, strategy.abort_scale_down_delay_seconds or GRACE_S, GRACE_S]
-    delays += [one.delay_s for one in turn.decision.record.retained if one.revision == revision and one.delay_s]
+    delays += [kept.delay_s for kept in turn.decision.record.retained if kept.revision == revision and kept.delay_s]
     for other in reversed(facts.landed):
         point = other.action
         if other.number >= landed.number or not isinstance(point, Point) or not is_active_point(point):
@@ -98,26 +101,26 @@ def _too_early(facts: Facts, landed: Landed) -> Iterator[Broken]:
         if other.before.shows(point.layer) != revision or point.revision == revision:
             continue
         if (passed_s := turn.at_s - other.at_s) < min(delays) - SKEW_S:
-            what = f"{turn.who} scaled {revision} down {passed_s:.1f} s after layer {point.layer} left it"
-            yield Broken(landed.number, f"{what}; {min(delays)} s is the least")
+            event = f"{turn.who} scaled {revision} down {passed_s:.1f} s after router {point.layer} left it"
+            yield Broken(landed.number, f"{event}; the minimum is {min(delays)} s")
         return
 
 
-def _not_restored(turn: Turn) -> Iterator[Broken]:
+def _check_replicas_restored(turn: Turn) -> Iterator[Broken]:
     record = turn.decision.record
     revisions = turn.revisions
     if revisions is None or not record.adopted or not none_cached(turn):
         return
-    wanted = turn.look.rollout.replicas
-    ensured = {one.revision: one.replicas for one in turn.decision.actions if isinstance(one, Ensure)}
-    for revision in sorted(_needed(turn, record) & set(revisions)):
-        there = revisions[revision].replicas
-        if max(there, ensured.get(revision, 0)) < wanted:
-            what = f"{turn.who} saw {revision}, which has traffic or may have to take it, with {there} of {wanted}"
-            yield Broken(turn.number, f"{what} replicas, and did not restore it")
+    desired = turn.look.rollout.replicas
+    ensured = {action.revision: action.replicas for action in turn.decision.actions if isinstance(action, Ensure)}
+    for revision in sorted(_needed_revisions(turn, record) & set(revisions)):
+        replicas = revisions[revision].replicas
+        if max(replicas, ensured.get(revision, 0)) < desired:
+            event = f"{turn.who} observed {revision} with {replicas} of {desired} replicas and did not restore it"
+            yield Broken(turn.number, f"{event}, although it has traffic or may be needed for a rollback")
 
 
-def _needed(turn: Turn, record: Record) -> set[RevisionId]:
-    shown = {state.active for state in turn.layers.values()}
-    needed = {one for one in shown if isinstance(one, str)}
+def _needed_revisions(turn: Turn, record: Record) -> set[RevisionId]:
+    targets = {state.active for state in turn.layers.values()}
+    needed = {target for target in targets if isinstance(target, str)}
     return needed | ({record.stable} if record.stable else set())

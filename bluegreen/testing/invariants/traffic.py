@@ -1,4 +1,4 @@
-"""Invariants 1 and 2: where live traffic may be pointed, and that it is never left pointing at nothing."""
+"""Invariants 1 and 2: live traffic goes only to available revisions, and no router is left without a backend."""
 
 from __future__ import annotations
 
@@ -22,11 +22,15 @@ from bluegreen.testing.invariants.trace_queries import (
 from bluegreen.testing.trace import Turn
 
 BACK_AT_ONCE = 0.75
+"""The fraction of desired replicas that the stable revision needs for an immediate rollback."""
 BACK_AFTER_S = 30
+"""Seconds after which a rollback may proceed with as little as one available replica."""
+EARLY_ROLLBACK = "too early for a rollback"
+"""Part of the violation message for a rollback before `BACK_AFTER_S`. The explorer matches on it."""
 
 
-def only_the_available_gets_traffic(facts: Facts) -> Iterator[Broken]:
-    """Every accepted write of an active slot, by what its look showed; one that changes nothing moves no traffic."""
+def check_traffic_needs_availability(facts: Facts) -> Iterator[Broken]:
+    """Check each accepted write of an active slot against its observation. Rewriting the same target is allowed."""
     for landed in facts.landed:
         action = landed.action
         if not isinstance(action, Point) or not is_active_point(action):
@@ -34,37 +38,37 @@ def only_the_available_gets_traffic(facts: Facts) -> Iterator[Broken]:
         turn = landed.turn
         revision = action.revision
         state = turn.layers.get(action.layer)
-        what = f"{turn.who} pointed layer {action.layer} at {revision}"
+        event = f"{turn.who} pointed router {action.layer} at {revision}"
         fence = state is not None and state.active == revision
         if state is None or (turn.revisions is None and not fence):
-            unseen = f"layer {action.layer}" if state is None else "the workloads"
-            yield Broken(landed.number, f"{what} on a look that did not show {unseen} live")
-        elif not fence and (why := _too_little(facts, turn, state, action)):
-            yield Broken(landed.number, f"{what}, {why}")
+            unseen = f"router {action.layer}" if state is None else "the workloads"
+            yield Broken(landed.number, f"{event} without an uncached read of {unseen}")
+        elif not fence and (problem := _availability_problem(facts, turn, state, action)):
+            yield Broken(landed.number, f"{event}, {problem}")
 
 
-def _too_little(facts: Facts, turn: Turn, state: RouterState, action: Point) -> str:
-    """Why the revision is not available enough for this write; empty when it is."""
+def _availability_problem(facts: Facts, turn: Turn, state: RouterState, action: Point) -> str:
+    """Return why the revision has too few available replicas for this write, or an empty string if it has enough."""
     revision = action.revision
-    wanted = turn.look.rollout.replicas
-    there = available(turn, revision)
-    seen = f"of which it had seen {there} of {wanted} replicas available"
-    if there < 1:
-        return seen
+    desired = turn.look.rollout.replicas
+    count = available(turn, revision)
+    observed = f"with {count} of {desired} replicas observed as available"
+    if count < 1:
+        return observed
     if revision != turn.decision.record.stable:
-        return "" if there >= wanted >= 1 else f"forward, {seen}"
-    if there >= BACK_AT_ONCE * max(wanted, 1) or not available_behind(turn, state.active, revision):
+        return "" if count >= desired >= 1 else f"as a promotion, {observed}"
+    if count >= BACK_AT_ONCE * max(desired, 1) or not available_behind(turn, state.active, revision):
         return ""
-    waited_s = _off_for_s(facts, turn, action.layer, revision)
+    waited_s = _rollback_wait_s(facts, turn, action.layer, revision)
     if waited_s >= BACK_AFTER_S - SKEW_S:
         return ""
-    return f"back, {seen}, only {waited_s:.0f} s after it had to leave {state.active}"
+    return f"{EARLY_ROLLBACK} {observed}, only {waited_s:.0f} s after traffic was due to leave {state.active}"
 
 
-def _off_for_s(facts: Facts, turn: Turn, layer: str, revision: RevisionId) -> float:
-    """Seconds since the revision has had to have this layer back: by the world's clock or the engine's own."""
+def _rollback_wait_s(facts: Facts, turn: Turn, layer: str, revision: RevisionId) -> float:
+    """Return the seconds for which the router's rollback has been due, by the world's or the engine's clock."""
     first = turn
-    for earlier in reversed([one for one in facts.turns if one.number < turn.number]):
+    for earlier in reversed([other for other in facts.turns if other.number < turn.number]):
         record = earlier.decision.record
         state = earlier.layers.get(layer)
         if record.stable != revision or isinstance(record.phase, Promoting):
@@ -75,8 +79,8 @@ def _off_for_s(facts: Facts, turn: Turn, layer: str, revision: RevisionId) -> fl
     return max(turn.at_s - first.at_s, (turn.look.at - first.look.at).total_seconds())
 
 
-def nothing_is_left_pointing_at_nothing(facts: Facts) -> Iterator[Broken]:
-    """No accepted write empties a layer; and a live look that finds one empty points it at what can serve."""
+def check_no_router_left_empty(facts: Facts) -> Iterator[Broken]:
+    """Check that no write leaves a router without a backend, and that an uncached read of an empty one repairs it."""
     for landed in facts.landed:
         action = landed.action
         if not isinstance(action, Point) or not is_active_point(action):
@@ -84,30 +88,32 @@ def nothing_is_left_pointing_at_nothing(facts: Facts) -> Iterator[Broken]:
         state = landed.turn.layers.get(action.layer)
         if state is None or state.active == action.revision:
             continue
-        what = f"{landed.turn.who} moved layer {action.layer} from {state.active} to {action.revision}"
+        event = f"{landed.turn.who} moved router {action.layer} from {state.active} to {action.revision}"
         if not available(landed.turn, action.revision):
-            yield Broken(landed.number, f"{what}, of which it had seen nothing available")
+            yield Broken(landed.number, f"{event}, for which it had observed no available replica")
         elif not has_address(landed.turn, state, action.revision):
-            yield Broken(landed.number, f"{what}, for which the layer had no address")
+            yield Broken(landed.number, f"{event}, for which the router had no address")
     for turn in facts.turns:
-        yield from _left_empty(turn)
+        yield from _check_empty_routers(turn)
 
 
-def _left_empty(turn: Turn) -> Iterator[Broken]:
+def _check_empty_routers(turn: Turn) -> Iterator[Broken]:
     record = turn.decision.record
-    home = record.stable
+    stable = record.stable
     frozen = isinstance(record.phase, Degraded) and record.phase.reason is Reason.FROZEN
-    stays = record.current if frozen else home  # whoever declares `onFailure: freeze` has what is dead stay
-    if home is None or isinstance(record.phase, Promoting) or not isinstance(turn.look.snapshot.workloads, Observed):
+    exempt = (
+        record.current if frozen else stable
+    )  # `onFailure: freeze` keeps traffic on the revision even if it is down
+    if stable is None or isinstance(record.phase, Promoting) or not isinstance(turn.look.snapshot.workloads, Observed):
         return
-    if not none_cached(turn) or not available(turn, home) or scale_down_pending(record, home):
+    if not none_cached(turn) or not available(turn, stable) or scale_down_pending(record, stable):
         return
-    pointed = {one.layer for one in turn.decision.actions if isinstance(one, Point)}
+    pointed = {action.layer for action in turn.decision.actions if isinstance(action, Point)}
     for name, state in turn.layers.items():
-        empty = state.active not in (home, stays) and not available_behind(turn, state.active)
-        if empty and has_address(turn, state, home) and name not in pointed:
+        empty = state.active not in (stable, exempt) and not available_behind(turn, state.active)
+        if empty and has_address(turn, state, stable) and name not in pointed:
             yield Broken(
                 turn.number,
-                f"{turn.who} saw layer {name} showing {state.active}, which serves nothing, and left it so"
-                f" although {home} had {available(turn, home)} replicas available",
+                f"{turn.who} observed router {name} routing to {state.active}, which cannot serve, and did not fix it"
+                f" although {stable} had {available(turn, stable)} replicas available",
             )

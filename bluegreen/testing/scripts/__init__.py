@@ -1,6 +1,6 @@
-"""Trace scripts: what happens to a rollout, as prose that is played, and kept as a test.
+"""Trace scripts: text files that describe what happens to a rollout, and that run as tests.
 
-    # A bad build is aborted before anybody sees it.
+    # A bad build is aborted before it gets live traffic.
     rollout: replicas 2, autoPromotionEnabled false
 
     > apply v2
@@ -10,13 +10,17 @@
     > check
       9:05  the eight invariants hold
 
-A line with `> ` is a command; the indented lines below it are all that changes then, whole and exact. The real engine
-plays it in virtual time. `python -m bluegreen.testing.scripts FILES` plays scripts, and writes the output with
-`--rewrite`; `check` is for a test of one's own.
+A line that starts with `> ` is a command. The indented lines below it are its complete and exact expected output.
+Scripts run on the real engine, in virtual time. `python -m bluegreen.testing.scripts FILES` runs them, and `--rewrite`
+updates their expected output. Call `check` to run a script from your own tests.
 
-How a script is played: `parser` splits it into settings and steps; `initial_scene` makes a rollout and a world of the
-settings; `grammar` finds for each step its entry in `commands`, which is the whole language; `runtime` runs them on the
-simulator's harness; `transcript` has the lines that come of it, and `runner` compares them with those in the file.
+Modules, in the order in which they process a script
+    parser           splits the script into settings and steps
+    initial_scene    builds the rollout and the initial world from the settings
+    grammar          matches each step to an entry of `commands`, which defines the whole language
+    runtime          runs the commands on the simulator's harness
+    transcript       produces the output lines
+    runner           compares the output with the lines in the file
 """
 
 from __future__ import annotations

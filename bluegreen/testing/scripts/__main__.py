@@ -1,4 +1,4 @@
-"""`python -m bluegreen.testing.scripts [--rewrite] FILES`: plays trace scripts, and shows or accepts what differs."""
+"""`python -m bluegreen.testing.scripts [--rewrite] FILES` runs trace scripts, and prints or accepts changed output."""
 
 from __future__ import annotations
 
@@ -12,26 +12,30 @@ from bluegreen.testing.scripts.runner import difference
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Returns 0 when every script's output is as written (or was rewritten), 1 when one differs, 2 when one cannot be
-    played."""
-    parser = argparse.ArgumentParser(prog="python -m bluegreen.testing.scripts", description="Plays trace scripts.")
+    """Run the scripts and return the exit code.
+
+    The code is 0 if all output matches or was rewritten, 1 if any output differs, and 2 if a script cannot be run.
+    """
+    parser = argparse.ArgumentParser(
+        prog="python -m bluegreen.testing.scripts", description="Run trace scripts and check their output."
+    )
     parser.add_argument("files", nargs="+", type=Path, metavar="FILE")
     parser.add_argument(
-        "--rewrite", action="store_true", help="write the output into the files, and print what changed"
+        "--rewrite", action="store_true", help="update the expected output in the files, and print the changes"
     )
     options = parser.parse_args(arguments)
     code = 0
     for path in options.files:
         try:
-            played, differs = difference(path)
+            actual, diff = difference(path)
         except (ScriptError, OSError) as error:
-            print(error, file=sys.stderr)  # noqa: T201 (a program)
+            print(error, file=sys.stderr)  # noqa: T201 (command-line output)
             code = 2
             continue
-        if differs:
-            print(differs)  # noqa: T201 (a program)
+        if diff:
+            print(diff)  # noqa: T201 (command-line output)
             if options.rewrite:
-                path.write_text(played)
+                path.write_text(actual)
             else:
                 code = max(code, 1)
     return code

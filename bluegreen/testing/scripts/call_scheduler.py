@@ -1,4 +1,4 @@
-"""Decides when the calls of one engine are made: for an engine that is stepped, and for one that stalls."""
+"""Controls when an engine's backend calls run, for engines that a script steps through or stalls."""
 
 from __future__ import annotations
 
@@ -13,87 +13,90 @@ from bluegreen.errors import BackendError, Conflict
 from bluegreen.testing.scripts.transcript import Transcript, action_text
 from bluegreen.testing.simulator.fault_proxy import FaultProxy
 
-Do = Callable[[], Awaitable[Any]]
+Operation = Callable[[], Awaitable[Any]]
 
-TURNS: Final = 100
-"""So many turns of the loop are enough for all that takes no time."""
+SETTLE_ITERATIONS: Final = 100
+"""The number of event loop iterations that is enough to finish all work that takes no virtual time."""
 
 
 async def settle() -> None:
-    """Lets everything happen that takes no time."""
-    for _ in range(TURNS):
+    """Run the event loop until all work that takes no virtual time has finished."""
+    for _ in range(SETTLE_ITERATIONS):
         await asyncio.sleep(0)
 
 
-def call_named(words: str) -> str:
-    """A part of the name of a call (as `backends.memory` names them) for the words of a script: `point edge`."""
-    verb, _, about = words.partition(" ")
+def call_named(text: str) -> str:
+    """Translate a script's name for a call, such as `point edge`, into a substring of its `backends.memory` name."""
+    verb, _, argument = text.partition(" ")
     match verb:
         case "point" | "prepare":
-            return f"layer {about} {verb}" if about else verb
+            return f"layer {argument} {verb}" if argument else verb
         case "look":
-            what = about.removeprefix("at ")
-            return f"{what} observe" if what in ("workloads", "") else f"layer {what} observe"
+            target = argument.removeprefix("at ")
+            return f"{target} observe" if target in ("workloads", "") else f"layer {target} observe"
         case "ensure" | "forget":
             return f"workloads {verb}"
         case "scale":
             return "workloads retire"
         case "measure":
-            return f"metrics {about} measure" if about else "measure"
+            return f"metrics {argument} measure" if argument else "measure"
         case "load" | "save":
             return f"records {verb}"
         case _:
             raise ValueError(
-                f"no call {words!r}; there are: look at LAYER, look at workloads, load, save, point LAYER, "
+                f"unknown call {text!r}; choose from: look at LAYER, look at workloads, load, save, point LAYER, "
                 "prepare LAYER, ensure, scale down, forget, measure METRIC"
             )
 
 
 def _call_text(call: str, action: Action | None) -> str:
-    """A call as scripts name it."""
+    """Return the name that scripts use for a call."""
     if action is not None:
         return action_text(action)
-    what, _, verb = call.rpartition(" ")
-    what = what.removeprefix("layer ").removeprefix("metrics ")
+    target, _, verb = call.rpartition(" ")
+    target = target.removeprefix("layer ").removeprefix("metrics ")
     match verb:
         case "observe":
-            return f"look at {what}"
+            return f"look at {target}"
         case "load" | "save":
             return f"{verb} the record"
         case "start":
             return "run the hook"
         case _:
-            return f"{verb} {what}"
+            return f"{verb} {target}"
 
 
 @define
 class PendingCall:
-    """A call that waits for its permit. `awaited`: the engine still waits for the answer; a write may land later."""
+    """A backend call that is waiting for permission to run.
+
+    `awaited` is True while the engine is waiting for the reply. An abandoned write may still take effect later.
+    """
 
     name: str
-    words: str
-    do: Do
+    description: str
+    operation: Operation
     action: Action | None = None
     permit: asyncio.Event = field(factory=asyncio.Event)
-    unanswered: bool = False
+    timed_out: bool = False
     awaited: bool = True
 
     @property
     def is_read(self) -> bool:
-        """It changes nothing."""
+        """Whether the call only reads."""
         return self.name.endswith((" observe", " load"))
 
     @property
     def is_action(self) -> bool:
-        """It carries out what was decided."""
+        """Whether the call carries out an action, as opposed to reading or saving the record."""
         return not self.is_read and self.name != "records save"
 
 
 class CallScheduler:
-    """Makes the calls that pass through the proxy of the engine `who`: at once, or when a script permits them.
+    """Runs the backend calls of the engine `who`, either immediately or when a script permits them.
 
-    `stepped`: every call waits for a permit. `stall_before` (part of a call's name): every call does from the next such
-    one on, until `release`. Polls and cancellations of hooks never wait.
+    If `stepped` is set, every call waits for permission. If `stall_before` is set, calls wait from the next one whose
+    name contains that text until `release` is called. Hook polls and cancellations never wait.
     """
 
     def __init__(self, who: str, transcript: Transcript, proxy: FaultProxy, *, stepped: bool) -> None:
@@ -105,61 +108,61 @@ class CallScheduler:
         self._proxy = proxy
         proxy.scheduler = self.call
 
-    async def call(self, name: str, do: Do) -> Any:
-        """Makes the call: at once, or once it is permitted."""
+    async def call(self, name: str, operation: Operation) -> Any:
+        """Run the call, first waiting for permission if the engine is stepped or stalled."""
         action = None
         if name.endswith((" point", " prepare", " ensure", " retire", " forget")):
             action = self._transcript.actions.get(self._who)
-        words = self._transcript.translate(_call_text(name, action))
+        description = self._transcript.translate(_call_text(name, action))
         if self.stall_before and self.stall_before in name:
-            self._note(f"stalls before it can {words}")
+            self._note(f"stalls before it can {description}")
             self.stepped = True
             self.stall_before = ""
         if not self.stepped or name.startswith(("hooks poll", "hooks cancel")):
-            return await do()
-        if name.endswith(" changed"):  # it notices nothing by itself
+            return await operation()
+        if name.endswith(" changed"):  # a stepped engine gets no change notifications
             await asyncio.Event().wait()
-        one = PendingCall(name, words, do, action)
-        self.pending.append(one)
+        call = PendingCall(name, description, operation, action)
+        self.pending.append(call)
         try:
-            await one.permit.wait()
+            await call.permit.wait()
         except asyncio.CancelledError:
-            one.awaited = False
-            if one.is_read:
-                self.pending.remove(one)
+            call.awaited = False
+            if call.is_read:
+                self.pending.remove(call)
             raise
-        if one.unanswered:
+        if call.timed_out:
             raise BackendError("no answer came")
-        return await do()
+        return await operation()
 
-    def _note(self, what: str) -> None:
-        self._transcript.note(what, self._who)
+    def _note(self, text: str) -> None:
+        self._transcript.note(text, self._who)
 
-    async def permit(self, one: PendingCall) -> None:
-        """Makes the call now; one that its engine has given up lands late, and nobody gets its answer."""
-        self.pending.remove(one)
-        if one.awaited:
-            one.permit.set()
+    async def permit(self, call: PendingCall) -> None:
+        """Run a pending call now. If the engine has abandoned it, it takes effect late and its reply is discarded."""
+        self.pending.remove(call)
+        if call.awaited:
+            call.permit.set()
         else:
             try:
-                await one.do()
-                if one.action is not None:
-                    self._proxy.on_late_action(one.action)  # first: what is noted before it counts as somebody else's
-                self._note(f"does {one.words}, late")
+                await call.operation()
+                if call.action is not None:
+                    self._proxy.on_late_action(call.action)  # before the note, or it would count as an external change
+                self._note(f"does {call.description}, late")
             except (Conflict, BackendError) as error:
-                self._note(f"comes too late to {one.words}: {error}")
+                self._note(f"comes too late to {call.description}: {error}")
         await settle()
 
     async def time_out(self) -> None:
-        """The engine stops waiting for its writes; they may land later."""
-        for one in [one for one in self.pending if one.awaited and one.action is not None]:
-            one.unanswered = True
-            one.awaited = False
-            one.permit.set()
+        """Time out the engine's pending writes. They may still take effect later."""
+        for call in [call for call in self.pending if call.awaited and call.action is not None]:
+            call.timed_out = True
+            call.awaited = False
+            call.permit.set()
         await settle()
 
     async def release(self) -> None:
-        """Makes the calls that wait, in the order in which they came; from now on none waits."""
+        """Run all pending calls in order, and stop holding back new ones."""
         self.stepped = False
         self.stall_before = ""
         while self.pending:

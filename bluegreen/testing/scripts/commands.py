@@ -1,4 +1,4 @@
-"""The commands of scripts: `COMMANDS` has every kind of line, and what it does."""
+"""The commands of the script language. `COMMANDS` maps each command pattern to its handler."""
 
 from __future__ import annotations
 
@@ -21,49 +21,49 @@ from bluegreen.testing.scripts.initial_scene import with_fields
 from bluegreen.testing.scripts.runtime import ScriptRuntime
 from bluegreen.testing.simulator.metric_series import Silence
 
-# People.
+# Operator commands.
 
 
 def _command(name: str) -> Callable[..., Awaitable[None]]:
-    """A person's command about a build (default: the one in progress)."""
+    """Return a handler that runs the operator command `name` on a build (default: the one in progress)."""
 
-    async def command(run: ScriptRuntime, build: str = "", **more: str) -> None:
-        await run.command(name, run.revision(build) if build else None, **more)
+    async def command(run: ScriptRuntime, build: str = "", **options: str) -> None:
+        await run.command(name, run.revision(build) if build else None, **options)
 
     return command
 
 
 async def _apply(run: ScriptRuntime, build: str) -> None:
-    run.revision(build)  # from now on the transcript knows it by its name
-    await run.declare(f"applies {build}", lambda now: now.with_template(run.template(build)))
+    run.revision(build)  # registers the build's name with the transcript
+    await run.declare(f"applies {build}", lambda rollout: rollout.with_template(run.template(build)))
 
 
 async def _undo(run: ScriptRuntime, build: str = "") -> None:
-    """A person applies what was declared before, or an earlier build that still exists."""
+    """Apply the previous template, or that of an earlier build that still exists."""
 
-    async def undone() -> None:
+    async def apply_undo() -> None:
         record = run.world.record
-        now = run.world.stored.rollout or run.rollout
+        rollout = run.world.stored.rollout or run.rollout
         if record is None:
             raise IllegalCommand("nothing is recorded yet")
-        seen = await run.backend().workloads.observe(now)
-        to = run.revision(build) if build else None
-        await run.person.apply(commands.undo(now, record, seen, to_revision=to))
+        workloads = await run.backend().workloads.observe(rollout)
+        target = run.revision(build) if build else None
+        await run.person.apply(commands.undo(rollout, record, workloads, to_revision=target))
 
-    await run.ask("undoes it", undone)
+    await run.ask("undoes it", apply_undo)
 
 
 # Metrics, hooks and pods.
 
 
-def _metric_says(run: ScriptRuntime, metric: str, rest: str) -> None:
+def _set_metric_result(run: ScriptRuntime, metric: str, rest: str) -> None:
     try:
         run.providers.metric_results[metric] = json.loads(rest)
     except ValueError:
         run.providers.metric_results[metric] = rest
 
 
-def _metric_is_silent(silence: Silence) -> Callable[[ScriptRuntime, str], None]:
+def _metric_without_value(silence: Silence) -> Callable[[ScriptRuntime, str], None]:
     return lambda run, metric: run.providers.metric_results.update({metric: silence})
 
 
@@ -72,52 +72,52 @@ def _hook(result: str) -> Callable[[ScriptRuntime, str], None]:
 
 
 def _pods_fail(run: ScriptRuntime, build: str, count: int | None = None, duration: float = NEVER) -> None:
-    """Some pods of a build, or all, stop being ready, for a while or until the faults end."""
+    """Make `count` pods of a build (default: all) unready for `duration` seconds, or until the faults end."""
     pods = run.pods(build)
     run.outsider(f"fails pods of {build}", lambda: run.world.fail(pods.id, count, for_s=duration))
 
 
-def _start_up(run: ScriptRuntime, build: str, duration: float = NEVER) -> None:
-    """Pods of this build take so long to be ready from now on."""
+def _set_startup_time(run: ScriptRuntime, build: str, duration: float = NEVER) -> None:
+    """Set the number of seconds that the build's pods take to become ready."""
     revision = run.revision(build)
     run.world.set_ready_after(revision, duration)
-    if there := run.world.revisions.get(revision):
-        there.ready_after_s = duration
+    if pods := run.world.revisions.get(revision):
+        pods.ready_after_s = duration
 
 
 def _pods_ready(run: ScriptRuntime, build: str, count: int | None = None) -> None:
-    """Some pods of a build, or all, are ready now."""
+    """Make `count` unready pods of a build (default: all) ready now."""
     pods = run.pods(build)
     now_s = run.world.time()
-    waiting = [one for one in pods.replicas if not one.ready(now_s)]
-    for one in waiting[:count]:
-        one.ready_at = now_s
+    waiting = [replica for replica in pods.replicas if not replica.ready(now_s)]
+    for replica in waiting[:count]:
+        replica.ready_at = now_s
     run.world.touch("workloads")
 
 
-# Layers, and what cannot be reached.
+# Routers and unreachable components.
 
 
 def _hide(run: ScriptRuntime, part: str) -> None:
-    what = run.part(part)
-    run.outsider(f"hides {part}", lambda: run.world.blind(what))
+    component = run.part(part)
+    run.outsider(f"hides {part}", lambda: run.world.blind(component))
 
 
 def _show(run: ScriptRuntime, part: str) -> None:
-    what = run.part(part)
-    run.outsider(f"shows {part}", lambda: run.world.see(what))
+    component = run.part(part)
+    run.outsider(f"shows {part}", lambda: run.world.see(component))
 
 
 def _refuse(run: ScriptRuntime, call: str = "save", about: str = "", count: int = 1) -> None:
-    """The next so many calls are refused."""
+    """Refuse the next `count` matching calls."""
     name = call_named(f"{call} {about}".strip())
     if name.startswith("layer"):
         run.part(name.split()[1])
     run.world.refuse(name, count)
 
 
-def _layer(**fields: Any) -> Callable[[ScriptRuntime, str], None]:
-    """The layer behaves so from now on; the fields are those of `backends.memory`."""
+def _configure_layer(**fields: Any) -> Callable[[ScriptRuntime, str], None]:
+    """Return a handler that sets these fields on a router. The fields are those of `backends.memory`."""
 
     def change(run: ScriptRuntime, layer: str) -> None:
         for name, value in fields.items():
@@ -126,26 +126,26 @@ def _layer(**fields: Any) -> Callable[[ScriptRuntime, str], None]:
     return change
 
 
-def _follows(run: ScriptRuntime, layer: str) -> None:
-    """The layer's data plane has followed what was written, and follows at once from now on."""
-    _layer(converge_after_s=0.0, converged_at=run.world.time())(run, layer)
+def _converge(run: ScriptRuntime, layer: str) -> None:
+    """Make the router's data plane apply the last write now, and later writes immediately."""
+    _configure_layer(converge_after_s=0.0, converged_at=run.world.time())(run, layer)
     run.world.touch(layer)
 
 
 def _needs_no_preparing(run: ScriptRuntime, layer: str) -> None:
-    """The layer reaches every revision by its name, and is asked for nothing before it is pointed at one."""
-    _layer(needs_preparing=False)(run, layer)
+    """Make the router address revisions by name, so that it needs no `prepare` call before it routes to one."""
+    _configure_layer(needs_preparing=False)(run, layer)
     run.world.touch(layer)
 
 
-# Somebody else.
+# External changes.
 
 
 def _point(run: ScriptRuntime, layer: str, at: str = "a stranger", slot: Slot = Slot.ACTIVE) -> None:
     targets: dict[str, Shown] = {"nothing": NOTHING, "everything": EVERYTHING, "a stranger": Foreign("a stranger")}
-    shown = targets[at] if at in targets else RevisionId(run.pods(at).id)
-    what = f"the preview of {layer}" if slot is Slot.PREVIEW else layer
-    run.outsider(f"points {what} at {at}", lambda: run.world.point_elsewhere(layer, shown, slot=slot))
+    target = targets[at] if at in targets else RevisionId(run.pods(at).id)
+    subject = f"the preview of {layer}" if slot is Slot.PREVIEW else layer
+    run.outsider(f"points {subject} at {at}", lambda: run.world.point_elsewhere(layer, target, slot=slot))
 
 
 def _scale_elsewhere(run: ScriptRuntime, build: str, count: int) -> None:
@@ -159,7 +159,7 @@ def _delete(run: ScriptRuntime, build: str) -> None:
 
 
 def _delete_record(run: ScriptRuntime) -> None:
-    """What is declared stays."""
+    """Delete the stored record, but keep the declared rollout."""
     world = run.world
 
     def delete() -> None:
@@ -173,7 +173,7 @@ COMMANDS: Final[Mapping[str, Callable[..., Awaitable[object] | None]]] = {
     "tick {duration}": lambda run, duration: run.tick(duration),
     "check": ScriptRuntime.check,
     "calm": ScriptRuntime.end_faults,
-    # People.
+    # Operator commands.
     "apply {build}": _apply,
     "promote": _command("promote"),
     "promote --full": _command("promote_full"),
@@ -185,14 +185,16 @@ COMMANDS: Final[Mapping[str, Callable[..., Awaitable[object] | None]]] = {
     "pause": _command("pause"),
     "resume": _command("resume"),
     "approve {gate}": _command("approve"),
-    "scale {count}": lambda run, count: run.declare(f"scales it to {count}", lambda now: evolve(now, replicas=count)),
-    "set {rest}": lambda run, rest: run.declare(f"sets {rest}", lambda now: with_fields(now, rest)),
+    "scale {count}": lambda run, count: run.declare(
+        f"scales it to {count}", lambda rollout: evolve(rollout, replicas=count)
+    ),
+    "set {rest}": lambda run, rest: run.declare(f"sets {rest}", lambda rollout: with_fields(rollout, rest)),
     # Metrics and hooks.
-    "metric {metric} no data": _metric_is_silent(Silence.NO_DATA),
-    "metric {metric} NaN": _metric_is_silent(Silence.NAN),
-    "metric {metric} Inf": _metric_is_silent(Silence.INFINITE),
-    "metric {metric} fails": _metric_is_silent(Silence.ERROR),
-    "metric {metric}={rest}": _metric_says,
+    "metric {metric} no data": _metric_without_value(Silence.NO_DATA),
+    "metric {metric} NaN": _metric_without_value(Silence.NAN),
+    "metric {metric} Inf": _metric_without_value(Silence.INFINITE),
+    "metric {metric} fails": _metric_without_value(Silence.ERROR),
+    "metric {metric}={rest}": _set_metric_result,
     "hook {hook} fails": _hook("fails"),
     "hook {hook} never ends": _hook("never ends"),
     "hook {hook} succeeds": _hook("succeeds"),
@@ -201,59 +203,63 @@ COMMANDS: Final[Mapping[str, Callable[..., Awaitable[object] | None]]] = {
     "pods of {build} fail for {duration}": _pods_fail,
     "pods of {build} fail {count}": _pods_fail,
     "pods of {build} fail {count} for {duration}": _pods_fail,
-    "pods of {build} never get ready": _start_up,
+    "pods of {build} never get ready": _set_startup_time,
     "pods of {build} die after {duration}": lambda run, build, duration: run.world.set_dies_after(
         run.revision(build), duration
     ),
     "pods of {build} become ready": _pods_ready,
     "pods of {build} become ready {count}": _pods_ready,
-    "{build} takes {duration} to start": _start_up,
-    # Layers, and what cannot be reached.
+    "{build} takes {duration} to start": _set_startup_time,
+    # Routers and unreachable components.
     "hide {part}": _hide,
     "show {part}": _show,
     "refuse {call} {about}": _refuse,
     "refuse {call} {about} {count} times": _refuse,
     "refuse save": _refuse,
     "refuse save {count} times": _refuse,
-    "{layer} takes {duration} to follow": lambda run, layer, duration: _layer(converge_after_s=duration)(run, layer),
-    "{layer} never follows": _layer(converge_after_s=NEVER),
-    "{layer} follows": _follows,
-    "requests on {layer} take {duration}": lambda run, layer, duration: _layer(drains_after_s=duration)(run, layer),
-    "{layer} has no probe": _layer(probed=False),
+    "{layer} takes {duration} to follow": lambda run, layer, duration: _configure_layer(converge_after_s=duration)(
+        run, layer
+    ),
+    "{layer} never follows": _configure_layer(converge_after_s=NEVER),
+    "{layer} follows": _converge,
+    "requests on {layer} take {duration}": lambda run, layer, duration: _configure_layer(drains_after_s=duration)(
+        run, layer
+    ),
+    "{layer} has no probe": _configure_layer(probed=False),
     "{layer} needs no preparing": _needs_no_preparing,
-    # Somebody else.
+    # External changes.
     "somebody points {layer} at a stranger": _point,
     "somebody points {layer} at {at}": _point,
     "somebody points the preview of {layer} at {at}": partial(_point, slot=Slot.PREVIEW),
     "somebody scales {build} to {count}": _scale_elsewhere,
     "somebody deletes the record": _delete_record,
     "somebody deletes {build}": _delete,
-    # Engines that drive by themselves.
+    # Free-running engines.
     "crash": lambda run: run.kill("A"),
     "crash {when} {call}": engine_control.crash_at,
     "crash {when} {call} {about}": engine_control.crash_at,
     "restart": lambda run: run.start("A"),
-    "clock jumps {duration}": engine_control.clock_jumps,
-    "clock jumps back {duration}": lambda run, duration: engine_control.clock_jumps(run, -duration),
+    "clock jumps {duration}": engine_control.jump_clock,
+    "clock jumps back {duration}": lambda run, duration: engine_control.jump_clock(run, -duration),
     "second engine": lambda run: run.start("B"),
-    "lose the reply of {call} {about}": engine_control.lose,
-    "as a cache shows it": engine_control.cached,
-    "as a cache shows it for {count} looks": engine_control.cached,
+    "lose the reply of {call} {about}": engine_control.lose_reply,
+    "as a cache shows it": engine_control.read_from_cache,
+    "as a cache shows it for {count} looks": engine_control.read_from_cache,
     "{who} stalls before {call}": engine_control.stall,
     "{who} stalls before {call} for {duration}": engine_control.stall,
     "{who} stalls before {call} {about}": engine_control.stall,
     "{who} stalls before {call} {about} for {duration}": engine_control.stall,
     "{who} goes on": lambda run, who: run.schedulers[who].release(),
-    "{who} cannot reach {part}": engine_control.cannot_reach,
+    "{who} cannot reach {part}": engine_control.partition,
     "{who} reaches {part} again": lambda run, who, part: run.heal(run.part(part), who),
-    "{who} dies": engine_control.dies,
-    "{who} stops": engine_control.stops,
-    # Engines that are stepped.
+    "{who} dies": engine_control.kill,
+    "{who} stops": engine_control.stop,
+    # Stepped engines.
     "engine {who}": lambda run, who: run.start(who, stepped=True),
-    "{who} looks": engine_control.looks,
-    "{who} looks at {rest}": engine_control.looks,
-    "{who} saves": engine_control.saves,
-    "{who} does everything": engine_control.does,
-    "{who} does {rest}": engine_control.does,
+    "{who} looks": engine_control.observe,
+    "{who} looks at {rest}": engine_control.observe,
+    "{who} saves": engine_control.save,
+    "{who} does everything": engine_control.act,
+    "{who} does {rest}": engine_control.act,
 }
-"""By the form of the line. What stands in braces is an argument; the first form that fits counts."""
+"""The handler of each command pattern. Names in braces are arguments. The first matching pattern wins."""

@@ -1,4 +1,4 @@
-"""The grammar of scripts: which lines are commands, and what their parts mean. `FORMS` is the whole language."""
+"""The grammar of scripts: matches command lines and parses their arguments. `FORMS` defines the whole language."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from bluegreen.testing.scripts.parser import Script, ScriptError, ScriptStep
 from bluegreen.testing.scripts.runtime import ScriptRuntime
 
 _NAME = r"[\w./-]+"
-_PLACES: Final[Mapping[str, str]] = {
+_ARGUMENT_PATTERNS: Final[Mapping[str, str]] = {
     "duration": r"\d+(?:\.\d+)?(?:ms|s|m|h|d)",
     "count": r"\d+",
     "engine": r"[A-Z]",
@@ -29,18 +29,18 @@ _SECONDS: Final = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0}
 
 @frozen
 class Form:
-    """One kind of line. What stands in braces in `usage` is given to `do` under that name."""
+    """A command pattern and its handler. Each `{name}` in `usage` is passed to `do` as a keyword argument."""
 
     usage: str
     do: Callable[..., Awaitable[object] | None]
 
-    def match(self, words: str) -> dict[str, str] | None:
-        """The parts of the line, if it has this form."""
+    def match(self, line: str) -> dict[str, str] | None:
+        """Return the line's arguments by name, or None if the line does not match this pattern."""
         parts = re.split(r"\{(\w+)\}", self.usage)
         parts[::2] = map(re.escape, parts[::2])
-        parts[1::2] = [f"(?P<{part}>{_PLACES.get(part, _NAME)})" for part in parts[1::2]]
-        found = re.fullmatch("".join(parts), words)
-        return found.groupdict() if found else None
+        parts[1::2] = [f"(?P<{part}>{_ARGUMENT_PATTERNS.get(part, _NAME)})" for part in parts[1::2]]
+        match = re.fullmatch("".join(parts), line)
+        return match.groupdict() if match else None
 
 
 FORMS: Final = tuple(Form(usage, do) for usage, do in COMMANDS.items())
@@ -48,49 +48,49 @@ FORMS: Final = tuple(Form(usage, do) for usage, do in COMMANDS.items())
 
 @frozen
 class ScriptCommand:
-    """A step that was understood."""
+    """A parsed script step, with the function that runs it."""
 
     step: ScriptStep
     do: Callable[[ScriptRuntime], Awaitable[None]]
 
 
 def parse_commands(script: Script, rollout: Rollout) -> list[ScriptCommand]:
-    """Every step of the script, as something to do. Raises `ScriptError` for the first that is not understood."""
-    return [ScriptCommand(step, _command(script, step, rollout)) for step in script.steps]
+    """Parse every step of the script into a command. Raises `ScriptError` for the first invalid step."""
+    return [ScriptCommand(step, _bind_command(script, step, rollout)) for step in script.steps]
 
 
 def is_stepped(script: Script) -> bool:
-    """The script has engines that do nothing by themselves."""
+    """Return True if the script starts a stepped engine, which runs only when a command tells it to."""
     return any(re.fullmatch(r"engine [A-Z]", step.words) for step in script.steps)
 
 
-def _command(script: Script, step: ScriptStep, rollout: Rollout) -> Callable[[ScriptRuntime], Awaitable[None]]:
+def _bind_command(script: Script, step: ScriptStep, rollout: Rollout) -> Callable[[ScriptRuntime], Awaitable[None]]:
     for form in FORMS:
-        found = form.match(step.words)
-        if found is None:
+        arguments = form.match(step.words)
+        if arguments is None:
             continue
         for kind, known in names_of(rollout).items():
-            if kind in found and found[kind] not in known:
-                raise ScriptError(script.path, step.line, f"{step.words!r}: {unknown(kind, found[kind], known)}")
-        return partial(_run_command, form, {name: _value(name, text) for name, text in found.items()})
-    raise ScriptError(script.path, step.line, f"{step.words!r} is no command; {_hint(step.words)}")
+            if kind in arguments and arguments[kind] not in known:
+                raise ScriptError(script.path, step.line, f"{step.words!r}: {unknown(kind, arguments[kind], known)}")
+        return partial(_run_command, form, {name: _parse_argument(name, text) for name, text in arguments.items()})
+    raise ScriptError(script.path, step.line, f"unknown command {step.words!r}; {_hint(step.words)}")
 
 
 async def _run_command(form: Form, values: Mapping[str, object], run: ScriptRuntime) -> None:
-    done = form.do(run, **values)
-    if done is not None:
-        await done
+    result = form.do(run, **values)
+    if result is not None:
+        await result
 
 
-def _value(name: str, text: str) -> object:
+def _parse_argument(name: str, text: str) -> object:
     if name == "duration":
         number, unit = re.fullmatch(r"([\d.]+)(\w+)", text).groups()  # type: ignore[union-attr]
         return float(number) * _SECONDS[unit]
     return int(text) if name == "count" else text
 
 
-def _hint(words: str) -> str:
+def _hint(line: str) -> str:
     usages = [form.usage for form in FORMS]
-    first = [one for one in usages if one.split()[0] == words.split()[0]] if words.split() else []
-    near = get_close_matches(words, first or usages, 3, 0.3) or first[:3]
-    return f"did you mean {' or '.join(map(repr, near))}?" if near else f"there are: {'; '.join(usages)}"
+    same_verb = [usage for usage in usages if usage.split()[0] == line.split()[0]] if line.split() else []
+    matches = get_close_matches(line, same_verb or usages, 3, 0.3) or same_verb[:3]
+    return f"did you mean {' or '.join(map(repr, matches))}?" if matches else f"choose from: {'; '.join(usages)}"

@@ -1,4 +1,4 @@
-"""The settings of a script: the rollout, and the world that it begins in."""
+"""Parses a script's settings into the rollout and the initial state of the world."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ _NOT_SETTABLE: Final = {"name", "namespace", "strategy", "template", "policy", "
 
 @frozen
 class Scene:
-    """What is declared, what has been deployed when the script begins, and when new pods are ready."""
+    """A script's initial state: the rollout, what is already deployed (`begin`), and when new pods become ready."""
 
     rollout: Rollout
     begin: str = BEGINNINGS[0]
@@ -52,81 +52,82 @@ class Scene:
 
 
 def scene(script: Script) -> Scene:
-    """The scene that a script's settings set. Raises `ScriptError` for one that is not understood."""
-    made = Scene(DEFAULT)
+    """Return the initial state that the script's settings describe. Raises `ScriptError` for an invalid setting."""
+    initial = Scene(DEFAULT)
     for setting in script.settings:
         try:
-            made = _set(made, setting, script)
+            initial = _apply_setting(initial, setting, script)
         except (ValueError, SpecError, OSError) as error:
             raise ScriptError(script.path, setting.line, str(error)) from error
-    return made
+    return initial
 
 
-def _set(made: Scene, setting: ScriptSetting, script: Script) -> Scene:
-    rollout = made.rollout
+def _apply_setting(initial: Scene, setting: ScriptSetting, script: Script) -> Scene:
+    rollout = initial.rollout
     value = setting.value
     match setting.key:
         case "file":
-            return evolve(made, rollout=load_path(script.path.parent / value))
+            return evolve(initial, rollout=load_path(script.path.parent / value))
         case "rollout":
-            return evolve(made, rollout=with_fields(rollout, value))
+            return evolve(initial, rollout=with_fields(rollout, value))
         case "prePromotionAnalysis" | "postPromotionAnalysis":
-            return evolve(made, rollout=evolve(rollout, strategy=_with_metric(rollout.strategy, setting.key, value)))
+            return evolve(initial, rollout=evolve(rollout, strategy=_with_metric(rollout.strategy, setting.key, value)))
         case "hook":
-            hooks = (*rollout.policy.hooks, _hook(value))
-            return evolve(made, rollout=evolve(rollout, policy=evolve(rollout.policy, hooks=hooks)))
+            hooks = (*rollout.policy.hooks, _parse_hook(value))
+            return evolve(initial, rollout=evolve(rollout, policy=evolve(rollout.policy, hooks=hooks)))
         case "gate":
-            return evolve(made, rollout=evolve(rollout, gates=(*rollout.gates, _gate(value))))
+            return evolve(initial, rollout=evolve(rollout, gates=(*rollout.gates, _parse_gate(value))))
         case "begin":
-            return evolve(made, begin=_one_of(value, BEGINNINGS))
+            return evolve(initial, begin=_one_of("begin", value, BEGINNINGS))
         case "pods":
-            return evolve(made, pods=_one_of(value, PODS))
+            return evolve(initial, pods=_one_of("pods", value, PODS))
         case key:
             raise ValueError(unknown("setting", key, _KEYS))
 
 
-def _with_metric(strategy: BlueGreen, key: str, words: str) -> BlueGreen:
-    """The strategy with one more metric in its analysis before, or after, promotion."""
+def _with_metric(strategy: BlueGreen, key: str, source: str) -> BlueGreen:
+    """Return the strategy with a metric added to its pre-promotion or post-promotion analysis, depending on `key`."""
     before = strategy.pre_promotion_analysis if key.startswith("pre") else strategy.post_promotion_analysis
-    analysis = Analysis((*(before.metrics if before else ()), _metric(words)))
+    analysis = Analysis((*(before.metrics if before else ()), _parse_metric(source)))
     if key.startswith("pre"):
         return evolve(strategy, pre_promotion_analysis=analysis)
     return evolve(strategy, post_promotion_analysis=analysis)
 
 
-def unknown(what: str, name: str, known: tuple[str, ...] | list[str]) -> str:
-    """A sentence about a name that is not known, with the nearest one that is, or all of them."""
-    near = get_close_matches(name, known, 1, 0.5)
-    return f"no {what} {name!r}; " + (
-        f"did you mean {near[0]}?" if near else f"there are: {', '.join(known) or 'none'}"
-    )
+def unknown(kind: str, name: str, known: tuple[str, ...] | list[str]) -> str:
+    """Return an error message for an unknown name that suggests the closest known name, or lists all of them."""
+    matches = get_close_matches(name, known, 1, 0.5)
+    hint = f"did you mean {matches[0]}?" if matches else f"choose from: {', '.join(known) or '(none)'}"
+    return f"unknown {'router' if kind == 'layer' else kind} {name!r}; {hint}"
 
 
-def _one_of(value: str, known: tuple[str, ...]) -> str:
+def _one_of(setting: str, value: str, known: tuple[str, ...]) -> str:
     if value not in known:
-        raise ValueError(unknown("such beginning or manner", value, known))
+        raise ValueError(unknown(f"`{setting}` value", value, known))
     return value
 
 
-# Fields by the names that manifests give them.
+# Fields, named as in manifests.
 
 
-def with_fields(rollout: Rollout, words: str) -> Rollout:
-    """The rollout with fields set: `replicas 4, scaleDownDelaySeconds 60, layers edge service`.
+def with_fields(rollout: Rollout, source: str) -> Rollout:
+    """Return the rollout with the listed fields set, as in `replicas 4, scaleDownDelaySeconds 60, layers edge service`.
 
-    Raises `ValueError` for what is no field, and `SpecError` for what no rollout can be.
+    Raises `ValueError` for an unknown field, and `SpecError` if the resulting rollout is invalid.
     """
     changes: dict[type, dict[str, Any]] = {Rollout: {}, BlueGreen: {}, RolloutPolicy: {}}
-    for item in re.split(r", *", words):
+    for item in re.split(r", *", source):
         name, _, text = item.strip().partition(" ")
         if name == "layers":
-            changes[RolloutPolicy]["routers"] = tuple(RouterSpec(name=one) for one in text.split())
+            changes[RolloutPolicy]["routers"] = tuple(RouterSpec(name=router) for router in text.split())
             continue
-        owner = next((one for one in changes if name in _fields(one)), None)
+        owner = next((cls for cls in changes if name in _settable_fields(cls)), None)
         if owner is None:
-            raise ValueError(unknown("field", name, ["layers", *(field for one in changes for field in _fields(one))]))
-        attribute, kind = _fields(owner)[name]
-        changes[owner][attribute] = _value(name, text, kind)
+            raise ValueError(
+                unknown("field", name, ["layers", *(field for cls in changes for field in _settable_fields(cls))])
+            )
+        attribute, kind = _settable_fields(owner)[name]
+        changes[owner][attribute] = _parse_value(name, text, kind)
     strategy = evolve(rollout.strategy, **changes[BlueGreen])
     return evolve(
         rollout, strategy=strategy, policy=evolve(rollout.policy, **changes[RolloutPolicy]), **changes[Rollout]
@@ -134,90 +135,95 @@ def with_fields(rollout: Rollout, words: str) -> Rollout:
 
 
 def fields_text(rollout: Rollout) -> str:
-    """What `with_fields` makes this rollout of, but for its template, gates, hooks and analyses."""
+    """Return the `with_fields` text that reproduces the rollout, except for its template, gates, hooks and analyses."""
     owners = ((Rollout, rollout, DEFAULT), (BlueGreen, rollout.strategy, DEFAULT.strategy))
-    words = ["layers " + " ".join(one.name for one in rollout.policy.routers)]
-    for owner, ours, plain in (*owners, (RolloutPolicy, rollout.policy, DEFAULT.policy)):
-        for name, (attribute, _) in _fields(owner).items():
-            value = getattr(ours, attribute)
+    items = ["layers " + " ".join(router.name for router in rollout.policy.routers)]
+    for owner, actual, default in (*owners, (RolloutPolicy, rollout.policy, DEFAULT.policy)):
+        for name, (attribute, _) in _settable_fields(owner).items():
+            value = getattr(actual, attribute)
             simple = value is None or isinstance(value, bool | int | float | str)
-            if simple and value != getattr(plain, attribute):
-                words.append(f"{name} {_text(value)}")
-    return ", ".join(words)
+            if simple and value != getattr(default, attribute):
+                items.append(f"{name} {_format_value(value)}")
+    return ", ".join(items)
 
 
-def _text(value: Any) -> str:
+def _format_value(value: Any) -> str:
     if value is None or value == "":
         return "none"
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
-def _fields(owner: type) -> dict[str, tuple[str, Any]]:
-    """The plain fields of a class by their names in a manifest, each with its attribute and its type."""
+def _settable_fields(owner: type) -> dict[str, tuple[str, Any]]:
+    """Return the attribute name and the type of each field of the class that scripts can set, by manifest name."""
     hints = typing.get_type_hints(owner, None, {"Gate": Gate})
-    names = [one.name for one in attrs.fields(owner) if one.name not in _NOT_SETTABLE and one.init]
-    return {re.sub(r"_(\w)", lambda found: found[1].upper(), name): (name, hints[name]) for name in names}
+    names = [field.name for field in attrs.fields(owner) if field.name not in _NOT_SETTABLE and field.init]
+    return {re.sub(r"_(\w)", lambda match: match[1].upper(), name): (name, hints[name]) for name in names}
 
 
-def _value(name: str, text: str, kind: Any) -> Any:
-    kinds = [one for one in (typing.get_args(kind) or (kind,)) if one is not NoneType]
+def _parse_value(name: str, text: str, kind: Any) -> Any:
+    kinds = [member for member in (typing.get_args(kind) or (kind,)) if member is not NoneType]
     if text == "none":
         return None if NoneType in typing.get_args(kind) else ""
     kind = kinds[0]
     if kind is bool:
         if text not in ("true", "false"):
-            raise ValueError(f"{name} is true or false, not {text!r}")
+            raise ValueError(f"{name} must be true or false, got {text!r}")
         return text == "true"
     try:
         return kind(text)
     except ValueError as error:
         known = (
-            f"one of {', '.join(one.value for one in kind)}" if issubclass(kind, Enum) else f"of type {kind.__name__}"
+            f"one of {', '.join(member.value for member in kind)}"
+            if issubclass(kind, Enum)
+            else f"of type {kind.__name__}"
         )
-        raise ValueError(f"{name} is {known}, not {text!r}") from error
+        raise ValueError(f"{name} must be {known}, got {text!r}") from error
 
 
-def _options(owner: type, words: str) -> tuple[str, dict[str, Any]]:
-    """What stands before the first field, and the fields: conditions may have commas of their own."""
-    fields = _fields(owner)
-    head, *items = re.split(rf", *(?=(?:{'|'.join(fields)}|comparison) )", words)
-    found: dict[str, Any] = {}
+def _parse_options(owner: type, source: str) -> tuple[str, dict[str, Any]]:
+    """Split a setting into its leading text and its fields. Split only at field names, as conditions contain commas."""
+    fields = _settable_fields(owner)
+    head, *items = re.split(rf", *(?=(?:{'|'.join(fields)}|comparison) )", source)
+    options: dict[str, Any] = {}
     for item in items:
         name, _, text = item.partition(" ")
         if name == "comparison":
-            found[name] = Comparison(Direction(text))
+            options[name] = Comparison(Direction(text))
         else:
-            found[fields[name][0]] = _value(name, text.strip(), fields[name][1])
-    return head.strip(), found
+            options[fields[name][0]] = _parse_value(name, text.strip(), fields[name][1])
+    return head.strip(), options
 
 
-def _metric(words: str) -> Metric:
-    """`errors < 0.05, count 3, intervalSeconds 10`; its name is also its provider's, so that each can be told apart."""
-    head, options = _options(Metric, words)
+def _parse_metric(source: str) -> Metric:
+    """Parse a metric such as `errors < 0.05, count 3, intervalSeconds 10`.
+
+    The provider is named after the metric by default, so that calls for different metrics can be distinguished.
+    """
+    head, options = _parse_options(Metric, source)
     name, _, condition = head.partition(" ")
     if condition:
         options["success_condition"] = f"result {condition}"
     return Metric(name, options.pop("provider", name), **options)
 
 
-def _hook(words: str) -> Hook:
-    """`migrate beforePreview, deadlineSeconds 30, onDeadline abort`."""
-    head, options = _options(Hook, words)
+def _parse_hook(source: str) -> Hook:
+    """Parse a hook such as `migrate beforePreview, deadlineSeconds 30, onDeadline abort`."""
+    head, options = _parse_options(Hook, source)
     name, _, point = head.partition(" ")
     return Hook(name, HookPoint(point.strip()), "command", **options)
 
 
-def _gate(words: str) -> Gate:
-    """`sign-off postPromotion, deadlineSeconds 60, onDeadline abort`: a person says yes, with `approve`."""
-    head, options = _options(ManualGate, words)
+def _parse_gate(source: str) -> Gate:
+    """Parse a manual gate such as `sign-off postPromotion, deadlineSeconds 60`, which passes on `approve`."""
+    head, options = _parse_options(ManualGate, source)
     name, _, stage = head.partition(" ")
     return ManualGate(name, Stage(stage.strip()), **options)
 
 
 def names_of(rollout: Rollout) -> Mapping[str, list[str]]:
-    """What a script may name, by what it is: layers, metrics, hooks."""
+    """Return the router, metric and hook names that a script may refer to, by kind."""
     return {
-        "layer": [one.name for one in rollout.policy.routers],
-        "metric": [one.name for one in rollout.strategy.metrics],
-        "hook": [one.name for one in rollout.policy.hooks],
+        "layer": [router.name for router in rollout.policy.routers],
+        "metric": [metric.name for metric in rollout.strategy.metrics],
+        "hook": [hook.name for hook in rollout.policy.hooks],
     }

@@ -1,4 +1,4 @@
-"""Reading a script: what it sets, what it does step by step, and what it expects after each step."""
+"""Parses a script into its settings, its steps, and the expected output of each step."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from pathlib import Path
 from attrs import frozen
 
 MARK = "> "
-"""A line that begins with this is a command; what follows it, indented, is what it makes happen."""
+"""The prefix of a command line. The indented lines after a command are its expected output."""
 
 
 class ScriptError(Exception):
-    """A script that cannot be played. The message has the file and the line, and what would be understood there."""
+    """A script is invalid or cannot be run. The message gives the file, the line and the valid alternatives."""
 
     def __init__(self, path: Path, line: int, message: str) -> None:
         super().__init__(f"{path}:{line}: {message}")
@@ -21,7 +21,7 @@ class ScriptError(Exception):
 
 @frozen
 class ScriptSetting:
-    """One line before the first command: `rollout: replicas 2`."""
+    """A setting, such as `rollout: replicas 2`. Settings come before the first command."""
 
     line: int
     key: str
@@ -30,7 +30,7 @@ class ScriptSetting:
 
 @frozen
 class ScriptStep:
-    """One command, as it was written, and the lines that it is expected to print."""
+    """A command's text (`words`) and the output lines that it is expected to print."""
 
     line: int
     words: str
@@ -39,7 +39,7 @@ class ScriptStep:
 
 @frozen
 class Script:
-    """A script as it was read. `parts` is all of it in order: lines that say nothing to the run, and steps."""
+    """A parsed script. `parts` holds the whole file in order: the steps, and all other lines as plain strings."""
 
     path: Path
     settings: tuple[ScriptSetting, ...]
@@ -51,19 +51,19 @@ class Script:
         return tuple(part for part in self.parts if isinstance(part, ScriptStep))
 
     def with_output(self, outputs: Sequence[Sequence[str]]) -> str:
-        """The text of the script, with these lines after each of its steps; all else stays as it was written."""
+        """Return the script's text with each step's output replaced by the matching item of `outputs`."""
         lines: list[str] = []
-        left = iter(outputs)
+        remaining = iter(outputs)
         for part in self.parts:
             if isinstance(part, ScriptStep):
-                lines += [MARK + part.words, *(f"  {line}" for line in next(left))]
+                lines += [MARK + part.words, *(f"  {line}" for line in next(remaining))]
             else:
                 lines.append(part)
         return "\n".join(lines) + "\n"
 
 
 def read(path: Path, text: str | None = None) -> Script:
-    """Reads a script from its file, or from this text. Raises `ScriptError` for a line that is none of its parts."""
+    """Parse a script from `text`, or from the file if `text` is None. Raises `ScriptError` for an invalid line."""
     parts: list[str | ScriptStep] = []
     settings: list[ScriptSetting] = []
     for number, line in enumerate((path.read_text() if text is None else text).splitlines(), start=1):
@@ -74,12 +74,12 @@ def read(path: Path, text: str | None = None) -> Script:
             parts[-1] = ScriptStep(last.line, last.words, (*last.expected, line[2:]))
         elif not line.strip() or line.startswith("#"):
             parts.append(line.rstrip())
-        elif found := re.fullmatch(r"([a-zA-Z]+): *(.+)", line):
+        elif match := re.fullmatch(r"([a-zA-Z]+): *(.+)", line):
             if any(isinstance(part, ScriptStep) for part in parts):
-                raise ScriptError(path, number, f"{found[1]} is set before the first command")
-            settings.append(ScriptSetting(number, found[1], found[2].strip()))
+                raise ScriptError(path, number, f"the setting {match[1]} must come before the first command")
+            settings.append(ScriptSetting(number, match[1], match[2].strip()))
             parts.append(line.rstrip())
         else:
-            known = "`# words`, `setting: value`, `> command`, or what a command prints, indented by two spaces"
-            raise ScriptError(path, number, f"{line.strip()!r} is no line of a script: a line is {known}")
+            expected = "`# comment`, `setting: value`, `> command`, or a command's output indented by two spaces"
+            raise ScriptError(path, number, f"invalid line {line.strip()!r}; expected {expected}")
     return Script(path, tuple(settings), tuple(parts))

@@ -1,4 +1,4 @@
-"""Playing scripts, and holding what happens against what they expect."""
+"""Runs scripts and compares their actual output with the expected output."""
 
 from __future__ import annotations
 
@@ -14,21 +14,21 @@ from bluegreen.testing.scripts.runtime import ScriptRuntime
 
 
 class Differs(AssertionError):
-    """A script's output is not what it expects. The message is the difference, and how to accept it."""
+    """A script's output differs from its expected output. The message has the diff and the command to accept it."""
 
 
 def play(script: Script) -> str:
-    """Plays a script, and returns its text with the output that it really has. The same script gives the same text.
+    """Run a script and return its text with the actual output filled in. The result is deterministic.
 
-    Raises `ScriptError` for a line that is not understood, or that cannot be done where it stands.
+    Raises `ScriptError` for a line that is invalid, or whose command is not possible at that point.
     """
-    made = scene(script)
-    steps = parse_commands(script, made.rollout)
-    return script.with_output(virtual_time.run(_played(script, made, steps)))
+    initial = scene(script)
+    steps = parse_commands(script, initial.rollout)
+    return script.with_output(virtual_time.run(_run_commands(script, initial, steps)))
 
 
-async def _played(script: Script, made: Scene, commands: list[ScriptCommand]) -> list[list[str]]:
-    run = ScriptRuntime(made, stepped=is_stepped(script))
+async def _run_commands(script: Script, initial: Scene, commands: list[ScriptCommand]) -> list[list[str]]:
+    run = ScriptRuntime(initial, stepped=is_stepped(script))
     outputs: list[list[str]] = []
     line = 1
     try:
@@ -46,18 +46,20 @@ async def _played(script: Script, made: Scene, commands: list[ScriptCommand]) ->
 
 
 def difference(path: Path) -> tuple[str, str]:
-    """The text that a script should have, and how the file differs from it: empty when it does not."""
+    """Run the script in a file. Return its updated text and a unified diff, which is empty if the output matches."""
     text = path.read_text()
-    played = play(read(path, text))
+    actual = play(read(path, text))
     lines = difflib.unified_diff(
-        text.splitlines(), played.splitlines(), f"{path} as written", f"{path} as played", lineterm=""
+        text.splitlines(), actual.splitlines(), f"{path} (expected)", f"{path} (actual)", lineterm=""
     )
-    return played, "\n".join(lines)
+    return actual, "\n".join(lines)
 
 
 def check(path: str | Path) -> None:
-    """Plays the script in this file; for tests. Raises `Differs` when its output is not the one that is written there,
-    and `ScriptError` when it cannot be played."""
-    _, differs = difference(Path(path))
-    if differs:
-        raise Differs(f"{differs}\n\nto accept it: python -m bluegreen.testing.scripts --rewrite {path}")
+    """Run the script in a file as a test.
+
+    Raises `Differs` if its output does not match the file, and `ScriptError` if it cannot be run.
+    """
+    _, diff = difference(Path(path))
+    if diff:
+        raise Differs(f"{diff}\n\nto accept the new output, run: python -m bluegreen.testing.scripts --rewrite {path}")

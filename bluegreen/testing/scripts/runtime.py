@@ -1,4 +1,4 @@
-"""Runs a script: the real engine in a world in memory, in virtual time, with a transcript of what changes."""
+"""Runs a script on the real engine in an in-memory world, in virtual time, and writes a transcript of the changes."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ from bluegreen.testing.simulator.simulation import long_enough_s
 from bluegreen.testing.simulator.world_spec import SimulatedWorld, with_build
 
 READY_S: Final = 1.0
-"""A new pod takes so long to be ready, unless a script says otherwise."""
+"""Seconds that a new pod takes to become ready, unless the script sets another time."""
 _UPDATE_S: Final = 1.0
-_UPDATE_IN_THE_END_S: Final = 15.0
+_FINAL_UPDATE_S: Final = 15.0
 
 
 class ScriptRuntime(Harness):
-    """One run of one script; lives as long as its loop. `stepped`: no engine drives by itself."""
+    """One run of a script, bound to one event loop. If `stepped` is set, no engine is started automatically."""
 
     def __init__(self, scene: Scene, *, stepped: bool = False) -> None:
         rollout = with_simulated_queries(scene.rollout)
@@ -41,11 +41,11 @@ class ScriptRuntime(Harness):
         super().__init__(rollout, world, metrics=self.providers.by_name, hooks=self.providers, trace=self.transcript)
         self.schedulers: dict[str, CallScheduler] = {}
         self.first_build = _image_tag(rollout.template)
-        self._later: set[asyncio.Task[None]] = set()
+        self._scheduled: set[asyncio.Task[None]] = set()
         self.revision(self.first_build)
 
     async def begin(self) -> None:
-        """Deploys the declared template, as far as the script wants it deployed, and sets the clock to 0:00."""
+        """Set up the initial deployment that the script's `begin` setting describes, and set the clock to 0:00."""
         if self.scene.begin != "nothing is deployed":
             await self.first_deployment()
         if self.scene.pods == "ready when told":
@@ -64,38 +64,38 @@ class ScriptRuntime(Harness):
     # Names.
 
     def template(self, build: str) -> dict[str, JSON]:
-        """The pod template of a build."""
+        """Return the pod template of a build."""
         return dict(self.rollout.template) if build == self.first_build else with_build(self.rollout.template, build)
 
     def revision(self, build: str) -> RevisionId:
-        """The revision of a build; from now on the transcript has the build's name for it."""
+        """Return a build's revision ID, and register the build's name with the transcript."""
         revision = revision_of(self.template(build))
         self.transcript.builds[revision] = build
         return revision
 
     def pods(self, build: str) -> MemoryRevision:
-        """The pods of a build. Raises `ValueError` when there are none."""
-        if found := self.world.revisions.get(self.revision(build)):
-            return found
-        known = [self.transcript.builds.get(one, one) for one in self.world.revisions]
-        raise ValueError(unknown("pods of", build, known))
+        """Return the in-memory revision that holds a build's pods. Raises `ValueError` if it does not exist."""
+        if pods := self.world.revisions.get(self.revision(build)):
+            return pods
+        known = [self.transcript.builds.get(revision, revision) for revision in self.world.revisions]
+        raise ValueError(unknown("deployed build", build, known))
 
     def part(self, name: str) -> str:
-        """A layer, `workloads` or `records`, as calls name it. Raises `ValueError` for one that is not there."""
+        """Return the call-name prefix of a router, `workloads` or `records`. Raises `ValueError` for other names."""
         if name in self.world.layers:
             return f"layer {name}"
         if name in ("workloads", "records"):
             return name
-        raise ValueError(unknown("part of the world", name, [*self.world.layers, "workloads", "records"]))
+        raise ValueError(unknown("component", name, [*self.world.layers, "workloads", "records"]))
 
     # Engines.
 
     async def start(self, who: str = "A", *, clock_s: float = 0.0, stepped: bool = False) -> EngineProcess:
-        """Starts an engine; the calls of a stepped one wait for permits."""
+        """Start an engine. If `stepped` is set, each of its calls waits for the script's permission."""
         process = await super().start(who, clock_s=clock_s)
         scheduler = CallScheduler(who, self.transcript, process.proxy, stepped=stepped)
-        if before := self.schedulers.get(who):
-            scheduler.pending += [one for one in before.pending if not one.awaited]
+        if previous := self.schedulers.get(who):
+            scheduler.pending += [call for call in previous.pending if not call.awaited]
         self.schedulers[who] = scheduler
         self.transcript.decided.discard(who)
         if stepped:
@@ -103,56 +103,57 @@ class ScriptRuntime(Harness):
         return process
 
     def process(self, who: str) -> EngineProcess:
-        """The engine of this name. Raises `ValueError` when none runs."""
+        """Return the named engine's process. Raises `ValueError` if it is not running."""
         process = self.processes.get(who)
         if process is None or not process.alive:
-            raise ValueError(unknown("engine that runs", who, [k for k, p in self.processes.items() if p.alive]))
+            running = [name for name, other in self.processes.items() if other.alive]
+            raise ValueError(f"engine {who!r} is not running; running engines: {', '.join(running) or '(none)'}")
         return process
 
     async def wake(self, who: str) -> None:
-        """Ends the rest of an engine that rests: it looks again."""
+        """Wake an idle engine, so that it starts a new observation."""
         self.process(who).engine._driver.wake.set()
         await settle()
 
-    # Time and people.
+    # Time and operator commands.
 
     async def tick(self, seconds: float, update_s: float = _UPDATE_S) -> None:
-        """Lets so much time pass, and prints every `update_s` seconds what has changed by time alone."""
+        """Advance time by `seconds`. Every `update_s` seconds, print the changes that time alone has caused."""
         loop = asyncio.get_running_loop()
         end_s = loop.time() + seconds
-        while (left_s := end_s - loop.time()) > 1e-9:
-            await asyncio.sleep(min(left_s, update_s))
+        while (remaining_s := end_s - loop.time()) > 1e-9:
+            await asyncio.sleep(min(remaining_s, update_s))
             self.transcript.update()
         await settle()
 
-    def after(self, seconds: float, do: Callable[[], Awaitable[object]]) -> None:
-        """Does something so much later."""
+    def after(self, seconds: float, callback: Callable[[], Awaitable[object]]) -> None:
+        """Schedule `callback` to run after `seconds`."""
 
-        async def later() -> None:
+        async def run_later() -> None:
             await asyncio.sleep(seconds)
-            await do()
+            await callback()
 
-        task = asyncio.create_task(later())
-        self._later.add(task)
-        task.add_done_callback(self._later.discard)
+        task = asyncio.create_task(run_later())
+        self._scheduled.add(task)
+        task.add_done_callback(self._scheduled.discard)
 
     async def ask(self, what: str, command: Callable[[], Awaitable[object]]) -> None:
-        """A person asks for something; a refusal is printed, with its reason."""
+        """Run an operator command. If it is refused, print the reason in the transcript."""
 
-        async def printed() -> None:
+        async def run_and_print() -> None:
             try:
                 await command()
             except BluegreenError as error:
                 self.transcript.write(f"refused: {error}".replace("\n", "; "))
                 raise
 
-        await super().ask(what, printed)
+        await super().ask(what, run_and_print)
 
-    # The end.
+    # Finishing.
 
     async def end_faults(self) -> None:
-        """Ends the faults: stepped engines are killed, stalled ones go on, and pods get ready."""
-        await self._cancel_later()
+        """End all faults: kill stepped engines, release stalled engines, and let pods become ready."""
+        await self._cancel_scheduled()
         for who, scheduler in self.schedulers.items():
             if who in self.transcript.stepped:
                 await self.kill(who)
@@ -160,32 +161,32 @@ class ScriptRuntime(Harness):
                 await scheduler.release()
         if self.scene.pods == "ready when told":
             self.world.ready_after_s = READY_S
-            for one in self.world.revisions.values():
-                one.ready_after_s = READY_S
+            for revision in self.world.revisions.values():
+                revision.ready_after_s = READY_S
         self.world.mend()
         await self.mend()
         self.transcript.end_faults()
         await settle()
 
     async def check(self) -> None:
-        """Ends the faults, gives the rollout the time to finish, and checks the eight invariants."""
+        """End all faults, give the rollout time to finish, and check the eight invariants."""
         if self.transcript.calm_at_s is None:
             await self.end_faults()
-        await self.tick(long_enough_s(self.rollout), _UPDATE_IN_THE_END_S)
+        await self.tick(long_enough_s(self.rollout), _FINAL_UPDATE_S)
         self.transcript.note("the end", "the simulation")
         for line in list(invariants.violations(self.transcript)) or ["the eight invariants hold"]:
             self.transcript.write(line)
 
     async def close(self) -> None:
-        """Ends everything."""
-        await self._cancel_later()
+        """Cancel scheduled work and kill all engines."""
+        await self._cancel_scheduled()
         for who in list(self.processes):
             await self.kill(who)
 
-    async def _cancel_later(self) -> None:
-        for task in self._later:
+    async def _cancel_scheduled(self) -> None:
+        for task in self._scheduled:
             task.cancel()
-        await asyncio.gather(*self._later, return_exceptions=True)
+        await asyncio.gather(*self._scheduled, return_exceptions=True)
 
 
 def _image_tag(template: JSON) -> str:

@@ -1,17 +1,21 @@
-"""The simulator: the real engine in a simulated world, where every part can be made to fail, in virtual time.
+"""The simulator: runs the real engine in virtual time, in a simulated world where any component can be made to fail.
 
     world = SimulatedWorld.of(rollout, Build("v2", live_metrics=step(120)))
     trace = simulate(rollout, world, Faults((Crash(30),)))
 
-Builds, layers and people (`SimulatedWorld`) and what goes wrong (`Faults`) are data, which Hypothesis draws and shrinks
-(`bluegreen.testing.strategies`). Nothing outside is called, and the same arguments give the same trace.
+Builds, routers and operators (`SimulatedWorld`) and faults (`Faults`) are plain data, which Hypothesis can generate and
+shrink (`bluegreen.testing.strategies`). No external system is called, and the same arguments produce the same trace.
 
-How a fault travels: `simulation` waits for its moment; `fault_injection` puts it into the world in memory, or into the
-`fault_proxy` of one engine, through which each call to the backend passes; what follows is in the trace.
+`simulation` waits until a fault is due. `fault_injection` then applies it to the in-memory world, or to the
+`fault_proxy` through which one engine makes all its backend calls. The trace records the effects.
 
-Where to read on: `simulation` (a whole release), `harness` (engines on one world, and who interferes), `engine_process`
-(an engine that can be killed), `simulated_providers` (metrics and hooks; `sample_results` finds what they answer).
-`scenarios` are those of `bluegreen simulate`.
+Modules
+    simulation             runs a whole release
+    harness                runs engines against one world, and applies operator commands and external changes
+    engine_process         an engine that can be killed
+    simulated_providers    simulated metrics and hooks
+    sample_results         finds passing and failing results for a metric
+    scenarios              the named scenarios of `bluegreen simulate`
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""One engine in a process of its own: it can be killed at any await, and each of its calls can fail or stall."""
+"""A simulated engine process. It can be killed at any await, and any of its calls can fail or stall."""
 
-# A real process is killed from outside, with no chance to finish anything; what stands for that here has to reach in.
+# A real process is killed from outside and cannot clean up. Simulating that needs the engine's private attributes.
 
 from __future__ import annotations
 
@@ -23,29 +23,32 @@ from bluegreen.testing.simulator.fault_proxy import FaultProxy, is_nth, with_fau
 from bluegreen.testing.trace import Trace
 
 START: Final = datetime(2026, 1, 1, 12, 0, tzinfo=UTC)
-"""What wall clocks show when a simulation begins."""
+"""The wall-clock time at which a simulation starts."""
 IDLE_POLL_S: Final = 3600.0
-"""How often an engine looks at a world in which no watch can fail."""
+"""The polling interval, in seconds, of an engine whose watches cannot fail."""
 RUNAWAY: Final = 3000
-"""So many moments in less than a second of the world's time: the engine loops without resting, and is killed."""
+"""An engine that produces this many trace moments within one simulated second is in a busy loop, and is killed."""
+KILLED_NOTE: Final = "is killed"
+"""The trace note for a killed engine. Script transcripts match on it."""
 
 
 def simulated_clock(offset_s: float = 0.0, begins_at: datetime = START) -> Clock:
-    """A clock that shows the world's time, which begins at this moment, shifted by so much."""
+    """Return a clock that shows `begins_at`, plus the elapsed virtual time, plus `offset_s` seconds."""
     loop = asyncio.get_running_loop()
     return Clock(wall=lambda: begins_at + timedelta(seconds=loop.time() + offset_s))
 
 
 class EngineProcess:
-    """Runs one engine from when it is made until it is killed or stopped.
+    """Runs one engine, from construction until it is killed or stopped.
 
-    `proxy` has the faults of its calls; `kills_after_events` kill it after the n-th event of a name.
+    `proxy` injects faults into the engine's calls. Each `(event name, n)` entry of `kills_after_events` kills the
+    engine after the n-th such event.
     """
 
     def __init__(self, who: str, rollout: Rollout, backend: Backend, trace: Trace, clock_s: float = 0.0) -> None:
         self.who = who
         self.clock_s = clock_s
-        self.proxy = FaultProxy(lambda what: trace.note(what, who), self.kill)
+        self.proxy = FaultProxy(lambda text: trace.note(text, who), self.kill)
         self.kills_after_events: list[tuple[str, int]] = []
         self._trace = trace
         self._killed = False
@@ -62,7 +65,7 @@ class EngineProcess:
 
     @property
     def alive(self) -> bool:
-        """The process runs, and has not been killed."""
+        """Whether the process is running and has not been killed."""
         return not self._killed and not self._task.done()
 
     async def _run(self) -> None:
@@ -71,25 +74,25 @@ class EngineProcess:
             await asyncio.wait([self.engine._driving])
 
     def kill(self) -> None:
-        """Ends the process at its next await, with no chance to finish anything, or to begin another call."""
+        """Kill the process at its next await. It cannot finish its work or start another call."""
         self._killed = True
-        self._trace.note("is killed", self.who)
+        self._trace.note(KILLED_NOTE, self.who)
         self.proxy.dead = True
         if self.engine._driving is not None:
             self.engine._driving.cancel()
 
     def mend(self) -> None:
-        """Ends all of its faults."""
+        """Clear all faults of this process."""
         self.proxy.mend()
         self.kills_after_events.clear()
         self.looker.stale_looks = self.looker.repeats = 0
 
     def trust_watches(self) -> None:
-        """From now on it looks seldom by itself: every change is told. So a day at rest costs little."""
+        """Poll only rarely and rely on watches to report changes, which makes a long idle period cheap to simulate."""
         self.engine._driver.missed_s = IDLE_POLL_S
 
     async def wait(self) -> None:
-        """Returns when the process has ended; raises what the engine raised."""
+        """Wait until the process has ended, and re-raise any exception from the engine."""
         await asyncio.wait([self._task])
         if not self._task.cancelled():
             self._task.result()
@@ -106,10 +109,10 @@ class EngineProcess:
 
 
 class SimulatedLooker(WorldReader):
-    """Observes the world for an engine, and can be made to return old observations, or old outcomes again.
+    """A `WorldReader` that can return stale observations and deliver outcomes again.
 
-    The next `stale_looks` looks show what was true `age` looks ago, marked as not live; the next `repeats` looks have
-    the outcomes of all earlier ones in them once more.
+    The next `stale_looks` observations return the state from `age` observations ago, marked as cached. The next
+    `repeats` observations include all earlier outcomes again.
     """
 
     stale_looks = 0
@@ -118,26 +121,30 @@ class SimulatedLooker(WorldReader):
 
     def __init__(self, rollout: Rollout, backend: Backend, clock: Clock, tasks: Tasks) -> None:
         super().__init__(rollout, backend, clock, tasks)
-        self._looks: list[Observation] = []
+        self._observations: list[Observation] = []
         self._outcomes: list[Outcome] = []
 
-    async def look(self, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
-        """The record as it is; the world as it is, or as it was."""
-        look = await super().look(troubles)
+    async def observation(self, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
+        """Observe the current record, together with the current state of the world or a stale one."""
+        observation = await super().look(troubles)
         if self.repeats > 0:
             self.repeats -= 1
-            again = [one for one in self._outcomes if one not in look.snapshot.outcomes]
-            look = evolve(look, snapshot=evolve(look.snapshot, outcomes=(*look.snapshot.outcomes, *again)))
-        self._outcomes += [one for one in look.snapshot.outcomes if one not in self._outcomes]
-        if self.stale_looks <= 0 or not self._looks:
-            self._looks = [*self._looks[-20:], look]
-            return look
+            repeated = [outcome for outcome in self._outcomes if outcome not in observation.snapshot.outcomes]
+            observation = evolve(
+                observation, snapshot=evolve(observation.snapshot, outcomes=(*observation.snapshot.outcomes, *repeated))
+            )
+        self._outcomes += [outcome for outcome in observation.snapshot.outcomes if outcome not in self._outcomes]
+        if self.stale_looks <= 0 or not self._observations:
+            self._observations = [*self._observations[-20:], observation]
+            return observation
         self.stale_looks -= 1
-        old = self._looks[-min(self.age, len(self._looks))].snapshot
-        layers = tuple(LayerSeen(one.name, not_live(one.seen)) for one in old.layers)
-        return evolve(look, snapshot=evolve(look.snapshot, workloads=not_live(old.workloads), layers=layers))
+        stale = self._observations[-min(self.age, len(self._observations))].snapshot
+        layers = tuple(LayerSeen(layer.name, not_live(layer.seen)) for layer in stale.layers)
+        return evolve(
+            observation, snapshot=evolve(observation.snapshot, workloads=not_live(stale.workloads), layers=layers)
+        )
 
 
-def not_live(seen: Any) -> Any:
-    """An observation, marked as coming from a cache."""
-    return evolve(seen, live=False) if isinstance(seen, Observed) else seen
+def not_live(observation: Any) -> Any:
+    """Return the observation marked as read from a cache."""
+    return evolve(observation, live=False) if isinstance(observation, Observed) else observation

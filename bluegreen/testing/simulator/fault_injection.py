@@ -1,4 +1,4 @@
-"""Fault injection: what each fault, and each command of a person, does to the harness."""
+"""Applies faults and operator commands to the harness."""
 
 from __future__ import annotations
 
@@ -36,138 +36,140 @@ _TARGETS: dict[str, Shown] = {"nothing": NOTHING, "everything": EVERYTHING, "for
 
 
 class FaultInjector:
-    """Injects faults into a harness. `like` is the world that the builds' names are from."""
+    """Injects faults into a harness. Build names are looked up in `spec`."""
 
-    def __init__(self, harness: Harness, like: SimulatedWorld) -> None:
+    def __init__(self, harness: Harness, spec: SimulatedWorld) -> None:
         self._harness = harness
-        self._like = like
-        self._later: set[asyncio.Task[None]] = set()
+        self._spec = spec
+        self._scheduled: set[asyncio.Task[None]] = set()
 
-    async def inject(self, one: Happening) -> None:
-        """Injects one fault now; what ends by itself ends later. What has no meaning here and now does nothing."""
-        match one:
+    async def inject(self, fault: Happening) -> None:
+        """Inject a fault now, and schedule its end if it is temporary. A fault that does not apply is ignored."""
+        match fault:
             case Twin():
-                await self._harness.start(one.who, clock_s=one.clock_s)
-                self._after(one.for_s, self._harness.kill(one.who))
+                await self._harness.start(fault.who, clock_s=fault.clock_s)
+                self._schedule(fault.for_s, self._harness.kill(fault.who))
             case Partition():
-                self._harness.partition(one.what, one.who)
-                self._after(one.for_s, self._heal(one))
+                self._harness.partition(fault.what, fault.who)
+                self._schedule(fault.for_s, self._heal(fault))
             case Refuse():
-                self._harness.refused.append((one.call, one.times))
+                self._harness.refused.append((fault.call, fault.times))
             case Ask():
-                await self._command(one.what)
+                await self._command(fault.what)
             case Slow() | PointElsewhere():
-                self._inject_into_layer(one)
+                self._inject_into_layer(fault)
             case PodsFail() | ScaleElsewhere() | DeleteElsewhere():
-                if revision := self._revision(one.build):
-                    self._inject_into_pods(revision, one)
+                if revision := self._revision(fault.build):
+                    self._inject_into_pods(revision, fault)
             case Crash() | Stall() | Lose() | StaleLooks() | RepeatedOutcomes():
-                if process := self._harness.processes.get(one.who):
-                    self._inject_into_engine(process, one)
+                if process := self._harness.processes.get(fault.who):
+                    self._inject_into_engine(process, fault)
             case _:
-                assert_never(one)
+                assert_never(fault)
 
     async def stop(self) -> None:
-        """Cancels whatever would still end, or begin again, later."""
-        for task in self._later:
+        """Cancel the scheduled ends of faults and the scheduled engine restarts."""
+        for task in self._scheduled:
             task.cancel()
-        await asyncio.gather(*self._later, return_exceptions=True)
+        await asyncio.gather(*self._scheduled, return_exceptions=True)
 
-    def _after(self, seconds: float, work: Coroutine[Any, Any, None]) -> None:
-        async def later() -> None:
+    def _schedule(self, seconds: float, work: Coroutine[Any, Any, None]) -> None:
+        async def run_later() -> None:
             await asyncio.sleep(seconds)
             await work
 
-        task = asyncio.get_running_loop().create_task(later())
-        self._later.add(task)
+        task = asyncio.get_running_loop().create_task(run_later())
+        self._scheduled.add(task)
         task.add_done_callback(lambda _: work.close())
-        task.add_done_callback(self._later.discard)
+        task.add_done_callback(self._scheduled.discard)
 
-    async def _heal(self, one: Partition) -> None:
-        self._harness.heal(one.what, one.who)
+    async def _heal(self, fault: Partition) -> None:
+        self._harness.heal(fault.what, fault.who)
 
     def _inject_into_engine(
-        self, process: EngineProcess, one: Crash | Stall | Lose | StaleLooks | RepeatedOutcomes
+        self, process: EngineProcess, fault: Crash | Stall | Lose | StaleLooks | RepeatedOutcomes
     ) -> None:
-        match one:
+        match fault:
             case Crash():
-                if one.before:
-                    process.proxy.kills_before.append((one.before, one.times))
-                elif one.after:
-                    process.proxy.kills_after.append((one.after, one.times))
-                elif one.on:
-                    process.kills_after_events.append((one.on, one.times))
+                if fault.before:
+                    process.proxy.kills_before.append((fault.before, fault.times))
+                elif fault.after:
+                    process.proxy.kills_after.append((fault.after, fault.times))
+                elif fault.on:
+                    process.kills_after_events.append((fault.on, fault.times))
                 else:
                     process.kill()
-                self._after(0.0, self._restart(process, one))
+                self._schedule(0.0, self._restart(process, fault))
             case Stall():
-                process.proxy.stalls.append((one.before, one.for_s))
+                process.proxy.stalls.append((fault.before, fault.for_s))
             case Lose():
-                process.proxy.lost_replies.append((one.call, one.times))
+                process.proxy.lost_replies.append((fault.call, fault.times))
             case StaleLooks():
-                process.looker.stale_looks = one.looks
-                process.looker.age = one.age
-                self._harness.trace.note(f"sees what was so {one.age} looks ago, {one.looks} times", one.who)
+                process.looker.stale_looks = fault.looks
+                process.looker.age = fault.age
+                self._harness.trace.note(f"gets stale observations (count {fault.looks}, age {fault.age})", fault.who)
             case RepeatedOutcomes():
-                process.looker.repeats = one.looks
-                self._harness.trace.note(f"hears again what it has heard, {one.looks} times", one.who)
+                process.looker.repeats = fault.looks
+                self._harness.trace.note(f"gets earlier outcomes again (count {fault.looks})", fault.who)
 
-    async def _restart(self, process: EngineProcess, one: Crash) -> None:
-        """Starts another engine once this one is dead."""
+    async def _restart(self, process: EngineProcess, fault: Crash) -> None:
+        """Start a replacement engine after `process` has died."""
         await process.wait()
-        await asyncio.sleep(one.back_after_s)
-        if self._harness.processes.get(one.who) is process:
-            await self._harness.start(one.who, clock_s=process.clock_s + one.clock_s)
+        await asyncio.sleep(fault.back_after_s)
+        if self._harness.processes.get(fault.who) is process:
+            await self._harness.start(fault.who, clock_s=process.clock_s + fault.clock_s)
 
     def _revision(self, name: str) -> RevisionId | None:
-        """The revision of the build of this name, when it exists."""
-        build = self._like.build(name)
-        revision = self._like.revision(build) if build else None
+        """Return the revision of the named build, or None if it does not exist."""
+        build = self._spec.build(name)
+        revision = self._spec.revision(build) if build else None
         return revision if revision in self._harness.world.revisions else None
 
-    def _inject_into_pods(self, revision: RevisionId, one: PodsFail | ScaleElsewhere | DeleteElsewhere) -> None:
+    def _inject_into_pods(self, revision: RevisionId, fault: PodsFail | ScaleElsewhere | DeleteElsewhere) -> None:
         world = self._harness.world
         outsider = self._harness.outsider
-        match one:
+        match fault:
             case PodsFail(_, build, count, for_s):
-                if world.revisions[revision].ready_after_s < NEVER:  # a bad build does not get better by failing
-                    what = f"fails {count} of {build} for {for_s:g} s"
-                    outsider(what, lambda: world.fail(revision, count, for_s=for_s))
+                if world.revisions[revision].ready_after_s < NEVER:  # recovery must not make a never-ready build ready
+                    note = f"fails {count} of {build} for {for_s:g} s"
+                    outsider(note, lambda: world.fail(revision, count, for_s=for_s))
             case ScaleElsewhere(_, build, replicas):
                 outsider(f"scales {build} to {replicas}", lambda: world.scale_elsewhere(revision, replicas))
             case DeleteElsewhere(_, build):
                 outsider(f"deletes {build}", lambda: world.delete_elsewhere(revision))
 
-    def _inject_into_layer(self, one: Slow | PointElsewhere) -> None:
+    def _inject_into_layer(self, fault: Slow | PointElsewhere) -> None:
         harness = self._harness
         world = self._harness.world
         names = list(world.layers)
-        layer = one.layer if one.layer in names else {"first": names[0], "last": names[-1]}.get(one.layer)
+        layer = fault.layer if fault.layer in names else {"first": names[0], "last": names[-1]}.get(fault.layer)
         if layer is None:
             return
-        if isinstance(one, Slow):
-            world.layers[layer].converge_after_s = one.converge_after_s
-            harness.trace.note(f"is slow from here on: {one.converge_after_s:g} s", f"layer {layer}")
-        elif shown := _TARGETS.get(one.at) or self._revision(one.at):
-            what = f"points {one.slot} of {layer} at {one.at}"
-            harness.outsider(what, lambda: world.point_elsewhere(layer, shown, slot=one.slot))
+        if isinstance(fault, Slow):
+            world.layers[layer].converge_after_s = fault.converge_after_s
+            harness.trace.note(f"now takes {fault.converge_after_s:g} s to propagate changes", f"layer {layer}")
+        elif target := _TARGETS.get(fault.at) or self._revision(fault.at):
+            note = f"points {fault.slot} of {layer} at {fault.at}"
+            harness.outsider(note, lambda: world.point_elsewhere(layer, target, slot=fault.slot))
 
-    # People.
+    # Operator commands.
 
     async def release(self, build: Build) -> None:
-        """A person applies the template of this build."""
-        template = self._like.template_of(build)
-        await self._harness.declare(f"applies {build.name}", lambda now: now.with_template(template))
+        """Apply the build's pod template, as an operator would."""
+        template = self._spec.template_of(build)
+        await self._harness.declare(f"applies {build.name}", lambda rollout: rollout.with_template(template))
 
-    async def _command(self, what: str) -> None:
-        verb, _, about = what.partition(" ")
+    async def _command(self, command: str) -> None:
+        verb, _, argument = command.partition(" ")
         match verb:
             case "apply":
-                if build := self._like.build(about):
+                if build := self._spec.build(argument):
                     await self.release(build)
             case "scale":
-                await self._harness.declare(f"scales it to {about}", lambda now: evolve(now, replicas=int(about)))
+                await self._harness.declare(
+                    f"scales it to {argument}", lambda rollout: evolve(rollout, replicas=int(argument))
+                )
             case "approve":
-                await self._harness.command("approve", gate=about)
+                await self._harness.command("approve", gate=argument)
             case _:
                 await self._harness.command(verb.replace("-", "_"))

@@ -1,4 +1,4 @@
-"""The proxy between one engine process and its backend: calls stall, are refused, or kill the process."""
+"""A proxy between one engine process and its backend. It can stall calls, fail them, or kill the process."""
 
 from __future__ import annotations
 
@@ -21,16 +21,20 @@ _WRITES = (" point", " prepare", " ensure", " retire", " forget")
 
 @define
 class FaultProxy:
-    """The faults of one engine process's calls; each field may be changed at any moment.
+    """Injects faults into the backend calls of one engine process. Any field may be changed at any time.
 
-    Calls are named `layer edge point`, `workloads observe`, `records save`; a fault is for the next calls whose name
-    contains its text. `stalls`: a call waits so many seconds, or until `released`. `kills_before`, `kills_after`: the
-    n-th such call kills the process. `unreachable`: parts of the backend. `refused`: so many calls are refused.
-    `lost_replies`: so many calls are carried out and fail all the same. `scheduler` decides when each call is made;
-    None: at once.
+    Calls have names such as `layer edge point`, `workloads observe` and `records save`. A fault applies to the next
+    calls whose name contains its text.
 
-    After `dead` no call is made. A write that is stalled when the engine gives it up, or dies, still lands, late: then
-    `on_late_action` gets the action that `current_action` returned when the call began.
+    - `stalls`: the call waits for the given number of seconds, or until `released` is set.
+    - `kills_before`, `kills_after`: the n-th matching call kills the process.
+    - `unreachable`: the backend components whose calls fail.
+    - `refused`: the given number of calls are refused.
+    - `lost_replies`: the given number of calls take effect but still raise an error.
+    - `scheduler`: decides when each call is made. None means immediately.
+
+    No call is made once `dead` is set. A stalled write still takes effect, late, if the engine abandons it or dies.
+    `on_late_action` is then called with the action that `current_action` returned when the call started.
     """
 
     note: Callable[[str], None]
@@ -48,39 +52,39 @@ class FaultProxy:
     on_late_action: Callable[[Action], None] = lambda _: None
     _late: set[asyncio.Task[None]] = field(factory=set[asyncio.Task[None]])
 
-    async def call(self, name: str, do: Callable[[], Awaitable[T]]) -> T:
-        """Makes one call. Raises what the call raises, and `BackendError` for one that a fault stops."""
-        if self.dead:  # a process that was killed makes no call, even if nothing made it wait since
+    async def call(self, name: str, operation: Callable[[], Awaitable[T]]) -> T:
+        """Make one call and return its result. Raises the call's own error, or `BackendError` for an injected fault."""
+        if self.dead:  # a killed process makes no calls, even if it has not reached an await since it was killed
             await asyncio.sleep(NEVER)
         if self.scheduler is not None:
-            scheduled: T = await self.scheduler(name, lambda: self._with_faults(name, do))
+            scheduled: T = await self.scheduler(name, lambda: self._with_faults(name, operation))
             return scheduled
-        return await self._with_faults(name, do)
+        return await self._with_faults(name, operation)
 
-    async def _with_faults(self, name: str, do: Callable[[], Awaitable[T]]) -> T:
+    async def _with_faults(self, name: str, operation: Callable[[], Awaitable[T]]) -> T:
         faults = self.kills_before or self.stalls or self.unreachable or self.refused
         if not (faults or self.kills_after or self.lost_replies):
-            return await do()  # as nearly always
+            return await operation()  # the common case
         if is_nth(self.kills_before, name):
             await self._die()
-        await self._stall(name, do)
+        await self._stall(name, operation)
         if any(name.startswith(f"{part} ") for part in self.unreachable):
             raise BackendError(f"{name}: connection refused")
-        if _is_counted(self.refused, name):
-            self.note(f"is refused {name}")
+        if _consume_match(self.refused, name):
+            self.note(f"has a call refused: {name}")
             raise BackendError(f"{name}: refused")
-        result = await do()
+        result = await operation()
         if is_nth(self.kills_after, name):
             await self._die()
-        if _is_counted(self.lost_replies, name):
-            self.note(f"hears nothing of {name}")
+        if _consume_match(self.lost_replies, name):
+            self.note(f"loses the reply to {name}")
             raise BackendError(f"{name}: the connection broke before an answer came")
         return result
 
     def mend(self) -> None:
-        """Ends all faults; stalled calls go on."""
-        for one in (self.stalls, self.kills_before, self.kills_after, self.lost_replies):
-            one.clear()
+        """Clear all faults and release stalled calls."""
+        for faults in (self.stalls, self.kills_before, self.kills_after, self.lost_replies):
+            faults.clear()
         self.unreachable.clear()
         self.released.set()
 
@@ -88,8 +92,8 @@ class FaultProxy:
         self.kill()
         await asyncio.sleep(NEVER)
 
-    async def _stall(self, name: str, do: Callable[[], Awaitable[Any]]) -> None:
-        for stall in [one for one in self.stalls if one[0] in name][:1]:
+    async def _stall(self, name: str, operation: Callable[[], Awaitable[Any]]) -> None:
+        for stall in [entry for entry in self.stalls if entry[0] in name][:1]:
             self.stalls.remove(stall)
             self.note(f"stalls before {name} for {stall[1]:g} s")
             action = self.current_action()
@@ -98,7 +102,7 @@ class FaultProxy:
                 await asyncio.shield(stalled)
             except asyncio.CancelledError:
                 if name.endswith(_WRITES):
-                    late = asyncio.create_task(self._land_late(stalled, name, do, action))
+                    late = asyncio.create_task(self._land_late(stalled, name, operation, action))
                     self._late.add(late)
                     late.add_done_callback(self._late.discard)
                 else:
@@ -113,41 +117,41 @@ class FaultProxy:
             pass
 
     async def _land_late(
-        self, stalled: asyncio.Task[None], name: str, do: Callable[[], Awaitable[Any]], action: Action | None
+        self, stalled: asyncio.Task[None], name: str, operation: Callable[[], Awaitable[Any]], action: Action | None
     ) -> None:
         await stalled
         try:
-            await do()
+            await operation()
         except BluegreenError as error:
             self.note(f"comes too late with {name}: {error}")
             return
         if action is not None:
-            self.on_late_action(action)  # first: whatever is noted before it counts as somebody else's doing
-        self.note(f"has made {name}, late")
+            self.on_late_action(action)  # before the note, or the trace would count the change as an external one
+        self.note(f"completes {name} late")
 
 
-def is_nth(waiting: list[tuple[str, int]], name: str) -> bool:
-    """Counts the first entry down whose text is in the name. True when it was the last one; then the entry is gone."""
-    for index, (part, times) in enumerate(waiting):
+def is_nth(countdowns: list[tuple[str, int]], name: str) -> bool:
+    """Count down the `(text, n)` entries whose text is in `name`. If one runs out, remove it and return True."""
+    for index, (part, times) in enumerate(countdowns):
         if part in name:
             if times <= 1:
-                del waiting[index]
+                del countdowns[index]
                 return True
-            waiting[index] = (part, times - 1)
+            countdowns[index] = (part, times - 1)
     return False
 
 
-def _is_counted(left: list[tuple[str, int]], name: str) -> bool:
-    """Whether an entry is for this call; it is then for one call less."""
-    for index, (part, times) in enumerate(left):
+def _consume_match(countdowns: list[tuple[str, int]], name: str) -> bool:
+    """Return True if a `(text, n)` entry matches the call `name`, and use up one of that entry's calls."""
+    for index, (part, times) in enumerate(countdowns):
         if part in name:
-            left[index : index + 1] = [(part, times - 1)] if times > 1 else []
+            countdowns[index : index + 1] = [(part, times - 1)] if times > 1 else []
             return True
     return False
 
 
 def with_faults(backend: Backend, proxy: FaultProxy) -> Backend:
-    """The backend, with each call of each port passing through the proxy."""
+    """Return a copy of the backend whose port calls all go through the proxy."""
 
     def port(inner: P, name: str) -> P:
         return cast("P", PortProxy(inner, proxy, name))
@@ -155,15 +159,15 @@ def with_faults(backend: Backend, proxy: FaultProxy) -> Backend:
     return evolve(
         backend,
         workloads=port(backend.workloads, "workloads"),
-        routers=tuple(port(one, f"layer {one.name}") for one in backend.routers),
+        routers=tuple(port(router, f"layer {router.name}") for router in backend.routers),
         records=port(backend.records, "records"),
-        metrics={name: port(one, f"metrics {name}") for name, one in backend.metrics.items()},
+        metrics={name: port(provider, f"metrics {name}") for name, provider in backend.metrics.items()},
         hooks=port(backend.hooks, "hooks") if backend.hooks is not None else None,
     )
 
 
 class PortProxy:
-    """Any port, with its methods behind the proxy; what is no method, such as a router's name, is the port's own."""
+    """Wraps a port so that its methods go through a `FaultProxy`. Other attributes, such as `name`, pass through."""
 
     def __init__(self, port: Any, proxy: FaultProxy, name: str) -> None:
         self.port = port
@@ -171,15 +175,15 @@ class PortProxy:
         self._name = name
 
     def __getattr__(self, name: str) -> Any:
-        found = getattr(self.port, name)
-        if not callable(found):
-            return found
+        attribute = getattr(self.port, name)
+        if not callable(attribute):
+            return attribute
 
         async def call(*arguments: Any, **options: Any) -> Any:
-            return await self._proxy.call(f"{self._name} {name}", lambda: found(*arguments, **options))
+            return await self._proxy.call(f"{self._name} {name}", lambda: attribute(*arguments, **options))
 
         return call
 
     async def changed(self) -> None:
-        """As the port's own. It stands here because engines look in the class for it."""
+        """Wait until the port reports a change. Defined explicitly because engines look this method up on the class."""
         await self._proxy.call(f"{self._name} changed", self.port.changed)

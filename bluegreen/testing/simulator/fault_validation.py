@@ -1,4 +1,4 @@
-"""Validates faults: one that could never happen to this rollout in this world is a mistake, and an error."""
+"""Validates a fault plan. A fault that could never occur for the given rollout and world is an error."""
 
 from __future__ import annotations
 
@@ -31,26 +31,26 @@ _TARGETS: Final = ("nothing", "everything", "foreign")
 
 
 class MisfitFaults(BluegreenError, ValueError):
-    """A plan names what there is not. The message names each, with what was probably meant."""
+    """A fault plan refers to names that do not exist. The message lists each problem and suggests a close match."""
 
 
 def validate_faults(faults: Faults, rollout: Rollout, world: SimulatedWorld) -> None:
-    """Raises `MisfitFaults` when some of it could never happen to this rollout in this world."""
+    """Raise `MisfitFaults` if any fault could never occur for this rollout in this world."""
     known = _known_names(rollout, world)
-    found = [f"{one}: {why}" for one in faults.happenings for why in _problems(one, known)]
-    if found:
-        raise MisfitFaults("\n".join(found))
+    problems = [f"{fault}: {problem}" for fault in faults.happenings for problem in _problems(fault, known)]
+    if problems:
+        raise MisfitFaults("\n".join(problems))
 
 
 def _known_names(rollout: Rollout, world: SimulatedWorld) -> dict[str, list[str]]:
-    layers = [one.name for one in rollout.policy.routers]
+    layers = [router.name for router in rollout.policy.routers]
     parts = ["workloads", "records", "metrics", "hooks", "layer", *(f"layer {name}" for name in layers)]
     calls = [f"layer {name} {verb}" for name in layers for verb in ("observe", "prepare", "point", "changed")]
     calls += [f"workloads {verb}" for verb in ("observe", "ensure", "retire", "forget", "changed")]
     calls += ["records load", "records save", "records changed", "hooks start", "hooks poll", "hooks cancel"]
     providers = {metric.provider for metric in rollout.strategy.metrics}
     calls += [f"metrics {name} measure" for name in sorted(providers or {"any"})]
-    builds = [one.name for one in (world.stable, *(release.build for release in world.releases))]
+    builds = [build.name for build in (world.stable, *(release.build for release in world.releases))]
     return {
         "layer": [*layers, "first", "last"],
         "part": parts,
@@ -59,12 +59,12 @@ def _known_names(rollout: Rollout, world: SimulatedWorld) -> dict[str, list[str]
     }
 
 
-def _problems(one: Happening, known: Mapping[str, list[str]]) -> Iterator[str]:
-    """A sentence for each thing that is not there, and for each time that no clock can wait for."""
-    values: dict[str, Any] = {field.name: getattr(one, field.name) for field in attrs.fields(type(one))}
+def _problems(fault: Happening, known: Mapping[str, list[str]]) -> Iterator[str]:
+    """Yield a message for each unknown name and each non-finite time in the fault."""
+    values: dict[str, Any] = {field.name: getattr(fault, field.name) for field in attrs.fields(type(fault))}
     for name in ("at_s", "for_s", "back_after_s", "clock_s", "converge_after_s"):
         if not math.isfinite(values.get(name, 0.0)) and (name != "for_s" or "what" in values or "before" in values):
-            yield f"{name} has to be a number of seconds"
+            yield f"{name} must be a finite number of seconds"
     for name, kind in (("layer", "layer"), ("what", "part"), ("build", "build")):
         if name in values and not (name == "what" and "who" not in values) and values[name] not in known[kind]:
             yield _unknown(kind, values[name], known[kind])
@@ -79,18 +79,17 @@ def _problems(one: Happening, known: Mapping[str, list[str]]) -> Iterator[str]:
         yield from _command_problems(values["what"], known["build"])
 
 
-def _command_problems(what: str, builds: list[str]) -> Iterator[str]:
-    verb, _, about = what.partition(" ")
+def _command_problems(command: str, builds: list[str]) -> Iterator[str]:
+    verb, _, argument = command.partition(" ")
     if verb not in VERBS:
-        yield _unknown("wish", verb, VERBS)
-    elif verb == "scale" and not about.isdecimal():
-        yield f"scale to how many? {about!r} is no number"
-    elif verb == "apply" and about not in builds:
-        yield _unknown("build", about, builds)
+        yield _unknown("command", verb, VERBS)
+    elif verb == "scale" and not argument.isdecimal():
+        yield f"scale needs a number of replicas, got {argument!r}"
+    elif verb == "apply" and argument not in builds:
+        yield _unknown("build", argument, builds)
 
 
 def _unknown(kind: str, name: str, known: Any) -> str:
-    near = get_close_matches(name, known, 1, 0.5)
-    return f"there is no {kind} {name!r}; " + (
-        f"did you mean {near[0]!r}?" if near else f"there are: {', '.join(known)}"
-    )
+    matches = get_close_matches(name, known, 1, 0.5)
+    hint = f"did you mean {matches[0]!r}?" if matches else f"choose from: {', '.join(known)}"
+    return f"unknown {'router' if kind == 'layer' else kind} {name!r}; {hint}"

@@ -1,7 +1,7 @@
-"""What can go wrong, and what people do meanwhile: data, each with its moment in seconds after the release began.
+"""Faults and operator commands, as data. Each occurs `at_s` seconds after the release starts.
 
-Engines have names: `A` drives from the start, others are twins that should not be there. Layers are called by their
-names, or `first` and `last`.
+Engines are identified by name. Engine `A` runs from the start, and any other engine is an unwanted duplicate.
+Routers are identified by name, or as `first` and `last`.
 """
 
 from __future__ import annotations
@@ -15,11 +15,14 @@ from bluegreen.core.snapshot import Slot
 
 @frozen
 class Crash:
-    """An engine dies, at once, or at the next call whose name has `before` (or `after`) in it; another one follows it
-    `back_after_s` seconds later, whose wall clock is `clock_s` seconds off.
+    """A fault that kills an engine. A replacement starts `back_after_s` seconds later.
 
-    Calls are named as in `backends.memory`: `layer edge point`, `workloads observe`, `records save`. `after` means that
-    the call was carried out, and nobody heard of it. `on` is an event of the engine's instead: `Saved`, `Acting`.
+    By default the engine dies immediately. With `before` or `after`, it dies at the next call whose name contains that
+    text. With `after`, the call takes effect but the engine never gets the reply. Calls are named as in
+    `backends.memory`: `layer edge point`, `workloads observe`, `records save`. With `on`, the engine dies after an
+    engine event instead, such as `Saved` or `Acting`.
+
+    The replacement's wall clock is offset by `clock_s` seconds.
     """
 
     at_s: float
@@ -34,7 +37,7 @@ class Crash:
 
 @frozen
 class Twin:
-    """A second engine drives the same rollout for a while."""
+    """A fault that runs a second engine on the same rollout for `for_s` seconds."""
 
     at_s: float
     who: str = "B"
@@ -44,7 +47,7 @@ class Twin:
 
 @frozen
 class Stall:
-    """The next call of an engine whose name has `before` in it does not begin before `for_s` seconds have passed."""
+    """A fault that delays the engine's next call whose name contains `before` by `for_s` seconds."""
 
     at_s: float
     before: str
@@ -54,8 +57,10 @@ class Stall:
 
 @frozen
 class Partition:
-    """Nobody (or not the engine `who`) reaches a part of the world: `workloads`, `records`, `metrics`,
-    `hooks`, `layer edge`, or `layer` for all of them."""
+    """A fault that makes a component unreachable for `for_s` seconds, for all engines or only for the engine `who`.
+
+    `what` is `workloads`, `records`, `metrics`, `hooks`, one router (`layer edge`), or `layer` for all routers.
+    """
 
     at_s: float
     what: str
@@ -65,7 +70,7 @@ class Partition:
 
 @frozen
 class Refuse:
-    """So many calls whose name has `call` in it are refused."""
+    """A fault that refuses the next `times` calls whose name contains `call`."""
 
     at_s: float
     call: str
@@ -74,7 +79,10 @@ class Refuse:
 
 @frozen
 class Lose:
-    """So many calls whose name has `call` in it are carried out, and their reply is lost: to the engine they failed."""
+    """A fault that loses the replies to the next `times` calls whose name contains `call`.
+
+    The calls take effect, but the engine sees them fail.
+    """
 
     at_s: float
     call: str
@@ -84,7 +92,7 @@ class Lose:
 
 @frozen
 class StaleLooks:
-    """An engine's next looks show the world as it was so many looks ago, marked as not live (a cache)."""
+    """A fault that makes an engine's next `looks` observations stale: `age` observations old, and marked as cached."""
 
     at_s: float
     looks: int = 3
@@ -94,7 +102,7 @@ class StaleLooks:
 
 @frozen
 class RepeatedOutcomes:
-    """An engine's next looks bring again, late, the outcomes that came before."""
+    """A fault that delivers earlier outcomes again in an engine's next `looks` observations."""
 
     at_s: float
     looks: int = 3
@@ -103,7 +111,7 @@ class RepeatedOutcomes:
 
 @frozen
 class PodsFail:
-    """So many replicas of a build stop being ready, for so long."""
+    """A fault that makes `count` replicas of a build unready for `for_s` seconds."""
 
     at_s: float
     build: str
@@ -113,7 +121,7 @@ class PodsFail:
 
 @frozen
 class Slow:
-    """A layer's data plane takes so long to follow, from now on."""
+    """A fault after which a router's data plane takes `converge_after_s` seconds to apply each change."""
 
     at_s: float
     layer: str
@@ -122,7 +130,7 @@ class Slow:
 
 @frozen
 class PointElsewhere:
-    """An outsider points a slot at a build, or at `nothing`, `everything` or `foreign`."""
+    """An external change that points a router's slot at a build, or at `nothing`, `everything` or `foreign`."""
 
     at_s: float
     layer: str
@@ -132,7 +140,7 @@ class PointElsewhere:
 
 @frozen
 class ScaleElsewhere:
-    """An outsider scales a build."""
+    """An external change that scales a build to `replicas`."""
 
     at_s: float
     build: str
@@ -141,7 +149,7 @@ class ScaleElsewhere:
 
 @frozen
 class DeleteElsewhere:
-    """An outsider deletes a build's revision, with all its replicas."""
+    """An external change that deletes a build's revision and all its replicas."""
 
     at_s: float
     build: str
@@ -149,8 +157,11 @@ class DeleteElsewhere:
 
 @frozen
 class Ask:
-    """A person asks for something: `promote`, `promote-full`, `abort`, `retry`, `approve GATE`, `pause`, `resume`,
-    `scale N`, `apply BUILD` (any build of the world, also `stable`)."""
+    """An operator command.
+
+    `what` is `promote`, `promote-full`, `abort`, `retry`, `approve GATE`, `pause`, `resume`, `scale N` or
+    `apply BUILD`. BUILD is any build of the simulated world, including `stable`.
+    """
 
     at_s: float
     what: str
@@ -174,27 +185,27 @@ Happening: TypeAlias = (
 )
 
 
-def waits_for_call(one: Happening) -> bool:
-    """Whether it does not happen at its moment, but at the next call or event that it names."""
-    return isinstance(one, Stall | Refuse | Lose) or (
-        isinstance(one, Crash) and bool(one.before or one.after or one.on)
+def waits_for_call(fault: Happening) -> bool:
+    """Return True if the fault is triggered by the next matching call or event, rather than at `at_s` itself."""
+    return isinstance(fault, Stall | Refuse | Lose) or (
+        isinstance(fault, Crash) and bool(fault.before or fault.after or fault.on)
     )
 
 
 @frozen
 class Faults:
-    """All that happens, in any order; each carries its own moment."""
+    """A fault plan: the faults and operator commands of a simulation, in any order. Each has its own time."""
 
     happenings: tuple[Happening, ...] = ()
 
     @property
     def last_s(self) -> float:
-        """When the last of them begins, in seconds; 0 for none."""
-        return max((one.at_s for one in self.happenings), default=0.0)
+        """The start time of the last fault, in seconds, or 0 if there are no faults."""
+        return max((fault.at_s for fault in self.happenings), default=0.0)
 
     def in_order(self) -> list[Happening]:
-        """What happens first comes first; of two at one moment, the one that was named first."""
-        return sorted(self.happenings, key=lambda one: one.at_s)
+        """Return the faults sorted by time. Faults with the same time keep their listed order."""
+        return sorted(self.happenings, key=lambda fault: fault.at_s)
 
 
 NO_FAULTS = Faults()

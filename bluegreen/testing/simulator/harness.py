@@ -1,4 +1,4 @@
-"""The test harness: engines that drive one rollout in a world in memory, and people and outsiders who interfere."""
+"""The test harness: runs engines on one rollout in an in-memory world, with operator commands and external changes."""
 
 from __future__ import annotations
 
@@ -19,23 +19,23 @@ from bluegreen.testing.simulator.engine_process import START, EngineProcess, sim
 from bluegreen.testing.trace import Trace
 
 SKEW_S: Final = 0.5
-"""The wall clocks of two engines that live at once differ by no more than this; between processes they may jump."""
+"""The maximum clock skew between two running engines, in seconds. Across a restart, the clock may jump further."""
 FIRST_DEPLOYMENT_S: Final = 3600.0
-"""The declared template has so long to become Healthy before anything is released."""
+"""The time limit, in seconds, for the initial template to become Healthy before any release starts."""
 
 MISSED_S: Final = 300.0
-"""After the last fault, engines have so long to find what no watch told them."""
+"""Seconds that engines keep polling normally after the last fault, to find changes that their watches missed."""
 
 
 class NotHealthy(BluegreenError, ValueError):
-    """The declared template does not become Healthy by itself, so there is nothing to release on top of."""
+    """The initial template does not become Healthy without intervention, so no release can be simulated on top."""
 
 
 class Harness:
-    """Writes everything that happens into `trace`. Lives in a running loop of virtual time.
+    """Runs engines against one world and records all events in `trace`. Needs a running virtual-time loop.
 
-    `metrics` and `hooks` answer the engines; `refused` are calls that the world refuses to every engine, each so many
-    times.
+    `metrics` and `hooks` serve the engines' measurements and hooks. `refused` lists `(call, count)` pairs: the calls
+    that the world refuses, whichever engine makes them.
     """
 
     def __init__(
@@ -59,15 +59,15 @@ class Harness:
         self.person = Engine(rollout, self.backend(), clock=simulated_clock(begins_at=self.trace.begins_at or START))
 
     def backend(self) -> Backend:
-        """The backend of this world, without faults."""
+        """Return a backend for this world that injects no faults."""
         return backend_for(self.world, metrics=self._metrics, hooks=self._hooks)
 
     # Engines.
 
     async def start(self, who: str = "A", *, clock_s: float = 0.0) -> EngineProcess:
-        """Starts an engine of this name, whose clock is so much off; one that runs under the name is killed first.
+        """Start the engine `who` with a clock offset of `clock_s` seconds. Any engine of that name is killed first.
 
-        Clocks jump between processes; of two that live at once they differ by half a second at most.
+        The clock may jump across a restart. Engines that run at the same time differ by at most half a second.
         """
         await self.kill(who)
         others = [process.clock_s for process in self.processes.values() if process.alive]
@@ -80,16 +80,16 @@ class Harness:
         return process
 
     async def first_deployment(self) -> EngineProcess:
-        """Starts engine A, and returns when the declared template is live. Raises `NotHealthy`."""
+        """Start engine A and wait until the initial template is live. Raises `NotHealthy`."""
         process = await self.start("A")
         try:
             await process.engine.wait_for(Healthy, FIRST_DEPLOYMENT_S)
         except (WaitTimedOut, RolloutDegraded) as error:
-            raise NotHealthy(f"the declared template does not become Healthy by itself: {error}") from error
+            raise NotHealthy(f"the initial template does not become Healthy without intervention: {error}") from error
         return process
 
     async def kill(self, who: str = "A") -> None:
-        """Kills the engine of this name, if it runs."""
+        """Kill the named engine, if it is running."""
         process = self.processes.pop(who, None)
         if process is not None:
             self._dead.append(process)
@@ -98,7 +98,7 @@ class Harness:
             await process.wait()
 
     async def stop(self) -> None:
-        """Stops all engines as their users would."""
+        """Stop all engines gracefully."""
         for process in self.processes.values():
             process.proxy.released.set()
             process.engine.stop()
@@ -106,53 +106,55 @@ class Harness:
             await process.wait()
         self.processes.clear()
 
-    # People and outsiders.
+    # Operator commands and external changes.
 
     async def ask(self, what: str, command: Callable[[], Awaitable[object]]) -> None:
-        """A person asks for something; what is illegal, stale or cannot be stored now changes nothing."""
+        """Run an operator command and note it. An illegal, stale or unsaved command changes nothing."""
         try:
             await command()
         except BluegreenError as error:
-            what += f", in vain: {type(error).__name__}"
+            what += f" (failed with {type(error).__name__})"
         self.trace.note(what, "a person")
 
-    async def declare(self, what: str, change: Callable[[Rollout], Rollout]) -> None:
-        """A person applies a change of what is declared now."""
+    async def declare(self, note: str, change: Callable[[Rollout], Rollout]) -> None:
+        """Apply `change` to the currently declared rollout, as an operator would."""
 
         async def apply() -> None:
             await self.person.apply(change(self.world.stored.rollout or self.rollout))
 
-        await self.ask(what, apply)
+        await self.ask(note, apply)
 
-    async def command(self, name: str, revision: RevisionId | None = None, **more: Any) -> None:
-        """A person's command about this revision (default: the one in progress): a method of the engine, or `pause`,
-        `resume`."""
+    async def command(self, name: str, revision: RevisionId | None = None, **options: Any) -> None:
+        """Run an operator command on a revision (default: the one in progress).
+
+        `name` is a method of `Engine`, or `pause` or `resume`.
+        """
         if name in ("pause", "resume"):
             await self.declare(f"{name}s it", getattr(commands, name))
             return
-        about = revision or (self.world.record.current if self.world.record else None) or RevisionId("none")
+        target = revision or (self.world.record.current if self.world.record else None) or RevisionId("none")
         method: Callable[..., Awaitable[object]] = getattr(self.person, name)
-        gate = f" of {more['gate']}" if "gate" in more else ""
-        await self.ask(f"asks for {name}{gate}", lambda: method(about, by="ann", **more))
+        gate = f" for gate {options['gate']}" if "gate" in options else ""
+        await self.ask(f"requests {name}{gate}", lambda: method(target, by="ann", **options))
 
     def outsider(self, what: str, edit: Callable[[], object]) -> None:
-        """Somebody else changes the world."""
+        """Call `edit` to change the world, and note it in the trace as an external change."""
         edit()
         self.trace.note(what, "an outsider")
 
     def nth(self, index: int) -> MemoryRevision | None:
-        """One of the revisions that exist, by a number that wraps around."""
-        found = sorted(self.world.revisions.values(), key=lambda one: one.ordinal)
-        return found[index % len(found)] if found else None
+        """Return the existing revision at `index`, which wraps around, or None if there are no revisions."""
+        revisions = sorted(self.world.revisions.values(), key=lambda revision: revision.ordinal)
+        return revisions[index % len(revisions)] if revisions else None
 
     def partition(self, part: str, who: str = "") -> None:
-        """No engine, or only not this one, reaches a part of the world until `heal` was called as often."""
+        """Make a component unreachable for all engines, or only for `who`. Each call needs its own `heal` call."""
         self._partitions[who, part] += 1
         self._apply_partitions()
-        self.trace.note(f"cannot reach {part}" if who else f"reaches {part} any more", who or "nobody")
+        self.trace.note(f"cannot reach {part}" if who else f"can reach {part}", who or "nobody")
 
     def heal(self, part: str, who: str = "") -> None:
-        """Ends one `partition`."""
+        """Undo one `partition` call."""
         self._partitions[who, part] -= 1
         self._apply_partitions()
         if self._partitions[who, part] <= 0:
@@ -164,10 +166,10 @@ class Harness:
                 part for (who, part), times in self._partitions.items() if times > 0 and who in ("", process.who)
             }
 
-    # The end of the faults.
+    # Ending the faults.
 
     async def run_without_faults(self, seconds: float) -> Trace:
-        """Ends every fault, leaves the engines alone for so long, stops them, and returns the trace."""
+        """Clear all faults, run the engines undisturbed for `seconds`, stop them, and return the trace."""
         self.world.mend()
         await self.mend()
         self.trace.end_faults()
@@ -180,7 +182,7 @@ class Harness:
         return self.trace
 
     async def mend(self) -> None:
-        """Ends the faults of all engines, also those of dead ones whose calls are held up; one engine runs."""
+        """Clear the faults of all engines, including stalled calls of dead ones. Start an engine if none is running."""
         self._partitions.clear()
         self.refused.clear()
         for process in (*self.processes.values(), *self._dead):

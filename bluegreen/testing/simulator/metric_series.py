@@ -1,4 +1,4 @@
-"""Metric series: how bad a build's metrics are as time goes by, or that there is no value."""
+"""Metric series: how bad a simulated build's metrics are over time, and when they have no value."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from attrs import frozen
 
 
 class Silence(StrEnum):
-    """Four ways of a measurement to come back without a value."""
+    """The ways in which a measurement can return no usable value."""
 
     NO_DATA = "no data"
     NAN = "NaN"
@@ -18,8 +18,8 @@ class Silence(StrEnum):
     ERROR = "error"
 
 
-Said: TypeAlias = float | Silence
-"""How bad a build is: 0 as good as can be, 1 what every condition refuses, between them what is between; or silence."""
+Reading: TypeAlias = float | Silence
+"""How bad a build's metrics are, from 0 (perfect) to 1 (fails every condition), or a `Silence`."""
 
 GOOD: Final = 0.0
 BAD: Final = 1.0
@@ -27,40 +27,43 @@ BAD: Final = 1.0
 
 @frozen
 class Piece:
-    """From `from_s` seconds on, until the next piece; `per_s` is by how much it gets worse in a second."""
+    """One segment of a `Series`, from `from_s` seconds until the next segment.
+
+    The reading starts at `says` and gets worse by `per_s` each second.
+    """
 
     from_s: float
-    says: Said
+    says: Reading
     per_s: float = 0.0
 
 
 @frozen
 class Series:
-    """What metrics say at each moment. Seconds count from when the build has replicas, or traffic; before that it is
-    good.
+    """A build's metric readings over time.
 
-    With `every_s` it begins anew after so many seconds.
+    Time is counted in seconds from when the build first has replicas, or traffic. Readings before that are good.
+    If `every_s` is set, the series repeats with that period.
     """
 
     pieces: tuple[Piece, ...] = ()
     every_s: float | None = None
 
-    def at(self, seconds: float) -> Said:
-        """What metrics say so many seconds after the beginning."""
+    def at(self, seconds: float) -> Reading:
+        """Return the reading at `seconds` after the start of the series."""
         now_s = seconds % self.every_s if self.every_s else seconds
-        said: Said = GOOD
+        reading: Reading = GOOD
         for piece in self.pieces:
             if piece.from_s > now_s:
                 break
-            said = piece.says
-            if not isinstance(said, Silence) and piece.per_s:
-                said = min(max(said + piece.per_s * (now_s - piece.from_s), GOOD), BAD)
-        return said
+            reading = piece.says
+            if not isinstance(reading, Silence) and piece.per_s:
+                reading = min(max(reading + piece.per_s * (now_s - piece.from_s), GOOD), BAD)
+        return reading
 
     @property
     def bad_from_s(self) -> float | None:
-        """When it is as bad as can be for the first time; None: it never is."""
-        ends = [*(one.from_s for one in self.pieces[1:]), math.inf]
+        """The time in seconds at which the reading first reaches its worst value, or None if it never does."""
+        ends = [*(next_piece.from_s for next_piece in self.pieces[1:]), math.inf]
         for piece, end_s in zip(self.pieces, ends, strict=False):
             if isinstance(piece.says, Silence):
                 continue
@@ -71,30 +74,33 @@ class Series:
 
     @property
     def bad(self) -> bool:
-        """Whether it is ever as bad as can be."""
-        return any(one.says == BAD or one.per_s > 0 for one in self.pieces)
+        """Whether the series ever reaches the worst reading."""
+        return any(piece.says == BAD or piece.per_s > 0 for piece in self.pieces)
 
 
-def steady(says: Said = GOOD) -> Series:
-    """The same all the time."""
+def steady(says: Reading = GOOD) -> Series:
+    """Return a series with a constant reading."""
     return Series((Piece(0.0, says),))
 
 
-def step(at_s: float, says: Said = BAD) -> Series:
-    """Good, and from one moment on something else."""
+def step(at_s: float, says: Reading = BAD) -> Series:
+    """Return a series that is good until `at_s` seconds and then changes to the reading `says`."""
     return Series((Piece(at_s, says),))
 
 
 def ramp(from_s: float, for_s: float) -> Series:
-    """Good, then worse from moment to moment, until it is as bad as can be."""
+    """Return a series that is good until `from_s` and then degrades linearly to the worst reading over `for_s`."""
     return Series((Piece(from_s, GOOD, 1.0 / for_s),))
 
 
-def spike(at_s: float, for_s: float, says: Said = BAD) -> Series:
-    """Something else for a while: a spike of errors, a gap in the data (`Silence.NO_DATA`), a provider that is away."""
+def spike(at_s: float, for_s: float, says: Reading = BAD) -> Series:
+    """Return a series that is good except for `for_s` seconds from `at_s`, when the reading is `says`.
+
+    Use it for a spike of errors, a gap in the data (`Silence.NO_DATA`) or a provider outage.
+    """
     return Series((Piece(at_s, says), Piece(at_s + for_s, GOOD)))
 
 
-def flapping(every_s: float, says: Said = BAD) -> Series:
-    """Good and something else by turns, each for half of `every_s` seconds."""
+def flapping(every_s: float, says: Reading = BAD) -> Series:
+    """Return a series that alternates between good and `says`, each for half of `every_s` seconds."""
     return Series((Piece(0.0, GOOD), Piece(every_s / 2, says)), every_s)

@@ -1,4 +1,4 @@
-"""Scenarios by name, for the command line: `bad-after-2m`, `never-ready`, `no-data`, `crash+bad-after-2m`."""
+"""Named scenarios for the command line, such as `bad-after-2m`, `never-ready`, `no-data` and `crash+bad-after-2m`."""
 
 from __future__ import annotations
 
@@ -34,12 +34,12 @@ _UNITS: Final = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 
 class UnknownScenario(CommandError):
-    """There is no scenario of this name; the message says which there are."""
+    """The scenario name is unknown. The message suggests a close match or lists the valid names."""
 
 
 @frozen
 class ScenarioDraft:
-    """A scenario in the making: each part of its name changes it."""
+    """A scenario under construction. Each `+`-separated part of the scenario's name modifies it."""
 
     rollout: Rollout
     build: Build
@@ -48,47 +48,47 @@ class ScenarioDraft:
     random: Random
 
     def with_build(self, **build: Any) -> ScenarioDraft:
-        """With other fields of the build that is released."""
+        """Return a copy with the given fields changed on the build that is released."""
         return evolve(self, build=evolve(self.build, **build))
 
     def with_faults(self, *happenings: Happening) -> ScenarioDraft:
-        """With these faults too."""
+        """Return a copy with these faults added."""
         return evolve(self, faults=(*self.faults, *happenings))
 
     @property
     def layer(self) -> str:
-        """One of the layers."""
-        return self.random.choice([one.name for one in self.rollout.policy.routers])
+        """The name of a randomly chosen router."""
+        return self.random.choice([router.name for router in self.rollout.policy.routers])
 
     def moment_s(self) -> float:
-        """Some moment of a release, in seconds."""
+        """Return a random time during a release, in seconds."""
         return round(self.random.uniform(0, 300), 1)
 
 
 Change = Callable[[ScenarioDraft, float], ScenarioDraft]
 
 
-def _crash(it: ScenarioDraft, at_s: float) -> ScenarioDraft:
-    return it.with_faults(Crash(at_s, back_after_s=60))
+def _crash(draft: ScenarioDraft, at_s: float) -> ScenarioDraft:
+    return draft.with_faults(Crash(at_s, back_after_s=60))
 
 
-def _slow(it: ScenarioDraft, seconds: float) -> ScenarioDraft:
-    layers = {one.name: LayerBehaviour(converge_after_s=seconds) for one in it.rollout.policy.routers}
-    return evolve(it, world=evolve(it.world, layers=layers))
+def _slow(draft: ScenarioDraft, seconds: float) -> ScenarioDraft:
+    layers = {router.name: LayerBehaviour(converge_after_s=seconds) for router in draft.rollout.policy.routers}
+    return evolve(draft, world=evolve(draft.world, layers=layers))
 
 
-def _pods_fail(it: ScenarioDraft, build: str) -> ScenarioDraft:
-    return it.with_faults(PodsFail(it.moment_s(), build, 99, 60))
+def _pods_fail(draft: ScenarioDraft, build: str) -> ScenarioDraft:
+    return draft.with_faults(PodsFail(draft.moment_s(), build, 99, 60))
 
 
-def _random(it: ScenarioDraft) -> ScenarioDraft:
-    """Some build, and what goes wrong: drawn anew for each seed."""
-    random = it.random
+def _random(draft: ScenarioDraft) -> ScenarioDraft:
+    """Add a random kind of build and up to four random faults, chosen by the seed."""
+    random = draft.random
     kind = random.choice(["good", "bad", "bad-after-TIME", "no-data", "never-ready", "dies-after-TIME", "nan"])
-    it = SCENARIOS[kind][1](it, float(random.choice([1, 10, 30, 120, 600])))
+    draft = SCENARIOS[kind][1](draft, float(random.choice([1, 10, 30, 120, 600])))
     calls = ["point", "prepare", "observe", "save", "ensure", "retire"]
     for _ in range(random.randint(0, 4)):
-        at_s = it.moment_s()
+        at_s = draft.moment_s()
         call = random.choice(calls)
         happenings: list[Happening] = [
             Crash(at_s, before=call),
@@ -96,91 +96,103 @@ def _random(it: ScenarioDraft) -> ScenarioDraft:
             Refuse(at_s, call),
             Stall(at_s, call, 120),
             Twin(at_s),
-            Partition(at_s, f"layer {it.layer}", 300),
+            Partition(at_s, f"layer {draft.layer}", 300),
             PodsFail(at_s, random.choice([NEXT, "stable"]), 1, 60),
-            PointElsewhere(at_s, it.layer, random.choice([NEXT, "stable", "nothing"])),
+            PointElsewhere(at_s, draft.layer, random.choice([NEXT, "stable", "nothing"])),
             Ask(at_s, random.choice(["abort", "promote", "promote-full", "retry"])),
         ]
-        it = it.with_faults(random.choice(happenings))
-    return it
+        draft = draft.with_faults(random.choice(happenings))
+    return draft
 
 
 SCENARIOS: Final[dict[str, tuple[str, Change]]] = {
-    "good": ("the build is good", lambda it, _: it),
-    "bad": ("metrics are bad from the start", lambda it, _: it.with_build(metrics=steady(1.0))),
+    "good": ("the build is good", lambda draft, _: draft),
+    "bad": ("metrics are bad from the start", lambda draft, _: draft.with_build(metrics=steady(1.0))),
     "bad-after-TIME": (
-        "metrics get bad when it has had live traffic for so long",
-        lambda it, s: it.with_build(live_metrics=step(s)),
+        "metrics turn bad after TIME of live traffic",
+        lambda draft, s: draft.with_build(live_metrics=step(s)),
     ),
     "worse-for-TIME": (
-        "with live traffic metrics get worse and worse, and are bad after so long",
-        lambda it, s: it.with_build(live_metrics=ramp(0, s)),
+        "metrics degrade steadily under live traffic and are bad after TIME",
+        lambda draft, s: draft.with_build(live_metrics=ramp(0, s)),
     ),
-    "flapping-TIME": ("metrics are good and bad by turns", lambda it, s: it.with_build(metrics=flapping(s))),
-    "no-data": ("nothing is measured: there is no data", lambda it, _: it.with_build(metrics=steady(Silence.NO_DATA))),
-    "nan": ("metrics are NaN", lambda it, _: it.with_build(metrics=steady(Silence.NAN))),
-    "metrics-down": ("no provider answers", lambda it, _: it.with_build(metrics=steady(Silence.ERROR))),
-    "never-ready": ("no replica ever gets ready", lambda it, _: it.with_build(ready_after_s=NEVER)),
+    "flapping-TIME": ("metrics alternate between good and bad", lambda draft, s: draft.with_build(metrics=flapping(s))),
+    "no-data": ("metric queries return no data", lambda draft, _: draft.with_build(metrics=steady(Silence.NO_DATA))),
+    "nan": ("metrics are NaN", lambda draft, _: draft.with_build(metrics=steady(Silence.NAN))),
+    "metrics-down": ("all metric providers are down", lambda draft, _: draft.with_build(metrics=steady(Silence.ERROR))),
+    "never-ready": ("replicas never become ready", lambda draft, _: draft.with_build(ready_after_s=NEVER)),
     "cannot-start": (
-        "replicas end before they are ready, and the revision soon says so",
-        lambda it, _: it.with_build(ready_after_s=NEVER, gives_up_after_s=10.0),
+        "replicas exit before they are ready, and the revision soon reports that it cannot start",
+        lambda draft, _: draft.with_build(ready_after_s=NEVER, gives_up_after_s=10.0),
     ),
-    "ready-after-TIME": ("replicas take so long to get ready", lambda it, s: it.with_build(ready_after_s=s)),
-    "dies-after-TIME": ("replicas die so long after they got ready", lambda it, s: it.with_build(dies_after_s=s)),
-    "hooks-fail": ("every hook fails", lambda it, _: it.with_build(hooks_fail=True)),
-    "nobody": ("nobody promotes", lambda it, _: evolve(it, world=evolve(it.world, promotes_after_s=None))),
-    "abort-after-TIME": ("a person aborts, so long after it began", lambda it, s: it.with_faults(Ask(s, "abort"))),
+    "ready-after-TIME": ("replicas take TIME to become ready", lambda draft, s: draft.with_build(ready_after_s=s)),
+    "dies-after-TIME": ("replicas die TIME after becoming ready", lambda draft, s: draft.with_build(dies_after_s=s)),
+    "hooks-fail": ("every hook fails", lambda draft, _: draft.with_build(hooks_fail=True)),
+    "nobody": (
+        "no operator promotes",
+        lambda draft, _: evolve(draft, world=evolve(draft.world, promotes_after_s=None)),
+    ),
+    "abort-after-TIME": (
+        "an operator aborts TIME into the release",
+        lambda draft, s: draft.with_faults(Ask(s, "abort")),
+    ),
     "promote-full-after-TIME": (
-        "a person skips every gate, so long after it began",
-        lambda it, s: it.with_faults(Ask(s, "promote-full")),
+        "an operator skips all gates TIME into the release",
+        lambda draft, s: draft.with_faults(Ask(s, "promote-full")),
     ),
-    "crash": ("the engine dies at some moment, and is back a minute later", lambda it, _: _crash(it, it.moment_s())),
-    "crash-after-TIME": ("the engine dies then, and is back a minute later", _crash),
-    "twin": ("a second engine drives the same rollout", lambda it, _: it.with_faults(Twin(it.moment_s()))),
+    "crash": (
+        "the engine crashes at a random time and restarts a minute later",
+        lambda draft, _: _crash(draft, draft.moment_s()),
+    ),
+    "crash-after-TIME": ("the engine crashes after TIME and restarts a minute later", _crash),
+    "twin": ("a second engine runs the same rollout", lambda draft, _: draft.with_faults(Twin(draft.moment_s()))),
     "blind": (
-        "one layer cannot be reached for ten minutes",
-        lambda it, _: it.with_faults(Partition(it.moment_s(), f"layer {it.layer}", 600)),
+        "one router is unreachable for ten minutes",
+        lambda draft, _: draft.with_faults(Partition(draft.moment_s(), f"layer {draft.layer}", 600)),
     ),
-    "slow-TIME": ("layers take so long to follow a write", _slow),
-    "pods-fail": ("all replicas of the build fail for a minute", lambda it, _: _pods_fail(it, NEXT)),
-    "stable-fails": ("all replicas of the stable build fail for a minute", lambda it, _: _pods_fail(it, "stable")),
+    "slow-TIME": ("routers take TIME to propagate a change", _slow),
+    "pods-fail": ("all replicas of the new build fail for a minute", lambda draft, _: _pods_fail(draft, NEXT)),
+    "stable-fails": (
+        "all replicas of the stable build fail for a minute",
+        lambda draft, _: _pods_fail(draft, "stable"),
+    ),
     "outsider": (
-        "somebody points a layer back at the stable build",
-        lambda it, _: it.with_faults(PointElsewhere(it.moment_s(), it.layer, "stable")),
+        "another process points a router back at the stable build",
+        lambda draft, _: draft.with_faults(PointElsewhere(draft.moment_s(), draft.layer, "stable")),
     ),
-    "random": ("any build, and up to four things that go wrong", lambda it, _: _random(it)),
+    "random": ("a random build with up to four random faults", lambda draft, _: _random(draft)),
 }
-"""By its name: what a scenario is, and how it comes about. TIME is `90s`, `2m`, `1h`."""
+"""The description of each scenario and the function that applies it, by name. TIME is a duration such as `90s`."""
 
 
 def scenario(name: str, rollout: Rollout, seed: int = 0) -> tuple[SimulatedWorld, Faults]:
-    """The world and the faults of a scenario; several names may be joined with `+`.
+    """Return the world and the faults of a named scenario. Several names may be joined with `+`.
 
-    The seed decides what a name leaves open: how long replicas take, when somebody promotes, when things go wrong.
-    Raises `UnknownScenario`.
+    The seed determines what the name leaves open: how long replicas take to start, when an operator promotes, and when
+    faults occur. Raises `UnknownScenario`.
     """
     random = Random(seed)
     build = Build(NEXT, ready_after_s=round(random.uniform(5, 30), 1))
     world = SimulatedWorld.of(rollout, promotes_after_s=round(random.uniform(20, 120), 1))
-    it = ScenarioDraft(rollout, build, evolve(world, stable=Build("stable", ready_after_s=5)), (), random)
-    for word in name.split("+"):
-        it = _changed(it, word.strip())
-    return evolve(it.world, releases=SimulatedWorld.of(rollout, it.build).releases), Faults(it.faults)
+    draft = ScenarioDraft(rollout, build, evolve(world, stable=Build("stable", ready_after_s=5)), (), random)
+    for part in name.split("+"):
+        draft = _apply_part(draft, part.strip())
+    return evolve(draft.world, releases=SimulatedWorld.of(rollout, draft.build).releases), Faults(draft.faults)
 
 
-def _changed(it: ScenarioDraft, word: str) -> ScenarioDraft:
-    if word in SCENARIOS:
-        return SCENARIOS[word][1](it, 0.0)
-    kind, _, time = word.rpartition("-")
+def _apply_part(draft: ScenarioDraft, part: str) -> ScenarioDraft:
+    if part in SCENARIOS:
+        return SCENARIOS[part][1](draft, 0.0)
+    kind, _, time = part.rpartition("-")
     seconds = seconds_of(time)
     if seconds is not None and f"{kind}-TIME" in SCENARIOS:
-        return SCENARIOS[f"{kind}-TIME"][1](it, seconds)
-    near = get_close_matches(word, SCENARIOS, 1, 0.5)
-    hint = f"did you mean {near[0]}?" if near else f"there are: {', '.join(SCENARIOS)}"
-    raise UnknownScenario(f"there is no scenario {word!r}; {hint} (TIME is 90s, 2m or 1h)")
+        return SCENARIOS[f"{kind}-TIME"][1](draft, seconds)
+    matches = get_close_matches(part, SCENARIOS, 1, 0.5)
+    hint = f"did you mean {matches[0]}?" if matches else f"choose from: {', '.join(SCENARIOS)}"
+    raise UnknownScenario(f"unknown scenario {part!r}; {hint} (TIME is a duration such as 90s, 2m or 1h)")
 
 
 def seconds_of(text: str) -> float | None:
-    """The seconds of `90s`, `2m`, `1.5h` or `1d`; None for what is no such time."""
-    found = re.fullmatch(r"(\d+(?:\.\d+)?)([smhd])", text)
-    return float(found[1]) * _UNITS[found[2]] if found else None
+    """Parse a duration such as `90s`, `2m`, `1.5h` or `1d` into seconds. Return None if it is invalid."""
+    match = re.fullmatch(r"(\d+(?:\.\d+)?)([smhd])", text)
+    return float(match[1]) * _UNITS[match[2]] if match else None

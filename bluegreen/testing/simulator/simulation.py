@@ -1,4 +1,4 @@
-"""`simulate`: plays a release of a rollout in a simulated world, with faults, in virtual time."""
+"""The `simulate` function, which runs a release with injected faults in a simulated world, in virtual time."""
 
 from __future__ import annotations
 
@@ -21,43 +21,46 @@ from bluegreen.testing.simulator.world_spec import ScheduledRelease, SimulatedWo
 from bluegreen.testing.trace import Trace
 
 LONGEST_S = 86_400.0
-"""Whatever is declared, a simulation goes on for no more than a day unless it is asked to."""
+"""The upper limit, in seconds, on the default time that a simulated rollout gets to finish."""
 WAITS_FOR_CALL_S = 7200.0
-"""A fault that waits for a call has so long to happen."""
+"""The maximum number of seconds to wait for the call that triggers a fault."""
 PATIENCE_S = 300.0
-"""What a release may take beyond all that the rollout declares."""
+"""Extra seconds that a release may take, on top of the rollout's own deadlines and delays."""
 
 
 def simulate(
     rollout: Rollout, world: SimulatedWorld | None = None, faults: Faults = NO_FAULTS, *, for_s: float | None = None
 ) -> Trace:
-    """Plays the release of the world's builds under this rollout, in virtual time, and returns what happened.
+    """Simulate the release of the world's builds in virtual time, and return the trace.
 
-    The declared template is live and Healthy first; then each build is declared at its moment, faults happen at theirs,
-    and once the last is over they stop, and the rollout has `for_s` seconds to finish (default: what it declares, and
-    some minutes). Metrics and hooks are simulated; nothing outside is called. The same arguments give the same trace.
-    Raises `MisfitFaults` for faults that could never happen here, and `NotHealthy` when the declared template does not
-    get there.
+    The rollout's own template is deployed first and becomes Healthy. Each build is then applied, and each fault
+    injected, at its scheduled time. After the last fault has ended, the rollout has `for_s` seconds to finish. The
+    default is the sum of its deadlines and delays, plus a few minutes.
+
+    Metrics and hooks are simulated, and no external system is called. The same arguments produce the same trace.
+
+    Raises `MisfitFaults` if a fault could never occur here, and `NotHealthy` if the rollout's own template does not
+    become Healthy.
     """
-    like = world or SimulatedWorld.of(rollout)
-    validate_faults(faults, rollout, like)
+    spec = world or SimulatedWorld.of(rollout)
+    validate_faults(faults, rollout, spec)
 
     async def main() -> Trace:
-        return await _Simulation(with_simulated_queries(rollout), like, faults).run(for_s)
+        return await _Simulation(with_simulated_queries(rollout), spec, faults).run(for_s)
 
     return virtual_time.run(main())
 
 
 def long_enough_s(rollout: Rollout) -> float:
-    """Seconds in which any release of this rollout has an end when nothing goes wrong: its deadlines and delays."""
+    """Return the seconds within which a fault-free release of this rollout ends, based on its deadlines and delays."""
     strategy = rollout.strategy
     policy = rollout.policy
-    measuring_s = sum(_analysis_s(one) for one in strategy.analyses)
+    measuring_s = sum(_analysis_s(analysis) for analysis in strategy.analyses)
     deadlines_s = rollout.progress_deadline_seconds + policy.layer_deadline_seconds * (1 + len(policy.routers))
-    hooks_s = sum(one.deadline_seconds for one in policy.hooks)
+    hooks_s = sum(hook.deadline_seconds for hook in policy.hooks)
     delays_s = strategy.scale_down_delay_seconds + strategy.abort_scale_down_delay_seconds + rollout.min_ready_seconds
-    all_s = measuring_s + deadlines_s + hooks_s + delays_s + strategy.auto_promotion_seconds + PATIENCE_S
-    return min(all_s, LONGEST_S)
+    total_s = measuring_s + deadlines_s + hooks_s + delays_s + strategy.auto_promotion_seconds + PATIENCE_S
+    return min(total_s, LONGEST_S)
 
 
 def _analysis_s(analysis: Analysis) -> float:
@@ -65,34 +68,34 @@ def _analysis_s(analysis: Analysis) -> float:
         tries = metric.wanted + metric.consecutive_error_limit + 1
         return metric.initial_delay_seconds + tries * (metric.interval_seconds + metric.error_backoff_seconds + 1)
 
-    return max((takes_s(one) for one in analysis.metrics), default=0.0)
+    return max((takes_s(metric) for metric in analysis.metrics), default=0.0)
 
 
 class _Simulation:
-    """One simulation; lives as long as its loop."""
+    """A single simulation run, bound to one event loop."""
 
-    def __init__(self, rollout: Rollout, like: SimulatedWorld, faults: Faults) -> None:
+    def __init__(self, rollout: Rollout, spec: SimulatedWorld, faults: Faults) -> None:
         self.rollout = rollout
-        self.like = like
+        self.spec = spec
         self.faults = faults
         world = World(rollout)
-        self.providers = SimulatedProviders(rollout, like, world)
-        trace = Trace(world, begins_at=like.begins_at)
+        self.providers = SimulatedProviders(rollout, spec, world)
+        trace = Trace(world, begins_at=spec.begins_at)
         self.harness = Harness(rollout, world, metrics=self.providers.by_name, hooks=self.providers, trace=trace)
-        self.injector = FaultInjector(self.harness, like)
+        self.injector = FaultInjector(self.harness, spec)
         self.approver = _Approver(self.harness, 0.0)
-        for revision, build in like.builds.items():
+        for revision, build in spec.builds.items():
             world.set_ready_after(revision, build.ready_after_s)
             world.set_dies_after(revision, build.dies_after_s)
             world.set_gives_up_after(revision, build.gives_up_after_s)
-        for name, behaviour in like.layers.items():
+        for name, behaviour in spec.layers.items():
             layer = world.layers[name]
             layer.converge_after_s = behaviour.converge_after_s
             layer.drains_after_s = behaviour.drains_after_s
             layer.probed = behaviour.probed
 
     async def run(self, for_s: float | None) -> Trace:
-        """The first deployment, the releases with their faults, and the time to finish."""
+        """Run the first deployment, then the releases and faults, then give the rollout `for_s` seconds to finish."""
         trace = self.harness.trace
         trace.listeners += [
             lambda _: self.providers.update(),
@@ -102,8 +105,8 @@ class _Simulation:
             process = await self.harness.first_deployment()
             if not self.faults.happenings:
                 process.trust_watches()
-            trace.begin({one: build.name for one, build in self.like.builds.items()})
-            self.approver.after_s = self.like.promotes_after_s
+            trace.begin({revision: build.name for revision, build in self.spec.builds.items()})
+            self.approver.after_s = self.spec.promotes_after_s
             await self._play()
             await self.injector.stop()
             await self.harness.run_without_faults(long_enough_s(self.rollout) if for_s is None else for_s)
@@ -115,63 +118,65 @@ class _Simulation:
 
     async def _play(self) -> None:
         began_s = asyncio.get_running_loop().time()
-        steps: list[tuple[float, ScheduledRelease | Happening]] = [(one.at_s, one) for one in self.like.releases]
-        steps += [(one.at_s, one) for one in self.faults.in_order()]
-        for at_s, one in sorted(steps, key=lambda step: step[0]):
+        steps: list[tuple[float, ScheduledRelease | Happening]] = [
+            (release.at_s, release) for release in self.spec.releases
+        ]
+        steps += [(fault.at_s, fault) for fault in self.faults.in_order()]
+        for at_s, event in sorted(steps, key=lambda step: step[0]):
             await asyncio.sleep(max(began_s + at_s - asyncio.get_running_loop().time(), 0.0))
-            if isinstance(one, ScheduledRelease):
-                await self.injector.release(one.build)
+            if isinstance(event, ScheduledRelease):
+                await self.injector.release(event.build)
             else:
-                await self.injector.inject(one)
-        last_s = max((one.at_s + self._duration_s(one) for one in self.faults.happenings), default=0.0)
+                await self.injector.inject(event)
+        last_s = max((fault.at_s + self._duration_s(fault) for fault in self.faults.happenings), default=0.0)
         await asyncio.sleep(max(began_s + last_s - asyncio.get_running_loop().time(), 0.0))
 
-    def _duration_s(self, one: Happening) -> float:
-        """One that waits for a call has until the end of any release to happen."""
-        if waits_for_call(one):
+    def _duration_s(self, fault: Happening) -> float:
+        """Return the fault's duration in seconds. A fault triggered by a call gets the length of a whole release."""
+        if waits_for_call(fault):
             return min(long_enough_s(self.rollout), WAITS_FOR_CALL_S)
-        return one.back_after_s if isinstance(one, Crash) else getattr(one, "for_s", 0.0)
+        return fault.back_after_s if isinstance(fault, Crash) else getattr(fault, "for_s", 0.0)
 
 
-_Wait: TypeAlias = tuple[int, str]
-"""An attempt, and the gate of it that waits for a person."""
+_WaitingGate: TypeAlias = tuple[int, str]
+"""An attempt number, and the name of its gate that is waiting for an operator."""
 
 
 @define
 class _Approver:
-    """A person who approves each gate that has waited for one for `after_s` seconds; None: none, from now on."""
+    """A simulated operator who approves each gate after it has waited `after_s` seconds. None stops the approvals."""
 
     harness: Harness
     after_s: float | None
-    _waits: _Wait | None = None
+    _waiting: _WaitingGate | None = None
     _tasks: set[asyncio.Task[None]] = field(factory=set[asyncio.Task[None]])
 
     def on_record(self, record: Record | None) -> None:
-        """Has to be called whenever the record may be another one."""
-        before = self._waits
-        self._waits = _waiting_gate(record)
-        if self._waits is not None and self._waits != before and self.after_s is not None:
-            task = asyncio.get_running_loop().create_task(self._approve(self._waits, self.after_s))
+        """Schedule an approval if a gate has started waiting. Call this whenever the record may have changed."""
+        before = self._waiting
+        self._waiting = _waiting_gate(record)
+        if self._waiting is not None and self._waiting != before and self.after_s is not None:
+            task = asyncio.get_running_loop().create_task(self._approve(self._waiting, self.after_s))
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
 
     async def stop(self) -> None:
-        """Cancels what would still be approved."""
+        """Cancel all scheduled approvals."""
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    async def _approve(self, waits: _Wait, after_s: float) -> None:
+    async def _approve(self, waiting: _WaitingGate, after_s: float) -> None:
         await asyncio.sleep(after_s)
-        while self._waits == waits and self.after_s is not None:
-            if waits[1] == PROMOTION:
+        while self._waiting == waiting and self.after_s is not None:
+            if waiting[1] == PROMOTION:
                 await self.harness.command("promote")
             else:
-                await self.harness.command("approve", gate=waits[1])
-            await asyncio.sleep(max(after_s, 1.0))  # it may have been refused, or lost
+                await self.harness.command("approve", gate=waiting[1])
+            await asyncio.sleep(max(after_s, 1.0))  # retry, because the command may have been refused or lost
 
 
-def _waiting_gate(record: Record | None) -> _Wait | None:
+def _waiting_gate(record: Record | None) -> _WaitingGate | None:
     phase = record.phase if record else None
     if record is None or not isinstance(phase, Paused | Promoting) or phase.reason is not PauseReason.PERSON:
         return None

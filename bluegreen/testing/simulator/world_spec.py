@@ -1,4 +1,4 @@
-"""The simulated world as data: builds, layers, people. Hypothesis draws and shrinks it."""
+"""The simulated world as plain data (builds, routers and operators), which Hypothesis can generate and shrink."""
 
 from __future__ import annotations
 
@@ -14,18 +14,20 @@ from bluegreen.testing.simulator.metric_series import Series, steady
 from bluegreen.testing.simulator.sample_results import SampleResults
 
 BUILD_LABEL: Final = "bluegreen.dev/build"
-"""Where a build's name goes in a pod template that has no container."""
+"""The label that holds the build's name in a pod template without containers."""
 
 
 @frozen
 class Build:
-    """One build of the service, and how its replicas behave.
+    """A build of the service, and the simulated behaviour of its replicas.
 
-    A replica is ready after `ready_after_s` seconds (`NEVER`: it will not be), and stops being ready `dies_after_s`
-    seconds later, for good. Where none was ready after `gives_up_after_s`, the revision says that it cannot start.
-    `metrics` is what measurements say, from when the first replica was available on; once it has live traffic,
-    `live_metrics` is, from then on (None: nothing changes). With `hooks_fail` every hook that is run for it fails, or
-    only those of these names; each takes `hook_s` seconds (None: what the world says, `NEVER`: it does not end).
+    - `ready_after_s`: seconds until a replica is ready. With `NEVER`, it never becomes ready.
+    - `dies_after_s`: seconds after becoming ready until a replica fails permanently.
+    - `gives_up_after_s`: seconds without a ready replica until the revision reports that it cannot start.
+    - `metrics`: the metric readings, timed from when the first replica is available.
+    - `live_metrics`: the readings once the build has live traffic, timed from then. With None, `metrics` continues.
+    - `hooks_fail`: True if every hook fails for this build, or the names of the hooks that fail.
+    - `hook_s`: seconds that each hook takes. None uses the world's `hook_s`. With `NEVER`, hooks never finish.
     """
 
     name: str
@@ -38,19 +40,19 @@ class Build:
     gives_up_after_s: float = NEVER
 
     def fails(self, hook: str) -> bool:
-        """Whether the hook of this name fails."""
+        """Return True if the named hook fails for this build."""
         return self.hooks_fail if isinstance(self.hooks_fail, bool) else hook in self.hooks_fail
 
     @property
     def bad(self) -> bool:
-        """Whether nobody would want it to keep live traffic."""
+        """Whether the build is faulty (bad metrics, failing hooks or failing replicas) and should not stay live."""
         measured = self.metrics.bad or (self.live_metrics is not None and self.live_metrics.bad)
         return measured or bool(self.hooks_fail) or self.ready_after_s == NEVER or self.dies_after_s < NEVER
 
 
 @frozen
 class ScheduledRelease:
-    """Somebody declares a build, so many seconds after the first release began."""
+    """A build that is applied `at_s` seconds after the first release starts."""
 
     build: Build
     at_s: float = 0.0
@@ -58,8 +60,12 @@ class ScheduledRelease:
 
 @frozen
 class LayerBehaviour:
-    """How a layer behaves: how long its data plane takes to follow a write, how long requests are in flight after one,
-    and whether fresh connections are seen to follow (`RouterState.probed`)."""
+    """The simulated behaviour of a router.
+
+    `converge_after_s` is the number of seconds that its data plane takes to apply a write. `drains_after_s` is how long
+    requests stay in flight after a write. `probed` is whether new connections are verified to reach the new target
+    (`RouterState.probed`).
+    """
 
     converge_after_s: float = 0.0
     drains_after_s: float = 0.0
@@ -68,13 +74,16 @@ class LayerBehaviour:
 
 @frozen
 class SimulatedWorld:
-    """All that a simulation has to know beyond the rollout.
+    """The inputs of a simulation other than the rollout and the faults.
 
-    The declared pod template is live and Healthy when it begins, as the build `stable`. `promotes_after_s`: somebody
-    promotes what has waited for a person for so long; None: nobody does. A measurement takes `measure_s` seconds (or
-    what `measures` has under the metric's name), a hook `hook_s`. `begins_at` is what clocks show in the beginning, for
-    gates that go by the time of day; the time line shows it then. `samples`: by a metric's name, results that are good
-    and bad, where none can be found by trying.
+    At the start, the rollout's own pod template is live and Healthy, as the build `stable`.
+
+    - `promotes_after_s`: seconds that a manual gate waits until an operator approves it. None means never.
+    - `measure_s`: seconds that a measurement takes. `measures` overrides it by metric name.
+    - `hook_s`: seconds that a hook takes.
+    - `begins_at`: the wall-clock time at the start, for gates that depend on the time of day. If it is set, the
+      timeline shows wall-clock times.
+    - `samples`: passing and failing results by metric name, for metrics where the simulator cannot find any.
     """
 
     template: Mapping[str, JSON]
@@ -89,49 +98,54 @@ class SimulatedWorld:
     begins_at: datetime | None = None
 
     def __attrs_post_init__(self) -> None:
-        """Raises `ValueError` for two builds of one name: they would be one revision."""
+        """Raise `ValueError` if two different builds share a name, because they would have the same revision."""
         known: dict[str, Build] = {self.stable.name: self.stable}
         for release in self.releases:
             if known.setdefault(release.build.name, release.build) != release.build:
-                raise ValueError(f"two different builds are named {release.build.name!r}: they would be one revision")
+                raise ValueError(f"two different builds are named {release.build.name!r}; give each its own name")
 
     def build(self, name: str) -> Build | None:
-        """The build of this name. `stable` was live before; `next` is also the first release, `later` the last."""
-        named = {one.name: one for one in (self.stable, *(release.build for release in self.releases))}
-        also = {"stable": self.stable}
+        """Return the named build, or None.
+
+        Three aliases also work: `stable` (the initial build), `next` (the first release) and `later` (the last one).
+        """
+        by_name = {build.name: build for build in (self.stable, *(release.build for release in self.releases))}
+        aliases = {"stable": self.stable}
         if self.releases:
-            also |= {"next": self.releases[0].build, "later": self.releases[-1].build}
-        return named.get(name) or also.get(name)
+            aliases |= {"next": self.releases[0].build, "later": self.releases[-1].build}
+        return by_name.get(name) or aliases.get(name)
 
     @staticmethod
     def of(rollout: Rollout, *builds: Build, **more: Any) -> SimulatedWorld:
-        """A world for this rollout, in which these builds are released at once, or one every half an hour; further
-        fields by their names."""
+        """Return a world for the rollout that releases the first build immediately and another every 30 minutes.
+
+        Keyword arguments set the world's other fields.
+        """
         releases = tuple(ScheduledRelease(build, 1800.0 * number) for number, build in enumerate(builds))
         world = SimulatedWorld(rollout.template, **more)
         return evolve(world, releases=releases) if releases else world
 
     def template_of(self, build: Build) -> dict[str, JSON]:
-        """The pod template that the build makes: the declared one, with the build's name as its image's tag."""
+        """Return the build's pod template: the rollout's template with the build's name as the image tag."""
         return dict(self.template) if build == self.stable else with_build(self.template, build.name)
 
     def revision(self, build: Build) -> RevisionId:
-        """The name of the revision that the build makes."""
+        """Return the revision ID of the build."""
         return revision_of(self.template_of(build))
 
     @property
     def builds(self) -> dict[RevisionId, Build]:
-        """Every build by its revision."""
-        return {self.revision(one): one for one in (self.stable, *(release.build for release in self.releases))}
+        """All builds, by revision ID."""
+        return {self.revision(build): build for build in (self.stable, *(release.build for release in self.releases))}
 
     @property
     def bad(self) -> RevisionId | None:
-        """The revision of the first bad build that is released; None where all of them are good."""
-        return next((self.revision(one.build) for one in self.releases if one.build.bad), None)
+        """The revision of the first bad build that is released, or None if all builds are good."""
+        return next((self.revision(release.build) for release in self.releases if release.build.bad), None)
 
 
 def with_build(template: Mapping[str, JSON], name: str) -> dict[str, JSON]:
-    """The pod template with this tag on its first container's image, or this label where it has no container."""
+    """Return the template with `name` as the first container's image tag, or as a label if it has no containers."""
     spec = template.get("spec", {})
     containers = list(spec.get("containers", ()))
     if not containers:
@@ -143,7 +157,7 @@ def with_build(template: Mapping[str, JSON], name: str) -> dict[str, JSON]:
 
 
 def tagged(image: str, tag: str) -> str:
-    """The image with another tag; a digest gives way to it."""
+    """Return the image reference with its tag replaced and any digest removed."""
     repository = image.partition("@")[0]
     head, slash, last = repository.rpartition("/")
     return f"{head}{slash}{last.partition(':')[0]}:{tag}"

@@ -1,14 +1,17 @@
-"""A trace: what engines saw, decided, saved and did, beside what was true of their world at each moment.
+"""Traces: what engines observed, decided, saved and did, along with the actual state of the world at each step.
 
     trace = Trace(world)
     engine = Engine(rollout, backend, observers=[trace.observer("A")])
 
-An event of an engine, or a note of what somebody else did, becomes a `Moment`, with the truth right after it. What
-changes between two moments and is no engine's accepted action was done by somebody else. `Trace.turns` and
-`Trace.landed` put moments together again: a look with its decision, an accepted action with the decision behind it.
+Each engine event, and each note about an external action, becomes a `Moment` that holds the actual state (`Truth`)
+right after it. Any change between two moments that is not an engine's accepted action is an external change.
+`Trace.turns` pairs each observation with its decision. `Trace.landed` pairs each accepted action with its decision.
 
-Where to read on: `events` (what a trace is made of), `recorder` (the `Trace`), `queries` (what policies are asked
-about: time live, promotions, phases), `timeline` (moments as text; `str(trace)` is the time line).
+Modules
+    events      the data types of a trace
+    recorder    the `Trace` class
+    queries     queries for testing policies, such as time with live traffic, promotions and phases
+    timeline    formats moments as text; `str(trace)` returns the timeline
 """
 
 from __future__ import annotations

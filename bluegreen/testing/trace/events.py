@@ -1,4 +1,4 @@
-"""What a trace is made of: moments, and what was true of the world at each of them."""
+"""The data types of a trace: moments, and the actual state of the world at each moment."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ from bluegreen.core.spec import RevisionId
 from bluegreen.engine.events import Event, SnapshotTaken
 
 TraceEvent: TypeAlias = Event | str
-"""An event of an engine; or a note, in words, of what somebody else did."""
+"""An engine event, or a text note that describes an external action."""
 
 
 @frozen
 class TrueLayer:
-    """A layer as it really is: what its active slot shows, and its token."""
+    """The actual state of a router: the target of its active slot, and its version."""
 
     active: Shown
     version: str
@@ -29,7 +29,7 @@ class TrueLayer:
 
 @frozen
 class TrueRevision:
-    """A revision as it really is: replicas asked for, replicas available, and its token."""
+    """The actual state of a revision: its desired replicas, its available replicas and its version."""
 
     replicas: int
     available: int
@@ -38,28 +38,28 @@ class TrueRevision:
 
 @frozen
 class Truth:
-    """The world as it really is at one moment, whatever any engine believes."""
+    """The actual state of the simulated world at one moment, regardless of what any engine has observed."""
 
     layers: Mapping[str, TrueLayer]
     revisions: Mapping[RevisionId, TrueRevision]
     record: Record | None
 
     def shows(self, layer: str) -> Shown:
-        """What the layer's active slot shows."""
+        """Return the target of the router's active slot."""
         return self.layers[layer].active
 
     def replicas(self, revision: RevisionId) -> int:
-        """How many replicas the revision has been asked to have; 0 for one that does not exist."""
+        """Return the revision's desired replica count, or 0 if the revision does not exist."""
         return self.revisions[revision].replicas if revision in self.revisions else 0
 
     def available(self, revision: RevisionId | None) -> int:
-        """How many of the revision's replicas are available; 0 for one that does not exist."""
+        """Return the revision's available replica count, or 0 if the revision does not exist."""
         return self.revisions[revision].available if revision is not None and revision in self.revisions else 0
 
 
 @frozen
 class Moment:
-    """One thing that happened, `at_s` by the world's clock, and the truth right after it."""
+    """One event in a trace, with its time on the world's clock (`at_s`) and the actual state right after it."""
 
     number: int
     at_s: float
@@ -70,7 +70,7 @@ class Moment:
 
 @frozen
 class Turn:
-    """One engine's look, and what it decided on it. `number` is the moment of the decision."""
+    """One observation by an engine and the decision made from it. `number` is the decision's moment number."""
 
     number: int
     at_s: float
@@ -80,20 +80,20 @@ class Turn:
 
     @cached_property
     def layers(self) -> dict[str, RouterState]:
-        """The layers that this turn saw, live."""
-        seen = [(one.name, one.seen) for one in self.look.snapshot.layers]
-        return {name: one.value for name, one in seen if isinstance(one, Observed) and one.live}
+        """The routers that this turn observed with an uncached read, by name."""
+        observations = [(layer.name, layer.seen) for layer in self.look.snapshot.layers]
+        return {name: read.value for name, read in observations if isinstance(read, Observed) and read.live}
 
     @cached_property
     def revisions(self) -> dict[RevisionId, RevisionState] | None:
-        """The revisions that this turn saw, live; None when it could not look."""
-        seen = self.look.snapshot.workloads
-        return {one.id: one for one in seen.value.revisions} if isinstance(seen, Observed) and seen.live else None
+        """The revisions that this turn observed with an uncached read, or None if the read failed or was cached."""
+        read = self.look.snapshot.workloads
+        return {state.id: state for state in read.value.revisions} if isinstance(read, Observed) and read.live else None
 
 
 @frozen
 class Landed:
-    """An action that the world accepted, however late; the turn that decided it, and the truth before and after."""
+    """An action that took effect, possibly late, with the turn that decided it and the state before and after."""
 
     number: int
     at_s: float

@@ -1,4 +1,4 @@
-"""Queries of a trace's moments, for rules about a policy: time with live traffic, promotions, phases."""
+"""Queries over a trace's moments for testing policies: time with live traffic, promotions and phases."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from bluegreen.testing.trace.events import Moment, Truth
 
 @frozen
 class Promotion:
-    """A release that went through: which revision, when (from the first release on), and which gates had said yes.
+    """A completed release: the revision, the time since the first release started, and the gates that passed.
 
-    `waived` is why no gate was asked; empty when they were.
+    `waived` is the reason why the gates were skipped. It is empty if they were evaluated.
     """
 
     revision: RevisionId
@@ -28,114 +28,122 @@ class Promotion:
 
 
 def live(moments: Sequence[Moment], revision: RevisionId | None, *, since_s: float = 0.0) -> timedelta:
-    """How long some layer showed the revision, alone or among all others, while it existed; counted from `since_s` on,
-    by the world's clock."""
-    return _time_while(moments, lambda truth: revision is not None and _shown(truth, revision), since_s)
+    """Return how long any router routed to the revision, either alone or together with all other revisions.
+
+    Only time after `since_s` seconds on the world's clock is counted.
+    """
+    return _time_while(moments, lambda truth: revision is not None and _has_traffic(truth, revision), since_s)
 
 
 def downtime(moments: Sequence[Moment]) -> timedelta:
-    """How long some layer that had served before showed what had nothing available."""
+    """Return how long any router that had served traffic before had no available replica behind it."""
     served: set[str] = set()
 
-    def some(truth: Truth) -> bool:
+    def any_router_down(truth: Truth) -> bool:
         serving = {name for name in truth.layers if _serves(truth, name)}
         served.update(serving)
         return bool(served - serving)
 
-    return _time_while(moments, some)
+    return _time_while(moments, any_router_down)
 
 
 def weakest(moments: Sequence[Moment]) -> int:
-    """The fewest replicas that were available behind what a layer showed, from when it first served on."""
+    """Return the lowest number of available replicas behind any router, from when that router first served traffic."""
     served = set[str]()
-    fewest = list[int]()
+    counts = list[int]()
     for moment in moments:
         truth = moment.truth
         for name in truth.layers:
-            shown = truth.shows(name)
-            behind = truth.revisions if isinstance(shown, Everything) else [shown] if isinstance(shown, str) else []
-            available = sum(truth.available(one) for one in behind)
+            target = truth.shows(name)
+            revisions = (
+                truth.revisions if isinstance(target, Everything) else [target] if isinstance(target, str) else []
+            )
+            available = sum(truth.available(revision) for revision in revisions)
             if available:
                 served.add(name)
             if name in served:
-                fewest.append(available)
-    return min(fewest, default=0)
+                counts.append(available)
+    return min(counts, default=0)
 
 
 def promotions(moments: Sequence[Moment]) -> list[Promotion]:
-    """Every time that the record became Healthy with another revision, or in another attempt."""
-    found: list[Promotion] = []
+    """Return a `Promotion` for each time the record became Healthy with a new revision or in a new attempt."""
+    completed: list[Promotion] = []
     for before, moment in pairwise(moments):
         record = moment.truth.record
-        known = before.truth.record
-        if record is known or record is None or not isinstance(record.phase, Healthy):
+        previous = before.truth.record
+        if record is previous or record is None or not isinstance(record.phase, Healthy):
             continue
-        if known and isinstance(known.phase, Healthy) and known.attempt == record.attempt:
+        if previous and isinstance(previous.phase, Healthy) and previous.attempt == record.attempt:
             continue
-        yes = tuple(one.gate for one in record.gates if one.answer == "yes" and one.attempt == record.attempt)
+        passed = tuple(
+            memory.gate for memory in record.gates if memory.answer == "yes" and memory.attempt == record.attempt
+        )
         waiver = record.waived()
-        promoted = Promotion(record.phase.revision, _since(moments, moment), yes, waiver.why if waiver else "")
-        found.append(promoted)
-    return found
+        promotion = Promotion(record.phase.revision, _elapsed(moments, moment), passed, waiver.why if waiver else "")
+        completed.append(promotion)
+    return completed
 
 
 def phases(moments: Sequence[Moment]) -> list[tuple[timedelta, Phase]]:
-    """Every change of what kind of phase it is, of which revision, and why."""
-    found: list[tuple[timedelta, Phase]] = []
+    """Return each change of the phase's type, revision or reason, with its time since the first moment."""
+    changes: list[tuple[timedelta, Phase]] = []
     for moment in moments:
         record = moment.truth.record
-        if record is not None and (not found or _kind(found[-1][1]) != _kind(record.phase)):
-            found.append((_since(moments, moment), record.phase))
-    return found
+        if record is not None and (not changes or _phase_key(changes[-1][1]) != _phase_key(record.phase)):
+            changes.append((_elapsed(moments, moment), record.phase))
+    return changes
 
 
-def _kind(phase: Phase) -> tuple[object, ...]:
+def _phase_key(phase: Phase) -> tuple[object, ...]:
     return type(phase), phase.revision, getattr(phase, "reason", None)
 
 
 def rollback_time(moments: Sequence[Moment]) -> timedelta | None:
-    """The longest way back from an attempt that was given up, or superseded, with live traffic on it."""
-    found: list[float] = []
-    left_s: float | None = None
+    """Return the longest rollback of an aborted or superseded attempt that had live traffic, or None."""
+    durations: list[float] = []
+    started_s: float | None = None
     for moment in moments:
         record = moment.truth.record
         if record is None:
             continue
-        away = _is_given_up(record) and any(layer.active != record.stable for layer in moment.truth.layers.values())
-        if away and left_s is None:
-            left_s = moment.at_s
-        elif not away and left_s is not None:
-            found.append(moment.at_s - left_s)
-            left_s = None
-    if left_s is not None:
-        found.append(moments[-1].at_s - left_s)
-    return timedelta(seconds=max(found)) if found else None
+        rolling_back = _is_abandoned(record) and any(
+            layer.active != record.stable for layer in moment.truth.layers.values()
+        )
+        if rolling_back and started_s is None:
+            started_s = moment.at_s
+        elif not rolling_back and started_s is not None:
+            durations.append(moment.at_s - started_s)
+            started_s = None
+    if started_s is not None:
+        durations.append(moments[-1].at_s - started_s)
+    return timedelta(seconds=max(durations)) if durations else None
 
 
-def _is_given_up(record: Record) -> bool:
+def _is_abandoned(record: Record) -> bool:
     phase = record.phase
     if isinstance(phase, Degraded):
         return phase.reason not in RECOVERING | {Reason.FROZEN}
     return isinstance(phase, Progressing) and record.stable is not None and record.current != phase.revision
 
 
-def _shown(truth: Truth, revision: RevisionId) -> bool:
-    there = revision in truth.revisions
+def _has_traffic(truth: Truth, revision: RevisionId) -> bool:
+    exists = revision in truth.revisions
     return any(
-        layer.active == revision or (isinstance(layer.active, Everything) and there and truth.available(revision) > 0)
+        layer.active == revision or (isinstance(layer.active, Everything) and exists and truth.available(revision) > 0)
         for layer in truth.layers.values()
     )
 
 
 def _serves(truth: Truth, layer: str) -> bool:
-    shown = truth.shows(layer)
-    if isinstance(shown, Everything):
-        return any(truth.available(one) for one in truth.revisions)
-    return isinstance(shown, str) and truth.available(shown) > 0
+    target = truth.shows(layer)
+    if isinstance(target, Everything):
+        return any(truth.available(revision) for revision in truth.revisions)
+    return isinstance(target, str) and truth.available(target) > 0
 
 
 def _time_while(moments: Sequence[Moment], holds: Callable[[Truth], bool], since_s: float = 0.0) -> timedelta:
-    """How long something held, from the first release on; what is true at a moment is so until the next."""
+    """Return the total time after `since_s` for which `holds` was true. Each moment's state lasts until the next."""
     seconds = 0.0
     for moment, following in pairwise(moments):
         if holds(moment.truth):
@@ -143,5 +151,5 @@ def _time_while(moments: Sequence[Moment], holds: Callable[[Truth], bool], since
     return timedelta(seconds=seconds)
 
 
-def _since(moments: Sequence[Moment], moment: Moment) -> timedelta:
+def _elapsed(moments: Sequence[Moment], moment: Moment) -> timedelta:
     return timedelta(seconds=moment.at_s - moments[0].at_s)

@@ -1,4 +1,4 @@
-"""Records a trace from the events of engines, and answers questions about it."""
+"""The `Trace` class, which records engine events and provides queries over them."""
 
 from __future__ import annotations
 
@@ -19,37 +19,37 @@ from bluegreen.testing.trace.timeline import format_clock, format_moment, timeli
 
 @deprecated_names.members(dark="downtime", calm="end_faults")
 class Trace:
-    """A list of moments, fed by observers of any number of engines that share one world in memory.
+    """A list of moments, recorded from any number of engines that share one in-memory world.
 
         trace = Trace(world)
         engine = Engine(rollout, backend, observers=[trace.observer("A")])
 
-    What changes between two moments and is no engine's accepted action was somebody else's doing.
+    Any change between two moments that is not an engine's accepted action counts as an external change.
     """
 
     def __init__(self, world: World, *, begins_at: datetime | None = None) -> None:
         self.begins_at = begins_at
-        """What clocks showed when the world began; the time line has their times then."""
+        """The wall-clock time at which the world started. If it is set, the timeline shows wall-clock times."""
         self.moments: list[Moment] = []
         self.calm_at_s: float | None = None
-        """When the faults stopped, in the world's seconds; None while they have not."""
+        """When the faults stopped, in seconds on the world's clock, or None if they have not stopped."""
         self.runaway: int | None = None
-        """The moment at which an engine was stopped because it looped without resting."""
+        """The number of the moment at which an engine was killed for busy-looping, or None."""
         self.released = 0
-        """The moment at which the first release began: the very first one unless `begin` was called."""
+        """The number of the moment at which the first release started. It is 0 unless `begin` was called."""
         self.names: Mapping[RevisionId, str] = {}
-        """What people call the revisions."""
+        """The display name of each revision."""
         self.turned_bad: Mapping[RevisionId, float] = {}
-        """When a simulated build turned bad, in the world's seconds."""
+        """When each simulated build turned bad, in seconds on the world's clock."""
         self.listeners: list[Callable[[Moment], None]] = []
-        """Called with each moment; they have to be quick, and to change nothing."""
+        """Callbacks that receive each new moment. They must be fast and must not change the world."""
         self._world = world
         self._truth: tuple[tuple[object, ...], Truth] | None = None
-        self._looked: tuple[float, int] | None = None
-        """When the world was last read, and how often it had changed by then."""
+        self._read_at: tuple[float, int] | None = None
+        """The time and the world's change count when its state was last read."""
 
     def __str__(self) -> str:
-        """The time line, below an empty line, so that it stands by itself behind `AssertionError:`."""
+        """Return the timeline, after a newline so that it starts on its own line following `AssertionError:`."""
         lines = (
             timeline_lines(self.since_release, self.names, self.begins_at) if self.moments else ("nothing happened",)
         )
@@ -63,44 +63,44 @@ class Trace:
 
     @property
     def since_release(self) -> list[Moment]:
-        """The moments from the first release on."""
+        """The moments since the first release started."""
         return self.moments[self.released :]
 
     def observer(self, who: str) -> Observer:
-        """What the engine of this name takes as an observer."""
+        """Return an observer that records events under the engine name `who`."""
         return lambda event: self._add(who, event)
 
     def note(self, what: str, who: str = "somebody") -> None:
-        """Writes down what somebody else did, a crash or an edit, for whoever reads the trace."""
+        """Add a text note about an external event, such as a crash or a manual edit."""
         self._add(who, what)
 
     def begin(self, names: Mapping[RevisionId, str]) -> None:
-        """The first release begins now; these are the names of the revisions that will be met."""
+        """Mark the start of the first release, and set the display names of the revisions."""
         self.names = names
         self._add("the release", "begins")
         self.released = self.moments[-1].number
 
     def end_faults(self) -> None:
-        """From here on nothing goes wrong any more: now the rollout has to finish, in the time the trace goes on."""
+        """Mark the end of all faults. The invariants then require the rollout to finish before the trace ends."""
         self._add("the faults", "stop")
         self.calm_at_s = self.moments[-1].at_s
 
     def turns(self) -> list[Turn]:
-        """Every decision, with its look, in the order in which they were made."""
-        looks: dict[str, SnapshotTaken] = {}
-        found: list[Turn] = []
+        """Return every decision with the observation that it was based on, in chronological order."""
+        observations: dict[str, SnapshotTaken] = {}
+        turns: list[Turn] = []
         for moment in self.moments:
             if isinstance(moment.event, SnapshotTaken):
-                looks[moment.who] = moment.event
+                observations[moment.who] = moment.event
             elif isinstance(moment.event, Decided):
-                look = looks[moment.who]
+                observation = observations[moment.who]
                 decision = moment.event.decision
-                found.append(Turn(moment.number, moment.at_s, moment.who, look, decision))
-        return found
+                turns.append(Turn(moment.number, moment.at_s, moment.who, observation, decision))
+        return turns
 
     def landed(self) -> list[Landed]:
-        """Every action that the world accepted, in the order in which it did."""
-        found: list[Landed] = []
+        """Return every action that took effect, in chronological order."""
+        accepted: list[Landed] = []
         turns: dict[str, list[Turn]] = {}
         for turn in self.turns():
             turns.setdefault(turn.who, []).append(turn)
@@ -108,95 +108,106 @@ class Trace:
             if not isinstance(moment.event, Acted):
                 continue
             action = moment.event.action
-            mine = turns[moment.who]
-            began = bisect_left(mine, moment.number, key=lambda one: one.number)
-            turn = next(one for one in reversed(mine[:began]) if action in one.decision.actions)
-            found.append(Landed(moment.number, moment.at_s, turn, action, before.truth, moment.truth))
-        return found
+            engine_turns = turns[moment.who]
+            earlier_count = bisect_left(engine_turns, moment.number, key=lambda candidate: candidate.number)
+            turn = next(
+                candidate
+                for candidate in reversed(engine_turns[:earlier_count])
+                if action in candidate.decision.actions
+            )
+            accepted.append(Landed(moment.number, moment.at_s, turn, action, before.truth, moment.truth))
+        return accepted
 
-    # For rules about a policy. All times are those of the world, whatever the clocks of engines show.
+    # Queries for testing policies. All times use the world's clock, not the engines' clocks.
 
     def live(self, revision: RevisionId | None) -> timedelta:
-        """How long the revision had live traffic, on any layer, all in all; nothing for None.
+        """Return the total time for which the revision had live traffic on any router. None returns zero.
 
-        It may be called as people call it (`v2`). Raises `ValueError` for one that nobody ever met.
+        `revision` may also be a display name such as `v2`. Raises `ValueError` if the trace has no such revision.
         """
-        named = {name: one for one, name in self.names.items()}
-        one = named.get(str(revision), revision)
-        met = {id for moment in self.moments for id in moment.truth.revisions} if one not in self.names else ()
-        if one is not None and one not in self.names and one not in met:
-            raise ValueError(f"no revision {revision} was met; there were: {', '.join(named or sorted(met))}")
-        return queries.live(self.since_release, one)
+        by_name = {name: revision_id for revision_id, name in self.names.items()}
+        target = by_name.get(str(revision), revision)
+        recorded = {id for moment in self.moments for id in moment.truth.revisions} if target not in self.names else ()
+        if target is not None and target not in self.names and target not in recorded:
+            raise ValueError(f"unknown revision {revision}; the trace has: {', '.join(by_name or sorted(recorded))}")
+        return queries.live(self.since_release, target)
 
     @property
     def bad_live(self) -> timedelta:
-        """How long builds had live traffic after they had turned bad, all in all."""
-        found = (queries.live(self.since_release, one, since_s=since_s) for one, since_s in self.turned_bad.items())
-        return sum(found, timedelta())
+        """The total time for which builds had live traffic after they turned bad."""
+        durations = (
+            queries.live(self.since_release, revision, since_s=since_s) for revision, since_s in self.turned_bad.items()
+        )
+        return sum(durations, timedelta())
 
     @property
     def promotions(self) -> list[Promotion]:
-        """Each time that live traffic was moved forward on all layers, and the release completed."""
+        """The completed releases, in each of which all routers moved live traffic to the new revision."""
         return queries.promotions(self.since_release)
 
     @property
     def phase(self) -> Phase | None:
-        """The phase in the end; None when nothing was ever saved."""
+        """The final phase, or None if no record was ever saved."""
         record = self.moments[-1].truth.record if self.moments else None
         return record.phase if record else None
 
     @property
     def phases(self) -> list[tuple[timedelta, Phase]]:
-        """Every phase, from when on it held, counted from the first release; one that only says more is left out."""
+        """Each phase with its start time since the first release. Changes to the message alone are omitted."""
         return queries.phases(self.since_release)
 
     @property
     def rollback_time(self) -> timedelta | None:
-        """The longest time from giving an attempt up until every layer was back on the stable revision, among those
-        attempts that had traffic; None when there was none. One that has not ended counts until the end."""
+        """The longest time from abandoning an attempt until all routers were back on the stable revision.
+
+        Only attempts that had traffic count, and the value is None if there were none. An unfinished rollback counts
+        until the end of the trace.
+        """
         return queries.rollback_time(self.moments)
 
     @property
     def downtime(self) -> timedelta:
-        """How long some layer that had been serving had nothing available behind it, all in all."""
+        """The total time for which a router that had served traffic had no available replica behind it."""
         return queries.downtime(self.since_release)
 
     @property
     def weakest(self) -> int:
-        """The fewest replicas that were available behind a layer, since each began to serve."""
+        """The lowest number of available replicas behind any router, from when that router first served traffic."""
         return queries.weakest(self.since_release)
 
     def around(self, number: int, before: int = 30, after: int = 3) -> str:
-        """The moments that led to one of them and followed it, a line each; what only repeats itself is left out."""
+        """Return the moments before and after moment `number` as text, one per line. Repeated lines are omitted."""
         lines: list[tuple[int, str]] = []
         for moment in self.moments[: number + after]:
             line = format_moment(moment)
-            what = line.split(" s  ", 1)[1]
-            if moment.number == number or what not in {other.split(" s  ", 1)[1] for _, other in lines[-9:]}:
+            content = line.split(" s  ", 1)[1]
+            if moment.number == number or content not in {other.split(" s  ", 1)[1] for _, other in lines[-9:]}:
                 lines.append((moment.number, line))
-        last = next(index for index, (at, _) in enumerate(lines) if at == number)
-        near = lines[max(last - before, 0) : last + after]
-        return "\n".join(("> " if at == number else "  ") + line for at, line in near)
+        position = next(index for index, (line_number, _) in enumerate(lines) if line_number == number)
+        excerpt = lines[max(position - before, 0) : position + after]
+        return "\n".join(("> " if line_number == number else "  ") + line for line_number, line in excerpt)
 
     def _add(self, who: str, event: TraceEvent) -> None:
-        moment = Moment(len(self.moments), self._world.time(), who, event, self._look())
+        moment = Moment(len(self.moments), self._world.time(), who, event, self._read_truth())
         self.moments.append(moment)
         for listener in self.listeners:
             listener(moment)
 
-    def _look(self) -> Truth:
+    def _read_truth(self) -> Truth:
         world = self._world
-        looked = world.time(), world.changes.total()
-        if self._truth is not None and looked == self._looked:
+        read_at = world.time(), world.changes.total()
+        if self._truth is not None and read_at == self._read_at:
             return self._truth[1]
-        self._looked = looked
-        layers = [(name, one.active, one.version) for name, one in world.layers.items()]
+        self._read_at = read_at
+        layers = [(name, layer.active, layer.version) for name, layer in world.layers.items()]
         revisions = [
-            (name, one.wanted, len(world.available(name)), one.version) for name, one in world.revisions.items()
+            (name, state.wanted, len(world.available(name)), state.version) for name, state in world.revisions.items()
         ]
         key = (layers, revisions, world.stored.version)
         if self._truth is None or self._truth[0] != key:
-            shown = {name: TrueLayer(active, version) for name, active, version in layers}
-            run = {name: TrueRevision(wanted, there, version) for name, wanted, there, version in revisions}
-            self._truth = key, Truth(shown, run, world.stored.record)
+            true_layers = {name: TrueLayer(active, version) for name, active, version in layers}
+            true_revisions = {
+                name: TrueRevision(desired, available, version) for name, desired, available, version in revisions
+            }
+            self._truth = key, Truth(true_layers, true_revisions, world.stored.record)
         return self._truth[1]

@@ -24,45 +24,50 @@ ABORTED: dict[str, Any] = {"commands": ("abort",)}
 Case = tuple[Callable[[], AbstractContextManager[Any]], Guards, dict[str, Any], str]
 
 WITHOUT: dict[str, Case] = {
-    "no fence": (rules_off.no_fence, Guards(), ABORTED, "scaled v2 down while layer edge shows it"),
+    "no fence": (rules_off.no_fence, Guards(), ABORTED, "scaled v2 down while router edge routes to it"),
     "intents replaced": (
         rules_off.intents_replaced,
         Guards(),
         {**ABORTED, "crashes": 1},
-        "scaled v2 down while layer edge shows it",
+        "scaled v2 down while router edge routes to it",
     ),
-    "no fence of scale-downs": (rules_off.no_wfence, Guards(), RETRIED, "scaled v2 down while layer edge shows it"),
+    "no fence of scale-downs": (
+        rules_off.no_wfence,
+        Guards(),
+        RETRIED,
+        "scaled v2 down while router edge routes to it",
+    ),
     "no compare-and-swap on layers": (
         nullcontext,
         Guards(cas_layers=False),
         ABORTED,
-        "scaled v2 down while layer edge shows it",
+        "scaled v2 down while router edge routes to it",
     ),
     "content hashes as tokens": (
         nullcontext,
         Guards(tokens_are_unique=False),
         ABORTED,
-        "scaled v2 down while layer edge shows it",
+        "scaled v2 down while router edge routes to it",
     ),
     "no compare-and-swap on workloads": (
         nullcontext,
         Guards(cas_workloads=False),
         RETRIED,
-        "scaled v2 down while layer edge shows it",
+        "scaled v2 down while router edge routes to it",
     ),
     "no compare-and-swap on the record": (
         nullcontext,
         Guards(cas_record=False),
         RETRIED,
-        "the write landed in attempt 1",
+        "the write took effect in attempt 1",
     ),
     "record read last": (nullcontext, Guards(record_first=False), ABORTED, "at v1, which was scaled down"),
-    "retry at any time": (rules_off.retry_at_any_time, Guards(), RETRIED, "the write landed in attempt 3"),
+    "retry at any time": (rules_off.retry_at_any_time, Guards(), RETRIED, "the write took effect in attempt 3"),
     "stale looks counted as live": (
         nullcontext,
         Guards(caches="live"),
         ABORTED,
-        "scaled v2 down while layer edge shows it",
+        "scaled v2 down while router edge routes to it",
     ),
 }
 """What is taken away, what may happen besides stalls, and the harm that follows."""

@@ -58,17 +58,17 @@ def test_an_analysis_is_a_check_of_the_same_name_and_stage() -> None:
 @pytest.mark.parametrize(
     ("bounds", "words"),
     [
-        ({"commands": ("abrot",)}, "there is no 'abrot'; did you mean abort"),
-        ({"begins": "promotd"}, "there is no 'promotd'; did you mean promoted"),
-        ({"begins": "yesterday"}, "There is applied, promoting, promoted"),
+        ({"commands": ("abrot",)}, "unknown value 'abrot'; did you mean abort"),
+        ({"begins": "promotd"}, "unknown value 'promotd'; did you mean promoted"),
+        ({"begins": "yesterday"}, "Choose from: applied, promoting, promoted"),
         ({"guards": Guards(caches="lively")}, "did you mean live"),
-        ({"engines": 0}, "at least one engine"),
-        ({"crashes": -1}, "crashes says how often"),
-        ({"ticks": -1}, "ticks says how often"),
-        ({"answers": ()}, "answers needs at least one"),
-        ({"answers": ({"errors": 0.2},)}, "each a single value"),
-        ({"templates": ("v1",)}, "v1 is there already"),
-        ({"commands": ("apply",)}, "name two or more templates"),
+        ({"engines": 0}, "engines must be at least 1"),
+        ({"crashes": -1}, "crashes must be 0 or more"),
+        ({"ticks": -1}, "ticks must be 0 or more"),
+        ({"answers": ()}, "answers must contain one or more"),
+        ({"answers": ({"errors": 0.2},)}, "scalar values"),
+        ({"templates": ("v1",)}, "must not include v1"),
+        ({"commands": ("apply",)}, "needs two or more templates"),
     ],
 )
 def test_a_bound_that_there_is_not_is_refused(bounds: dict[str, Any], words: str) -> None:
@@ -77,5 +77,5 @@ def test_a_bound_that_there_is_not_is_refused(bounds: dict[str, Any], words: str
 
 
 def test_a_beginning_that_is_never_reached_is_refused() -> None:
-    with pytest.raises(ValueError, match="never is promoted"):
+    with pytest.raises(ValueError, match="does not reach the starting point 'promoted'"):
         explored(quick(auto_promotion_enabled=False), begins="promoted")

@@ -41,7 +41,7 @@ def test_brute_force_reaches_the_same_worlds(engines: int, aborts: int, ticks: i
     first = beginning(declared, declared.with_image("v2"), engines=engines, aborts=aborts, ticks=ticks)
     states, count = reached(first, limit=20_000)
     by_force = {comparable(one, scope, records) for one in states}
-    by_search = {(world._replace(emptied=0, ours=0), record) for world, record in searched.worlds()}
+    by_search = {(world._replace(emptied=0, engine_routed=0), record) for world, record in searched.worlds()}
     assert by_search == by_force
     assert len(by_search) >= 10
     assert count > 2 * found.states, "brute force found no more states: then nothing was made smaller"

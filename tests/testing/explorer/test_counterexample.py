@@ -81,7 +81,7 @@ def test_what_is_forgotten_once_it_was_given_up_lands_where_it_harms() -> None:
     with rules_off.no_fence():
         found = explored(ONE_LAYER, engines=1, given_up=1, **ABORTED)
         assert found.violation is not None
-        assert "scaled v2 down while layer edge shows it" in found.violation.harm
+        assert "scaled v2 down while router edge routes to it" in found.violation.harm
         played = play(read(Path("late.txt"), found.violation.script()))
     assert "does point edge at v2, late" in played
     assert "Invariant 3 (" in played.splitlines()[-1], played

@@ -3,10 +3,10 @@
 import pytest
 
 from bluegreen.testing.explorer import Scope
-from bluegreen.testing.explorer.__main__ import main
 from bluegreen.testing.explorer.draft_transitions import DraftTransitions
 from bluegreen.testing.explorer.states import WORKLOADS
 from bluegreen.testing.explorer.successors import WORLD_SHIFT, StateGraph
+from tests.testing.explorer.__main__ import main
 from tests.testing.explorer.scopes import CALM, quick
 
 

@@ -14,9 +14,9 @@ import pytest
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.gates import Stage
 from bluegreen.testing.explorer import Check, SearchProgress, explore
-from bluegreen.testing.explorer.__main__ import CHECKS, main, two_layers
 from bluegreen.testing.explorer.bounds import BEGINS, FAULTS
 from tests.support.plants import plant
+from tests.testing.explorer.__main__ import CHECKS, main, two_layers
 from tests.testing.explorer.scopes import explored, quick, search
 
 pytestmark = [pytest.mark.search, pytest.mark.property]
@@ -112,13 +112,13 @@ BUGS: dict[str, tuple[Bug, dict[str, Any], dict[str, Any], str]] = {
         lambda: patch.object(Plan, "available", _what_is_asked_for_is_there),
         {"layers": ("edge",)},
         {"pod_failures": 1},
-        "invariant 1: an engine pointed layer edge at v2",
+        "invariant 1: an engine pointed router edge at v2",
     ),
     "gates are not asked": (
         lambda: plant("gates.ask", _gates_are_open),
         {"layers": ("edge",), "gates": CHECKED[:1]},
         {},
-        "although gate check answered nothing",
+        "although gate check has not passed in that attempt (result: none)",
     ),
     "the window is always open": (
         lambda: plant("replicas._window_open", _always_calm),
@@ -142,7 +142,7 @@ BUGS: dict[str, tuple[Bug, dict[str, Any], dict[str, Any], str]] = {
         lambda: plant("traffic.settle_writes", _only_the_first_attempt),
         {"layers": ("edge",)},
         {},
-        "invariant 7: one engine by itself never comes to rest",
+        "invariant 7: a single engine never settles",
     ),
 }
 
@@ -161,12 +161,15 @@ def test_an_end_that_never_comes_is_told_with_what_one_engine_does_by_itself() -
     with plant("traffic.settle_writes", _only_the_first_attempt):
         found = explored(quick(layers=("edge",)))
     assert found.violation is not None
-    words = "# In the end nothing goes wrong any more, and one engine goes on by itself:\n#   it "
+    words = "# After the faults stop, a single engine continues:\n#   it "
     assert words in found.violation.script()
 
 
 def test_a_rollout_that_does_not_even_begin_is_refused() -> None:
-    with plant("traffic.settle_writes", _nothing_ends), pytest.raises(ValueError, match="left alone"):
+    with (
+        plant("traffic.settle_writes", _nothing_ends),
+        pytest.raises(ValueError, match="does not settle even without faults"),
+    ):
         explored(quick(layers=("edge",)))
 
 
@@ -186,7 +189,7 @@ def test_the_script_of_a_counterexample_is_in_the_words_of_scripts() -> None:
     assert [line for line in lines if not LINES.fullmatch(line)] == []
     assert head.splitlines()[:2] == [
         f"# A search found: {found.violation.harm}",
-        "# layers edge, mesh; 1 replicas; v1 is Healthy, and v2 was applied",
+        "# routers edge, mesh; replicas 1; v1 is Healthy, and v2 was applied",
     ]
     assert lines[:5] == ["edge needs no preparing", "mesh needs no preparing", "engine A", "engine B", "apply v2"]
     assert lines[-1] == "check"
@@ -224,7 +227,7 @@ def test_the_command_line_prints_figures(capsys: pytest.CaptureFixture[str]) -> 
     assert main(["--states", "6000"]) == 0
     lines = capsys.readouterr().out.splitlines()
     figures = r"[\d,]+ states .*, [\d,]+ worlds, [\d,]+ decisions, depth \d+, [\d.]+ s: no violation"
-    for begins in (*BEGINS, "in all"):
+    for begins in (*BEGINS, "total"):
         assert [line for line in lines if re.fullmatch(rf"{begins}: +{figures}", line)], begins
     met = [line for line in lines if line.startswith("  ") and "states/s" not in line]
     assert len(met) >= 25

@@ -9,14 +9,14 @@ import pytest
 
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.record import Paused, PauseReason
-from bluegreen.testing.explorer.phase_diagram import (
+from tests.support.plants import plant
+from tests.testing.explorer.phase_diagram import (
     SCENES,
     documented_phase_changes,
     mermaid,
     observed_phase_changes,
     update_diagram,
 )
-from tests.support.plants import plant
 
 pytestmark = [pytest.mark.property, pytest.mark.search]
 
@@ -35,7 +35,7 @@ def test_searches_see_every_way_that_is_listed_and_no_other(ways: set[tuple[str,
 
 def test_the_diagram_in_the_docs_is_the_one_that_the_searches_draw(ways: set[tuple[str, str]]) -> None:
     page = PAGE.read_text()
-    assert update_diagram(page, ways) == page, "python -m bluegreen.testing.explorer --diagram draws it anew"
+    assert update_diagram(page, ways) == page, "python -m tests.testing.explorer --diagram draws it anew"
 
 
 def test_every_scene_is_a_rollout_that_goes_somewhere() -> None:
@@ -63,5 +63,5 @@ def test_a_way_that_is_in_no_list_is_drawn_as_such() -> None:
 
 
 def test_a_page_without_a_place_for_the_diagram_is_refused() -> None:
-    with pytest.raises(ValueError, match="no place for the diagram"):
+    with pytest.raises(ValueError, match="lacks the diagram's markers"):
         update_diagram("# A page", [("Promoting", "Healthy")])

@@ -41,7 +41,7 @@ def test_what_a_layer_shows_may_be_written_anew_though_it_was_scaled_down() -> N
         return check_landing(world, PendingAction("point", 0, revision=0), None, (V1, V2), ("edge",))
 
     assert harm(shown=0) == ""
-    assert f"pointed layer edge at {V1}, which was scaled down" in harm(shown=1)
+    assert f"pointed router edge at {V1}, which was scaled down" in harm(shown=1)
 
 
 def test_an_attempt_that_was_asked_for_and_is_about_to_begin_needs_no_way_out() -> None:
@@ -88,7 +88,7 @@ def test_where_all_is_gone_a_way_out_has_to_be_named_as_long_as_anything_runs() 
         turn = Turn(0, 0.0, "an engine", look, evolve(decision, record=evolve(decision.record, phase=phase)))
         return InvariantChecker(play.rollout).check_end(turn, truth)
 
-    assert "no way out is named" in ended("nothing can be done")
-    assert "no way out is named" in ended("holding still, both are kept")
+    assert "suggests no remedy" in ended("nothing can be done")
+    assert "suggests no remedy" in ended("holding still, both are kept")
     assert ended("promote --full takes v2 live everywhere") == ""
     assert ended("holding still, both are kept", evolve(gone, revisions={V2: TrueRevision(2, 0, "1")})) == ""

@@ -61,7 +61,7 @@ def test_what_cannot_be_played_is_left_alone_and_the_others_are_played(
     broken = tmp_path / "broken.txt"
     broken.write_text("> promte\n")
     assert main(["--rewrite", str(broken), str(tmp_path / "none.txt"), str(wrong)]) == 2
-    assert f"{broken}:1: 'promte' is no command" in capsys.readouterr().err
+    assert f"{broken}:1: unknown command 'promte'" in capsys.readouterr().err
     assert broken.read_text() == "> promte\n"
     assert wrong.read_text() == TRACE.read_text()
 

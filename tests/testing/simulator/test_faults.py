@@ -71,7 +71,7 @@ def test_so_many_calls_are_refused_and_no_more_and_each_is_told() -> None:
 def test_a_provider_can_refuse_too() -> None:
     declared = rollout(pre_promotion_analysis=CHECKED)
     trace = simulate(declared, faults=Faults((Refuse(0, "metrics", 2),)))
-    refused = [one for one in trace.moments if str(one.event) == "is refused metrics prometheus measure"]
+    refused = [one for one in trace.moments if str(one.event) == "has a call refused: metrics prometheus measure"]
     assert len(refused) == 2
 
 
@@ -87,19 +87,19 @@ def test_two_different_builds_of_one_name_are_refused() -> None:
 
 
 MISFITS: list[tuple[Happening, str]] = [
-    (Partition(0, "layer egde"), "there is no part 'layer egde'; did you mean 'layer edge'?"),
-    (Partition(0, "workloads", float("inf")), "for_s has to be a number of seconds"),
-    (PodsFail(0, "v3"), "there is no build 'v3'; did you mean 'v2'?"),
-    (PointElsewhere(0, "edge", "noting"), "there is no build 'noting'; did you mean 'nothing'?"),
-    (PointElsewhere(0, "front", "v2"), "there is no layer 'front'"),
-    (Slow(0, "mesh"), "there is no layer 'mesh'"),
-    (Crash(0, on="Safed"), "there is no event 'Safed'; did you mean 'Saved'?"),
-    (Crash(0, before="pont"), "there is no call 'pont'"),
-    (Stall(0, "typo"), "there is no call 'typo'"),
-    (Refuse(0, "typo"), "there is no call 'typo'"),
-    (Ask(0, "aprove x"), "there is no wish 'aprove'; did you mean 'approve'?"),
-    (Ask(0, "scale x"), "scale to how many? 'x' is no number"),
-    (Ask(0, "apply v9"), "there is no build 'v9'"),
+    (Partition(0, "layer egde"), "unknown part 'layer egde'; did you mean 'layer edge'?"),
+    (Partition(0, "workloads", float("inf")), "for_s must be a finite number of seconds"),
+    (PodsFail(0, "v3"), "unknown build 'v3'; did you mean 'v2'?"),
+    (PointElsewhere(0, "edge", "noting"), "unknown build 'noting'; did you mean 'nothing'?"),
+    (PointElsewhere(0, "front", "v2"), "unknown router 'front'"),
+    (Slow(0, "mesh"), "unknown router 'mesh'"),
+    (Crash(0, on="Safed"), "unknown event 'Safed'; did you mean 'Saved'?"),
+    (Crash(0, before="pont"), "unknown call 'pont'"),
+    (Stall(0, "typo"), "unknown call 'typo'"),
+    (Refuse(0, "typo"), "unknown call 'typo'"),
+    (Ask(0, "aprove x"), "unknown command 'aprove'; did you mean 'approve'?"),
+    (Ask(0, "scale x"), "scale needs a number of replicas, got 'x'"),
+    (Ask(0, "apply v9"), "unknown build 'v9'"),
 ]
 
 

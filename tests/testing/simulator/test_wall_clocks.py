@@ -51,5 +51,5 @@ def test_a_yes_at_noon_is_none_for_a_promotion_in_the_night():
 def test_a_build_is_asked_for_by_its_name_and_one_that_nobody_met_is_an_error():
     trace = simulate(SHOP, world(12, promotes_after_s=60))
     assert trace.live("v2") == trace.live(trace.promotions[0].revision) > timedelta(0)
-    with pytest.raises(ValueError, match="no revision v3 was met; there were: stable, v2"):
+    with pytest.raises(ValueError, match="unknown revision v3; the trace has: stable, v2"):
         trace.live("v3")

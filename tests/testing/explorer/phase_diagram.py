@@ -1,4 +1,4 @@
-"""The phase diagram of the docs, drawn from what a few small searches saw."""
+"""Generates the phase diagram in the docs from the phase changes that a few small searches reach."""
 
 from __future__ import annotations
 
@@ -31,43 +31,45 @@ SCENES: Final[Mapping[str, tuple[Mapping[str, Any], Mapping[str, Any]]]] = {
     "a newer template, with no gate": ({}, {"commands": ("apply",), "templates": ("v2", "v3")}),
     "something cannot be looked at": ({}, {"blind": 1}),
 }
-"""What each search is about: fields of the strategy, and the bounds. One engine is enough."""
+"""The strategy fields and the bounds of each search, by name. One engine is enough."""
 
 
 def documented_phase_changes() -> dict[PhaseChange, str]:
-    """The changes that `bluegreen.core.decide` lists, and in words when each happens."""
+    """Return the phase changes that the docstring of `bluegreen.core.decide` lists, each with its condition."""
     text = importlib.import_module("bluegreen.core.decide").__doc__ or ""
     phase = "|".join(PHASES)
-    return {(one, other): words for one, other, words in re.findall(rf"^    ({phase}) -> ({phase}) +(.+)$", text, re.M)}
+    return {
+        (old, new): condition for old, new, condition in re.findall(rf"^    ({phase}) -> ({phase}) +(.+)$", text, re.M)
+    }
 
 
 def observed_phase_changes(scenes: Iterable[str] = SCENES) -> set[PhaseChange]:
-    """The changes that the searches of these scenes saw. Raises `AssertionError` when one of them finds harm."""
+    """Return the phase changes that these searches reach. Raises `AssertionError` if a search finds a violation."""
     changes: set[PhaseChange] = set()
     for scene in scenes:
         fields, bounds = SCENES[scene]
         all_bounds: dict[str, Any] = {**dict.fromkeys(FAULTS, 0), "engines": 1, **bounds}
-        found = Search(Scope(_rollout(**fields), **all_bounds)).run()
-        assert found.violation is None, found.violation.script()
-        changes |= found.ways
+        result = Search(Scope(_rollout(**fields), **all_bounds)).run()
+        assert result.violation is None, result.violation.script()
+        changes |= result.ways
     return changes
 
 
 def mermaid(changes: Iterable[PhaseChange]) -> str:
-    """The changes as a Mermaid diagram."""
+    """Return the phase changes as a Mermaid diagram."""
     listed = documented_phase_changes()
-    order = sorted(changes, key=lambda one: (PHASES.index(one[0]), PHASES.index(one[1])))
-    words = [listed.get(one, "not listed").replace(": ", ", ") for one in order]  # a colon begins the words
-    lines = [f"    {one} --> {other}: {when}" for (one, other), when in zip(order, words, strict=True)]
+    order = sorted(changes, key=lambda change: (PHASES.index(change[0]), PHASES.index(change[1])))
+    labels = [listed.get(change, "not listed").replace(": ", ", ") for change in order]  # a colon starts a label
+    lines = [f"    {old} --> {new}: {label}" for (old, new), label in zip(order, labels, strict=True)]
     return "\n".join(["```mermaid", "stateDiagram-v2", "    [*] --> Progressing", *lines, "```"])
 
 
 def update_diagram(page: str, changes: Iterable[PhaseChange] | None = None) -> str:
-    """The page with a new diagram between its two markers: of these changes, or of those that the searches see."""
+    """Return the page with the diagram between its markers replaced. Without `changes`, run the searches first."""
     before, begin, rest = page.partition(BEGIN)
     _, end, after = rest.partition(END)
     if not begin or not end:
-        raise ValueError(f"the page has no place for the diagram: {BEGIN} and {END}")
+        raise ValueError(f"the page lacks the diagram's markers: {BEGIN} and {END}")
     return f"{before}{BEGIN}\n{mermaid(observed_phase_changes() if changes is None else changes)}\n{END}{after}"
 
 
