@@ -124,7 +124,7 @@ class SimulatedLooker(WorldReader):
         self._observations: list[Observation] = []
         self._outcomes: list[Outcome] = []
 
-    async def observation(self, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
+    async def look(self, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
         """Observe the current record, together with the current state of the world or a stale one."""
         observation = await super().look(troubles)
         if self.repeats > 0:

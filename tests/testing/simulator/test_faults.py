@@ -65,7 +65,7 @@ def test_a_layer_is_cut_off_alone_whatever_the_others_are_called() -> None:
 
 def test_so_many_calls_are_refused_and_no_more_and_each_is_told() -> None:
     told = [str(one.event) for one in played(Refuse(0, "point", 1)).moments]
-    assert [one for one in told if one.startswith("is refused")] == ["is refused layer edge point"]
+    assert [one for one in told if one.startswith("has a call refused")] == ["has a call refused: layer edge point"]
 
 
 def test_a_provider_can_refuse_too() -> None:

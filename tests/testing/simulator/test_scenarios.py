@@ -49,7 +49,7 @@ def test_the_same_seed_is_the_same_and_another_one_is_not() -> None:
     ("wrong", "meant"), [("randm", "random"), ("bad-after", "bad-after-TIME"), ("crash-2x", "crash")]
 )
 def test_a_mistyped_scenario_is_named_with_what_was_meant(wrong: str, meant: str) -> None:
-    with pytest.raises(UnknownScenario, match=f"no scenario '{wrong}'; did you mean {meant}"):
+    with pytest.raises(UnknownScenario, match=f"unknown scenario '{wrong}'; did you mean {meant}"):
         scenario(wrong, DECLARED)
 
 

@@ -290,6 +290,6 @@ def test_a_write_that_was_held_up_for_minutes_still_lands_and_does_no_harm(dies:
 def test_a_write_that_lands_late_on_what_nobody_changed_is_the_engines_own() -> None:
     """Nobody fences it, for it is still wanted: the layer moves when it lands."""
     trace = released(Stall(0, "workloads ensure", 100), build=Build("v2"))
-    late = next(one for one in trace.moments if str(one.event) == "has made workloads ensure, late")
+    late = next(one for one in trace.moments if str(one.event) == "completes workloads ensure late")
     assert isinstance(trace.moments[late.number - 1].event, Acted)
     assert [trace.names[one.revision] for one in trace.promotions] == ["v2"]
