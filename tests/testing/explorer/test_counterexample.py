@@ -53,7 +53,7 @@ def test_engines_with_all_rules_go_another_way_or_come_to_no_harm(name: str) -> 
 def test_the_script_says_what_was_found_and_begins_where_the_search_began() -> None:
     script, _ = found_without("retry at any time")
     head, _, steps = script.partition("\n\n")
-    assert head.startswith("# A search found: invariant 4: an engine promoted v2 on layer edge in attempt 2")
+    assert head.startswith("# A search found: invariant 4: an engine promoted v2 on router edge in attempt 2")
     assert "rollout: layers edge mesh, replicas 1, " in head
     assert steps.splitlines()[-1] == "> check"
     assert all(line.startswith("> ") for line in steps.splitlines())
@@ -81,7 +81,7 @@ def test_what_is_forgotten_once_it_was_given_up_lands_where_it_harms() -> None:
     with rules_off.no_fence():
         found = explored(ONE_LAYER, engines=1, given_up=1, **ABORTED)
         assert found.violation is not None
-        assert "scaled v2 down while layer edge shows it" in found.violation.harm
+        assert "scaled v2 down while router edge routes to it" in found.violation.harm
         played = play(read(Path("late.txt"), found.violation.script()))
     assert "does point edge at v2, late" in played
     assert "Invariant 3 (" in played.splitlines()[-1], played
