@@ -15,7 +15,7 @@ import yaml
 
 from bluegreen.backends.kubernetes.client import kinds
 from bluegreen.backends.kubernetes.client.api import connect
-from bluegreen.controller.install import ours
+from bluegreen.controller.install import bluegreen_crds
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from tests.cluster.control_plane import control_plane
 from tests.cluster.fixtures import new_namespace
@@ -70,7 +70,7 @@ def machine():
 def cluster():
     """Return the objects that the controller stores, and those that the command stores without a controller."""
     with new_network() as network, control_plane(network, argo=True) as running, network.entered():
-        running.define(ours())
+        running.define(bluegreen_crds())
         with new_namespace(running, "recorded-command") as namespace:
             command = asyncio.run(_command_objects(str(running.kubeconfig), namespace))
         with new_namespace(running, "recorded-controller") as namespace:

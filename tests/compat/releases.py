@@ -1,7 +1,4 @@
-"""The recorded releases. Each has a folder in `released/` that is named after its commit.
-
-The two links in `released/` are for the tests in `tests/backends/local` and `tests/controller` that upgrade from e6d8419.
-"""
+"""The recorded releases. Each has a folder in `released/` that is named after its commit."""
 
 import gzip
 import json

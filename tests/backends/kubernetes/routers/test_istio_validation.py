@@ -193,8 +193,8 @@ def test_a_route_that_mirrors_to_one_place_already_is_told_to_name_several() -> 
     spec = "http: [{route: [{destination: {host: shop-all}}], mirror: {host: audit}}]"
     mirroring = Options("shop", destination_rule="shop", mirror_percentage=10)
     assert said(spec, a_rollout("istio"), mirroring) == (
-        "spec.http.0.mirror: its requests are mirrored to audit, and `mirror` is a single destination (write that one "
-        "as an item of `mirrors`: the new revision is added there)"
+        "spec.http.0.mirror: its requests are mirrored to audit, and `mirror` is a single destination (move that "
+        "destination into the `mirrors` list, where the new revision can be added)"
     )
     assert said(spec, a_rollout("istio")) == ""
     assert said(spec.replace("audit", "shop-all"), a_rollout("istio"), mirroring) == ""
