@@ -1,12 +1,12 @@
-"""Blue-green releases as a library: a declared rollout, a look at the world, the next safe step.
+"""Blue-green releases as a library: declare a rollout, and the engine observes the system and takes the next safe step.
 
     async with memory.connect(rollout) as backend, Engine(rollout, backend) as engine:
         revision = await engine.apply(rollout.with_image("shop:v2"))
         await engine.promote(revision, by="ann")
         await engine.wait_for(Healthy)
 
-The names here are the public ones; adapters live in `bluegreen.backends`, tools for tests in `bluegreen.testing`. Each
-is imported when first used: whoever only decides loads neither an event loop nor a parser.
+This module exports the public API. Adapters are in `bluegreen.backends`, and test tools are in `bluegreen.testing`.
+Each name is imported on first use, so code that only calls `decide` loads neither an event loop nor a parser.
 """
 
 from __future__ import annotations
@@ -66,17 +66,17 @@ _MODULES = {
     "core.snapshot": ("RouterState", "Slot", "Snapshot", "Target"),
     "core.spec": ("RevisionId", "Rollout"),
 }
-_PLACES = {name: module for module, names in _MODULES.items() for name in names}
-_OWN_NAMES = {"load": "load_path"}
+_MODULE_OF = {name: module for module, names in _MODULES.items() for name in names}
+_ALIASES = {"load": "load_path"}
 
 deprecated_names.install()
 _deprecated = deprecated_names.attributes(__name__)
 
 
 def __getattr__(name: str) -> Any:
-    if name not in _PLACES:
+    if name not in _MODULE_OF:
         return _deprecated(name)
-    value = getattr(import_module(f"bluegreen.{_PLACES[name]}"), _OWN_NAMES.get(name, name))
+    value = getattr(import_module(f"bluegreen.{_MODULE_OF[name]}"), _ALIASES.get(name, name))
     if name != "decide":
         globals()[name] = value
     return value

@@ -1,4 +1,4 @@
-"""`python -m bluegreen` is the command line."""
+"""Runs the command line interface for `python -m bluegreen`."""
 
 from __future__ import annotations
 

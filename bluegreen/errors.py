@@ -1,12 +1,10 @@
-"""Errors that say whose fault it is, and what to do next.
+"""The library's exceptions. All derive from `BluegreenError`, and the subclass shows who has to act.
 
-Every error of ours is a `BluegreenError`. The branch says who has to act:
-
-    SpecError        the declaration is wrong: its author changes the manifest
-    CommandError     the request does not fit the rollout's state: the person who asked looks again
-    BackendError     the world did not do as asked: the engine retries, unless it is `permanent`
-    RecordError      the memory cannot be used: an operator looks
-    RolloutDegraded, WaitTimedOut    what `wait_for` raises
+SpecError        the rollout is invalid: its author must fix the manifest
+CommandError     the command does not apply in the rollout's state: the caller should check the status
+BackendError     an adapter failed: the engine retries, unless the error is `permanent`
+RecordError      the stored record is unusable: an operator must investigate
+RolloutDegraded, WaitTimedOut    raised by `Engine.wait_for`
 """
 
 from __future__ import annotations
@@ -18,16 +16,16 @@ from attrs import frozen
 
 
 class BluegreenError(Exception):
-    """The root of every error that this library raises on purpose."""
+    """The base class of all exceptions that this library raises deliberately."""
 
 
 @frozen
 class Problem:
-    """One thing that is wrong with a declaration.
+    """One error or warning about a manifest.
 
-    `path` names the place inside the object, in the manifest's own words: `("spec", "strategy", "blueGreen",
-    "activeService")`; numbers index lists. `remedy` is a sentence that says what to write instead, or empty. `rule` is
-    the stable name of a warning, by which people allow it (docs/lint.md); an error has none.
+    `path` locates the field by its manifest names, such as `("spec", "strategy", "blueGreen", "activeService")`.
+    Integers are list indexes. `remedy` says how to fix the problem, and may be empty. `rule` is the stable name of a
+    warning, which users can allow (see docs/lint.md). Errors have no rule.
     """
 
     path: tuple[str | int, ...]
@@ -42,7 +40,7 @@ class Problem:
 
 
 class SpecError(BluegreenError):
-    """The declaration cannot be used. `problems` holds all that is wrong with it, not only the first."""
+    """The rollout or manifest is invalid. `problems` lists every problem, not only the first."""
 
     def __init__(self, problems: Sequence[Problem]) -> None:
         self.problems = tuple(problems)
@@ -50,11 +48,11 @@ class SpecError(BluegreenError):
 
 
 class CommandError(BluegreenError):
-    """A command that changes nothing, because it does not fit the rollout's state; the message says what would."""
+    """A command was rejected because of the rollout's state, and changed nothing. The message suggests what to do."""
 
 
 class IllegalCommand(CommandError):
-    """The command makes no sense in this phase (promote when nothing waits to be promoted)."""
+    """The command does not apply in the current phase, such as `promote` when nothing is waiting for promotion."""
 
 
 class StaleCommand(CommandError):
@@ -62,8 +60,10 @@ class StaleCommand(CommandError):
 
 
 class BackendError(BluegreenError):
-    """An adapter could not do as asked. `retry_after_s`: seconds to wait before another try, None = the engine
-    decides."""
+    """An adapter operation failed.
+
+    `retry_after_s` is the number of seconds to wait before retrying. If it is None, the engine chooses the delay.
+    """
 
     permanent = False
 
@@ -73,7 +73,7 @@ class BackendError(BluegreenError):
 
 
 class PermanentBackendError(BackendError):
-    """Trying again changes nothing until a person acts. `remedy` says what they should do."""
+    """A backend error that retrying cannot fix. `remedy` says what an operator should do."""
 
     permanent = True
 
@@ -83,50 +83,52 @@ class PermanentBackendError(BackendError):
 
 
 class Conflict(BackendError):
-    """A write was refused because its object changed since it was read: look again, then decide again."""
+    """A write was rejected because its object changed since it was read. Observe again, then decide again."""
 
 
 class DriverBusy(BackendError):
-    """Somebody else drives this rollout, and two would measure everything twice. Commands reach it all the same.
+    """Another process is already reconciling this rollout. Commands still work.
 
-    `driver` names them: a process of this machine by its number, any other by its name; None when it cannot be told.
+    A second engine is refused because it would take every measurement twice. `driver` identifies the other process: a
+    PID if it is on this machine, otherwise its name, or None if it is unknown.
     """
 
     def __init__(self, rollout: str, driver: int | str | None, where: str) -> None:
         self.driver = driver
         super().__init__(
-            f"rollout {rollout} is driven by {driver_words(driver)} ({where}); "
-            "commands reach it all the same: only a second driver is refused"
+            f"rollout {rollout} is already managed by {driver_words(driver)} ({where}); "
+            "commands still work, but a second supervisor cannot be started"
         )
 
 
 def driver_words(driver: int | str | None) -> str:
-    """Who drives, in words: `process 4711`, or the name under which they drive."""
+    """Describe the process that manages a rollout, for a message: `process 4711`, its name, or `another process`."""
     if driver is None:
         return "another process"
     return f"process {driver}" if isinstance(driver, int) else driver
 
 
 class RecordError(BluegreenError):
-    """The record cannot be used."""
+    """The stored record cannot be loaded or saved."""
 
 
 class RecordConflict(RecordError):
-    """Somebody else saved the record first: load it again, look again, decide again."""
+    """Another process saved the record first. Load it again, observe again, and decide again."""
 
 
 class RecordFromTheFuture(RecordError):
-    """A newer version of this library wrote the record. Nothing is done with it: upgrade this program."""
+    """The record was written by a newer version of this library, and is left untouched. Upgrade this program."""
 
 
 class RecordDamaged(RecordError):
-    """The stored record is not one. Nothing is done with it; the message names the place that does not fit."""
+    """The stored record is invalid, and is left untouched. The message names the invalid field."""
 
 
 class RolloutDegraded(BluegreenError):
-    """Raised by `wait_for` when the rollout is Degraded. `phase` is that phase, with its reason and its way out.
+    """Raised by `wait_for` when the rollout is Degraded. `phase` is that phase, with its reason and next steps.
 
-    `earlier`: it had failed before it was declared once more, and nothing has been tried since: `retry` does.
+    `earlier` means that the revision had already failed before it was applied again, and no new attempt was made. Use
+    `retry` to start one.
     """
 
     def __init__(self, phase: object, *, earlier: bool = False) -> None:
@@ -136,7 +138,7 @@ class RolloutDegraded(BluegreenError):
 
 
 class WaitTimedOut(BluegreenError, TimeoutError):
-    """Raised by `wait_for` when the wanted phase did not come in time. `stands` says how the rollout stands instead."""
+    """Raised by `wait_for` when the phase was not reached in time. `stands` describes the rollout's actual status."""
 
     def __init__(self, message: str, stands: str = "") -> None:
         self.stands = stands
@@ -144,27 +146,29 @@ class WaitTimedOut(BluegreenError, TimeoutError):
 
 
 def error_text(error: Exception, limit_s: float) -> str:
-    """An adapter's exception in words, with its type if it is none of ours; for one that took too long, the limit in
-    seconds that it overran."""
+    """Format an adapter's exception for a message, including its type unless it is a `BluegreenError`.
+
+    For a timeout, the message gives the limit that was exceeded, `limit_s` seconds.
+    """
     if isinstance(error, TimeoutError):
         return f"no answer within {limit_s:g} s"
-    words = str(error)
+    message = str(error)
     kind = type(error).__name__
-    return words if words and isinstance(error, BluegreenError) else f"{kind}: {words}" if words else kind
+    return message if message and isinstance(error, BluegreenError) else f"{kind}: {message}" if message else kind
 
 
 def is_unexpected(error: Exception) -> bool:
-    """No adapter should let this through: most likely it is a mistake in somebody's code."""
+    """Return True if adapters should never raise this exception, which makes it most likely a bug."""
     return not isinstance(error, BluegreenError | TimeoutError)
 
 
 def is_permanent(error: Exception) -> bool:
-    """Trying again is useless until a person acts. An exception that does not say so may pass."""
+    """Return True if retrying is useless until an operator acts. Exceptions are transient unless marked `permanent`."""
     return bool(getattr(error, "permanent", False))
 
 
 def nearest(word: str, known: Mapping[str, object]) -> str:
-    """The known word that was most likely meant, or empty."""
+    """Return the key of `known` that is closest to a possibly misspelled word, or "" if none is close."""
     if len(word) > 64:
         return ""
     lower = {name.lower(): name for name in known}
@@ -173,6 +177,6 @@ def nearest(word: str, known: Mapping[str, object]) -> str:
 
 
 def did_you_mean(word: str, known: Mapping[str, object], otherwise: str = "") -> str:
-    """A remedy: the nearest known word, or what to do when there is none."""
+    """Return "did you mean X?" for the closest key of `known`, or `otherwise` if none is close."""
     near = nearest(word, known)
     return f"did you mean {near}?" if near else otherwise

@@ -1,4 +1,4 @@
-"""Plugins: adapters that are installed as entry points."""
+"""Finds and loads plugins, which are adapters installed as entry points."""
 
 from __future__ import annotations
 
@@ -15,28 +15,27 @@ if TYPE_CHECKING:
     from importlib.metadata import EntryPoint
 
 METRICS = "bluegreen.metrics"
-"""The entry points of metric providers; their names are the words under `provider` in a manifest."""
+"""The entry point group of metric providers. An entry point's name is the key under `provider` in a manifest."""
 ROUTERS = "bluegreen.routers"
-"""The entry points of traffic layers; their names are the keys of a router in a manifest."""
-
-
+"""The entry point group of routers. An entry point's name is the key of a router in a manifest."""
 GATES = "bluegreen.gates"
-"""The entry points of gates; their names are the keys of a gate in a manifest."""
+"""The entry point group of gates. An entry point's name is the key of a gate in a manifest."""
 
 
 class NoSuchPlugin(BluegreenError, LookupError):
-    """Nothing of this name is installed, or it could not be imported; the message says what there is."""
+    """No plugin with this name is installed, or it could not be imported. The message lists the installed ones."""
 
 
 def installed(group: str) -> tuple[str, ...]:
-    """The names that are installed, sorted."""
-    return tuple(sorted({one.name for one in entry_points(group=group)}))
+    """Return the sorted names of the plugins installed in an entry point group."""
+    return tuple(sorted({entry_point.name for entry_point in entry_points(group=group)}))
 
 
 def check_of(plugin: Any) -> Callable[[Mapping[str, Any]], Iterable[Any]] | None:
-    """A metric provider's check of a query, if it has one. It is asked of the class alone, before there is a provider.
+    """Return a metric provider's function for validating a query, or None if it has none.
 
-    A static or class method is meant for that; one that takes `self` is given an instance that was never initialized.
+    The function is called before any provider instance exists, so it should be a static or class method. If it is an
+    instance method, it receives an uninitialized instance.
     """
     method = getattr_static(plugin, "check", None)
     if isinstance(plugin, type) and isfunction(method):
@@ -45,49 +44,49 @@ def check_of(plugin: Any) -> Callable[[Mapping[str, Any]], Iterable[Any]] | None
 
 
 def secret_refs_of(plugin: Any, query: Mapping[str, Any]) -> Mapping[SecretKeyRef, bool]:
-    """The keys of Secrets that a metric provider reads for a query which does not name them as `secretKeyRef`, and
-    whether each has to be there."""
+    """Return the Secret keys that a provider reads for a query without `secretKeyRef`, and whether each is required."""
     refs = getattr(plugin, "secret_refs", None)
     return refs(query) if refs else {}
 
 
 def find(group: str, name: str) -> Any:
-    """What is installed under this name. Raises `NoSuchPlugin`."""
-    for one in entry_points(group=group):
-        if one.name != name:
+    """Load and return the plugin with this name. Raises `NoSuchPlugin` if it is missing or cannot be imported."""
+    for entry_point in entry_points(group=group):
+        if entry_point.name != name:
             continue
         try:
-            return one.load()
+            return entry_point.load()
         except Exception as error:
-            raise NoSuchPlugin(f"{name} is installed, and cannot be imported: {error}") from error
-    raise NoSuchPlugin(f"there is no {name}; there are: {', '.join(installed(group)) or 'none'}")
+            raise NoSuchPlugin(f"plugin {name} is installed but cannot be imported: {error}") from error
+    raise NoSuchPlugin(f"no plugin named {name}; installed plugins: {', '.join(installed(group)) or 'none'}")
 
 
 def entry_points(*, group: str) -> Iterable[EntryPoint]:
-    """All of a group."""
-    from importlib import metadata  # it takes long to import, and few commands need it
+    """Return all entry points of a group."""
+    from importlib import metadata  # slow to import, and few commands need it
 
     return metadata.entry_points(group=group)
 
 
 def make_gate(spec: GateSpec) -> Gate:
-    """The gate that a policy names. Raises `SpecError`; its problems' paths begin inside the gate's options."""
+    """Create a gate that a policy declares. Raises `SpecError`, with paths relative to the gate's options."""
     if spec.kind not in installed(GATES):
         known = ", ".join(installed(GATES)) or "none"
-        raise SpecError([Problem((), f"no gate is called {spec.kind}", f"installed are: {known}")])
+        raise SpecError([Problem((), f"no gate plugin named {spec.kind}", f"installed gate plugins: {known}")])
     try:
         gate: Gate = find(GATES, spec.kind)(spec.name, spec.options)
     except NoSuchPlugin as error:
-        raise SpecError([Problem((), str(error), "install what it needs")]) from error
+        raise SpecError([Problem((), str(error), "install the plugin's dependencies")]) from error
     except KeyError as error:
-        raise SpecError([Problem((), f"{error.args[0]!r} is missing", "see what this gate takes")]) from error
+        raise SpecError([Problem((), f"{error.args[0]!r} is missing", "check this gate's options")]) from error
     except (TypeError, ValueError) as error:
-        raise SpecError([Problem((), str(error), "see what this gate takes")]) from error
+        raise SpecError([Problem((), str(error), "check this gate's options")]) from error
     if gate.name != spec.name:
-        raise SpecError([Problem((), f"it calls itself {gate.name!r}, not {spec.name!r}", "tell those who made it")])
+        message = f"the plugin named its gate {gate.name!r} instead of {spec.name!r}"
+        raise SpecError([Problem((), message, "report this to the plugin's authors")])
     return gate
 
 
 def gates_of_policy(policy: RolloutPolicy) -> tuple[Gate, ...]:
-    """The gates that a policy names, in its order. Raises as `make_gate` does."""
-    return tuple(make_gate(one) for one in policy.declared_gates)
+    """Create the gates that a policy declares, in order. Raises `SpecError` like `make_gate`."""
+    return tuple(make_gate(spec) for spec in policy.declared_gates)

@@ -1,13 +1,13 @@
-"""Actions: the desired state of one object each, stated whole and never as a delta.
+"""Actions, each of which states the full desired state of one object and never a delta.
 
-Any subset of a decision's actions, in any order, repeated, does no harm. A statement that moves traffic or takes
-replicas away carries the version on which it was decided, and is void once that has changed.
+It is safe to run any subset of a decision's actions, in any order, any number of times. An action that moves traffic
+or removes replicas carries the object version that it was decided on, and is rejected if that version has changed.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from attrs import field, frozen
 
@@ -17,7 +17,7 @@ from bluegreen.core.spec import JSON, RevisionId, SecretKeyRef
 
 @frozen
 class Ensure:
-    """The revision exists and has at least `replicas` replicas."""
+    """Create the revision if necessary, and scale it up to at least `replicas` replicas."""
 
     revision: RevisionId
     replicas: int
@@ -25,7 +25,7 @@ class Ensure:
 
 @frozen
 class Retire:
-    """The revision has at most `replicas` replicas, if its version is still `if_version`."""
+    """Scale the revision down to at most `replicas` replicas, if its version is still `if_version`."""
 
     revision: RevisionId
     if_version: str
@@ -34,7 +34,7 @@ class Retire:
 
 @frozen
 class Forget:
-    """The revision, which has no replicas, is no longer kept in the history, if its version is still `if_version`."""
+    """Delete a revision that has no replicas from the revision history, if its version is still `if_version`."""
 
     revision: RevisionId
     if_version: str
@@ -42,7 +42,7 @@ class Forget:
 
 @frozen
 class Prepare:
-    """These revisions, and only these, are addressable on the layer."""
+    """Make exactly these revisions addressable on the router named `layer`."""
 
     layer: str
     targets: frozenset[Target]
@@ -50,7 +50,10 @@ class Prepare:
 
 @frozen
 class Point:
-    """The layer's slot shows the revision, if the layer's version is still `if_version`. A preview may show nothing."""
+    """Route a slot of the router named `layer` to the revision, if the router's version is still `if_version`.
+
+    Only a preview slot may be routed to nothing.
+    """
 
     layer: str
     slot: Slot
@@ -60,9 +63,9 @@ class Point:
 
 @frozen
 class Measure:
-    """Ask the metric provider named `provider` for `query`, once for this key, for `timeout_s` seconds at most.
+    """Send `query` to the metric provider named `provider`, once per key, with a timeout of `timeout_s` seconds.
 
-    `{{args.NAME}}` in the query stands for the secret of that name in `secrets`, which whoever asks puts in.
+    The caller replaces each `{{args.NAME}}` in the query with the secret of that name in `secrets`.
     """
 
     key: Key
@@ -74,10 +77,10 @@ class Measure:
 
 @frozen
 class RunHook:
-    """Run the hook once for this key, for `timeout_s` seconds at most. Secrets are as in `Measure`.
+    """Run a hook once per key, with a timeout of `timeout_s` seconds. Secrets work as in `Measure`.
 
-    `hook` has `kind`, the kind's own options, and `release`: what the step is told of it. `resumed` is there when it
-    was asked for before, so that an engine which is gone may have begun it.
+    `hook` contains `kind`, the options of that kind, and `release` (the details of the release that the hook receives).
+    It also contains `resumed` if the hook was requested before, in which case an earlier engine may have started it.
     """
 
     key: Key
@@ -88,10 +91,25 @@ class RunHook:
 
 @frozen
 class Cancel:
-    """The measurement or hook of this key is no longer wanted: stop it, and report it as cancelled."""
+    """Stop the measurement or hook with this key, and report it as cancelled."""
 
     key: Key
 
 
 Task: TypeAlias = Measure | RunHook
 Action: TypeAlias = Ensure | Retire | Forget | Prepare | Point | Measure | RunHook | Cancel
+
+# `decide` finds the failures that concern an object by searching `ActionFailure.what` for the labels below. Programs
+# that call `decide` build the same text, so the words must not change.
+PREPARE_LABEL: Final = "prepare layer"
+"""The text that identifies a `Prepare` action in `ActionFailure.what`. A space and the router's name follow it."""
+
+
+def revision_label(revision: RevisionId | Nothing) -> str:
+    """Return the text that identifies a revision in `ActionFailure.what`."""
+    return f"revision {revision}"
+
+
+def router_label(name: str) -> str:
+    """Return the text that identifies a router in `ActionFailure.what`. It matches as whole words only."""
+    return f"layer {name}"

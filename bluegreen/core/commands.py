@@ -1,8 +1,8 @@
-"""Commands that people give: promote, approve, abort, retry, undo and so on.
+"""Operator commands: promote, approve, abort, retry, undo and others.
 
-A command changes either the record or the declaration, never both; none touches the world. Each names the revision
-that it is for and raises, changing nothing, when that is no longer the one in question (`StaleCommand`) or when the
-phase has no use for it (`IllegalCommand`). Asking twice for the same thing is the same as asking once.
+A command returns a changed record or a changed rollout, never both, and performs no I/O. A command on the record names
+the revision that it is meant for. It raises `StaleCommand` if that revision is no longer the current one, and
+`IllegalCommand` if the command does not apply in the current phase. Commands are idempotent.
 """
 
 from __future__ import annotations
@@ -36,52 +36,52 @@ from bluegreen.errors import IllegalCommand, Problem, SpecError, StaleCommand
 
 def _must_be_current(record: Record, revision: RevisionId, command: str) -> None:
     if revision != record.current:
-        now_in_hand = f"revision {record.current} is" if record.current else "nothing is yet"
-        raise StaleCommand(f"{command} {revision}: {now_in_hand} in progress; look again and name that one")
+        current = f"the current one is revision {record.current}" if record.current else "no release has started yet"
+        raise StaleCommand(f"cannot {command} revision {revision}: {current}; check the status and try again")
 
 
 def promote(record: Record, revision: RevisionId, by: str, now: datetime) -> Record:
-    """Opens the pause before promotion, for this attempt only. It skips no other gate.
+    """End the pause before promotion, for this attempt only. No other gate is skipped.
 
-    It may come early, while the revision is still becoming available: it counts when the gate is asked, and once. Where
-    an analysis came to no verdict, it is measured once more, as in Argo; `approve` is who says yes in its place.
+    The command may be given early, while the revision is still starting. It then takes effect once, when the gate is
+    evaluated. If an analysis was inconclusive, this runs it again, as in Argo. Use `approve` to pass it instead.
     """
     _must_be_current(record, revision, "promote")
     phase = record.phase
     if isinstance(phase, Paused | Promoting) and phase.reason is PauseReason.INCONCLUSIVE:
-        wish = Approval(phase.gate, revision, record.attempt, by, now, again=True)
-        again = evolve(record, approvals=(*record.approvals, wish), phase=evolve(phase, reason=PauseReason.GATE))
-        return noted(again, stored_text.RESUMED, now, by=by, why=f"{phase.gate} is asked once more")
+        rerun = Approval(phase.gate, revision, record.attempt, by, now, again=True)
+        again = evolve(record, approvals=(*record.approvals, rerun), phase=evolve(phase, reason=PauseReason.GATE))
+        return noted(again, stored_text.RESUMED, now, by=by, why=f"running {phase.gate} again")
     return approve(record, revision, by, now, gate=PROMOTION)
 
 
 def approve(record: Record, revision: RevisionId, by: str, now: datetime, *, gate: str) -> Record:
-    """Somebody's yes to the gate of this name, for this revision in this attempt."""
+    """Approve the named gate for this revision in the current attempt."""
     _must_be_current(record, revision, "promote" if gate == PROMOTION else f"approve {gate} for")
     if record.approved(gate):
         return record
     phase = record.phase
     waiting = isinstance(phase, Progressing | Paused) or (isinstance(phase, Promoting) and gate != PROMOTION)
     recovering = isinstance(phase, Degraded) and phase.reason in RECOVERING
-    follows = gate.startswith(f"{HookPoint.ON_ABORT}/") and any(one.gate == gate for one in record.gates)
-    if not (waiting or recovering or follows):
-        what = type(phase).__name__
-        hint = "retry starts a new attempt" if isinstance(phase, Degraded) else "there is nothing left to approve"
-        raise IllegalCommand(f"revision {revision} is {what}: {hint}")
+    on_abort = gate.startswith(f"{HookPoint.ON_ABORT}/") and any(memory.gate == gate for memory in record.gates)
+    if not (waiting or recovering or on_abort):
+        phase_name = type(phase).__name__
+        hint = "use retry to start a new attempt" if isinstance(phase, Degraded) else "there is nothing left to approve"
+        raise IllegalCommand(f"revision {revision} is {phase_name}: {hint}")
     approval = Approval(gate, revision, record.attempt, by, now)
     record = evolve(record, approvals=(*record.approvals, approval))
     return noted(record, stored_text.PROMOTED if gate == PROMOTION else f"{stored_text.APPROVED} {gate}", now, by=by)
 
 
 def promote_full(record: Record, revision: RevisionId, by: str, now: datetime) -> Record:
-    """Skips every gate of this attempt, recorded with who asked. From Degraded it starts a new attempt without gates.
+    """Skip every gate of this attempt, and record who requested it. From Degraded, start a new attempt without gates.
 
-    Availability is still required: traffic never moves to what is not there.
+    The revision must still be available before traffic moves to it.
     """
-    _must_be_current(record, revision, "promote --full")
+    _must_be_current(record, revision, "fully promote")
     phase = record.phase
     if isinstance(phase, Healthy):
-        raise IllegalCommand(f"revision {revision} is Healthy: it is promoted already")
+        raise IllegalCommand(f"revision {revision} is Healthy: it is already promoted")
     if isinstance(phase, Degraded) and phase.reason not in RECOVERING:
         if record.request and record.request.what == stored_text.PROMOTE_FULL:
             return record
@@ -95,34 +95,34 @@ def promote_full(record: Record, revision: RevisionId, by: str, now: datetime) -
 
 
 def terminate(record: Record, revision: RevisionId, by: str, now: datetime, *, gate: str) -> Record:
-    """Ends what this gate measures. A run that had no verdict yet has none for good: a person has to look."""
+    """Stop the analysis run of a gate. A run without a verdict becomes inconclusive, and an operator must decide."""
     _must_be_current(record, revision, f"terminate {gate} of")
-    memory = next((one for one in record.gates if one.gate == gate), None)
+    memory = next((entry for entry in record.gates if entry.gate == gate), None)
     if memory is None or memory.run is None:
-        raise IllegalCommand(f"{gate} has measured nothing of revision {revision}: there is no analysis run to end")
+        raise IllegalCommand(f"gate {gate} has no analysis run for revision {revision}: there is nothing to terminate")
     if memory.run.phase.is_terminal:
         return record
     ended = evolve(memory, run=memory.run.ended(now, f"terminated by {by}"))
-    record = evolve(record, gates=tuple(ended if one is memory else one for one in record.gates))
+    record = evolve(record, gates=tuple(ended if entry is memory else entry for entry in record.gates))
     return noted(record, stored_text.TERMINATED, now, by=by, why=f"the analysis run of {gate}")
 
 
 def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: str = "") -> Record:
-    """Takes traffic back to the stable revision; in Healthy, while the previous one is retained, back to that one."""
+    """Roll traffic back to the stable revision. In Healthy, roll back to the previous revision if it is retained."""
     _must_be_current(record, revision, "abort")
     phase = record.phase
     if isinstance(phase, Degraded) and phase.reason not in RECOVERING | {Reason.FROZEN}:
         return evolve(record, request=None) if record.request else record
     if isinstance(phase, Healthy) and record.previous is None:
         raise IllegalCommand(
-            f"revision {revision} is Healthy and no previous revision is retained: undo goes back instead"
+            f"revision {revision} is Healthy and no previous revision is still running: use undo to roll back"
         )
     reason = f"aborted by {by}" + (f": {why}" if why else "")
     return noted(failed(record, Reason.ABORTED, reason, now), stored_text.ABORTED, now, by=by, why=why)
 
 
 def failed(record: Record, reason: Reason, why: str, now: datetime) -> Record:
-    """The attempt is over and traffic goes back. A promoted revision gives its place back to the previous one."""
+    """Return the record with the attempt failed. If it had completed, the previous revision becomes stable again."""
     stable = record.stable
     previous = record.previous
     if isinstance(record.phase, Healthy) and previous is not None:
@@ -135,113 +135,126 @@ def failed(record: Record, reason: Reason, why: str, now: datetime) -> Record:
         previous=previous,
         request=None,
         dead_since=None,
-        proven=tuple(one for one in record.proven if one != record.current),
+        proven=tuple(revision for revision in record.proven if revision != record.current),
         layers=tuple(evolve(layer, off_since=None, heals=0) for layer in record.layers),
     )
 
 
 def retry(record: Record, revision: RevisionId, by: str, now: datetime) -> Record:
-    """Asks for a new attempt of the same revision; it starts when no write of the last one can land any more."""
+    """Request a new attempt of the same revision. It starts once the last attempt has no pending writes."""
     _must_be_current(record, revision, "retry")
     if not isinstance(record.phase, Degraded):
         raise IllegalCommand(
-            f"revision {revision} is {type(record.phase).__name__}: only what is Degraded is tried again"
+            f"revision {revision} is {type(record.phase).__name__}: only a Degraded rollout can be retried"
         )
     if record.phase.reason is Reason.FROZEN:
-        raise IllegalCommand(f"revision {revision} is frozen: abort takes traffic back, promote --full accepts it")
+        raise IllegalCommand(f"revision {revision} is frozen: use abort to roll back, or promote --full to accept it")
     if record.request:
         return record
     return noted(evolve(record, request=Request("retry", revision, by, now)), stored_text.RETRIED, now, by=by)
 
 
 def pause(rollout: Rollout) -> Rollout:
-    """The rollout with `spec.paused` set: no promotion starts. Scaling, analysis and an abort go on.
+    """Return the rollout with `spec.paused` set, so that no promotion starts. Scaling, analysis and aborts continue.
 
-    It stays so, whatever manifest is applied later, until somebody resumes it.
+    The pause lasts until an operator resumes the rollout, even if another manifest is applied in between.
     """
     return evolve(rollout, paused=True, paused_by_hand=True)
 
 
 def resume(rollout: Rollout) -> Rollout:
-    """The rollout with `spec.paused` cleared."""
+    """Return the rollout with `spec.paused` cleared."""
     return evolve(rollout, paused=False, paused_by_hand=False)
 
 
 def keep_pause(rollout: Rollout, stored: Rollout | None) -> Rollout:
-    """What is to be stored once this is declared over what is stored: a pause by hand outlives a manifest, which knows
-    nothing of it, and ends with a rollout that somebody has resumed."""
+    """Return the rollout to store when `rollout` is applied over `stored`, preserving a manual pause.
+
+    Applying a manifest does not end a manual pause. Applying a rollout returned by `resume` does.
+    """
     if rollout.paused_by_hand is None and stored is not None and stored.paused and stored.paused_by_hand:
         return pause(rollout)
     return rollout if rollout.paused_by_hand else evolve(rollout, paused_by_hand=None)
 
 
 def set_image(rollout: Rollout, image: str, container: str | None = None) -> Rollout:
-    """The rollout with another image. Raises `SpecError` when it is not clear for which container, or it is no text."""
-    if not image.isprintable():  # half a character, for one, which nothing could store
-        raise SpecError([Problem(("image",), f"{image!a} is no name of an image", "write it like shop:v2")])
+    """Return the rollout with a new image.
+
+    Raises `SpecError` if the container is ambiguous or the image name has unprintable characters.
+    """
+    if not image.isprintable():  # such as an unpaired surrogate, which could not be stored
+        raise SpecError([Problem(("image",), f"{image!a} is not a valid image name", "use a name such as shop:v2")])
     return rollout.with_image(image, container)
 
 
 @frozen
 class UndoChoice:
-    """The revision that `undo` goes back to, and why that one, in words."""
+    """The revision that `undo` rolls back to, and an explanation of why it was chosen."""
 
     revision: RevisionState
     why: str
 
 
 def choose_undo(record: Record, workloads: WorkloadsState, to_revision: int | RevisionId | None = None) -> UndoChoice:
-    """The revision that `to_revision` (an ordinal or an identifier) names, or the best that differs from the declared
-    one: the retained previous one, then the stable one, then the newest that served and was never taken back.
+    """Choose the revision that `undo` rolls back to. `to_revision` selects one by ordinal or ID.
 
-    Where none of these is left, the newest that has not failed; one that failed only where there is no other. Raises
-    `IllegalCommand` when there is none.
+    Without `to_revision`, the first of these that differs from the declared revision is chosen:
+
+    1. the previous revision, if it is retained
+    2. the stable revision
+    3. the newest revision that served traffic and was never rolled back
+    4. the newest revision that has not failed
+    5. the newest revision that failed
+
+    Raises `IllegalCommand` if there is no such revision.
     """
-    known = sorted(workloads.revisions, key=lambda one: one.ordinal, reverse=True)
+    known = sorted(workloads.revisions, key=lambda state: state.ordinal, reverse=True)
     if to_revision is None:
-        found = [_reason_to_undo(record, one) for one in known if one.id != workloads.template]
-        found.sort(key=lambda one: one[0])
+        choices = [_rank_for_undo(record, state) for state in known if state.id != workloads.template]
+        choices.sort(key=lambda choice: choice[0])
     else:
-        found = [(0, UndoChoice(one, "it was asked for")) for one in known if to_revision in (one.id, one.ordinal)]
-    if not found:
-        there = ", ".join(f"{one.ordinal} ({one.id})" for one in known) or "none"
-        raise IllegalCommand(f"no such revision to go back to; known are: {there}")
-    return found[0][1]
+        choices = [
+            (0, UndoChoice(state, "it was requested")) for state in known if to_revision in (state.id, state.ordinal)
+        ]
+    if not choices:
+        listed = ", ".join(f"{state.ordinal} ({state.id})" for state in known) or "none"
+        raise IllegalCommand(f"no such revision to roll back to; known revisions: {listed}")
+    return choices[0][1]
 
 
-def _reason_to_undo(record: Record, state: RevisionState) -> tuple[int, UndoChoice]:
-    """How far back in the queue this revision stands, and what speaks for it."""
+def _rank_for_undo(record: Record, state: RevisionState) -> tuple[int, UndoChoice]:
+    """Return the revision's rank as an undo target (0 is best), and the reason for that rank."""
     ended = [
-        one.what
-        for one in record.history
-        if one.revision == state.id and one.what in (stored_text.COMPLETED, stored_text.ABORTED)
+        entry.what
+        for entry in record.history
+        if entry.revision == state.id and entry.what in (stored_text.COMPLETED, stored_text.ABORTED)
     ]
     if state.id == record.previous:
         rank = 0
-        why = "it served before, and still runs"
+        why = "it served before and is still running"
     elif state.id == record.stable:
         rank = 1
         why = "it is the stable revision"
     elif state.id in record.proven:
         rank = 2
-        why = "it is the newest that served and was never taken back"
+        why = "it is the newest revision that served and was never rolled back"
     elif ended[-1:] != ["Aborted"]:
         rank = 3
         why = "no revision that served before is left, and this one has not failed"
     else:
         rank = 4
-        why = "there is no other, although this one failed"
+        why = "it is the only choice left, although it failed"
     return rank, UndoChoice(state, why)
 
 
 def undo(
     rollout: Rollout, record: Record, workloads: WorkloadsState, *, to_revision: int | RevisionId | None = None
 ) -> Rollout:
-    """The rollout with the template of an earlier revision: the one that `choose_undo` chooses.
+    """Return the rollout with the pod template of the earlier revision that `choose_undo` selects.
 
-    Raises `IllegalCommand` when there is none, or its template is lost.
+    Raises `IllegalCommand` if there is no such revision, or its template is no longer stored.
     """
     chosen = choose_undo(record, workloads, to_revision).revision
     if chosen.template is None:
-        raise IllegalCommand(f"revision {chosen.ordinal} ({chosen.id}) is known, but its pod template is not")
+        raise IllegalCommand(f"the pod template of revision {chosen.ordinal} ({chosen.id}) is no longer stored")
     return rollout.with_template(chosen.template)

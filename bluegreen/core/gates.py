@@ -1,9 +1,11 @@
-"""Gates: what has to say yes before traffic moves, or before a release counts as done.
+"""Gates: checks that must pass before traffic moves, or before a release is complete.
 
-A gate is a frozen, pure object. It is asked in every decision until it says yes or no, and its answer is remembered
-for that revision in that attempt only. Gates of one stage are asked in order, each once those before it have said
-yes. Whatever needs the outside world is an action in the answer (`Measure`, `RunHook`); its outcome comes back in
-`Release.outcomes`, and what no answer waits for any more is cancelled.
+A gate is an immutable object without side effects. It is evaluated in every decision until it passes or fails. Its
+result is stored, and is valid only for that revision in that attempt. The gates of a stage are evaluated in order, each
+after the previous ones have passed.
+
+A gate that needs I/O returns a task (`Measure` or `RunHook`) in its answer, and later finds the result in
+`Release.outcomes`. A task that no answer lists any more is cancelled.
 """
 
 from __future__ import annotations
@@ -17,7 +19,6 @@ from typing import Protocol, TypeAlias
 from attrs import field, frozen
 
 from bluegreen.core.actions import RunHook, Task
-from bluegreen.core.json_values import brief
 from bluegreen.core.record import Approval, PauseReason, elapsed
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.snapshot import Key, Outcome
@@ -42,8 +43,13 @@ __all__ = [
 
 
 class Stage(StrEnum):
-    """When a gate is asked: before the revision has any replica, when it is available, when it has the traffic, and
-    when its attempt has failed (traffic does not wait for the answer then, only the next attempt does)."""
+    """The point in a release at which a gate is evaluated.
+
+    - `PRE_PREVIEW`: before the revision has any replicas.
+    - `PRE_PROMOTION`: when the revision is available.
+    - `POST_PROMOTION`: when the revision has the live traffic.
+    - `ON_ABORT`: after the attempt has failed. These gates delay the next attempt, but not the rollback.
+    """
 
     PRE_PREVIEW = "prePreview"
     PRE_PROMOTION = "prePromotion"
@@ -53,10 +59,12 @@ class Stage(StrEnum):
 
 @frozen
 class Yes:
-    """The gate is open, for this attempt, for good. In all answers `run` is what a gate that measures has come to:
-    it is kept, given back with the next question, and stands for the outcomes that went into it.
+    """A gate's answer when it has passed. The result is final for the attempt, unless the gate sets `must_hold`.
 
-    `until` is for gates that must hold: for how long the yes does. Without it they are asked again each minute.
+    In every kind of answer, `run` is the state of the gate's analysis, if it has one. The run is stored, passed back in
+    `Release.run`, and replaces the outcomes that it includes.
+
+    `until` is the time at which a `must_hold` gate is evaluated again. The default is once a minute.
     """
 
     reason: str
@@ -66,7 +74,7 @@ class Yes:
 
 @frozen
 class No:
-    """The gate is closed: the attempt is aborted (or frozen, after promotion, where `onFailure` says so)."""
+    """A gate's answer when it has failed. The attempt is aborted, or frozen after promotion if `onFailure` says so."""
 
     reason: str
     run: AnalysisRun | None = None
@@ -74,7 +82,7 @@ class No:
 
 @frozen
 class WaitUntil:
-    """No answer before `when`; asked again then, or when an outcome of `tasks` has come."""
+    """A gate's answer when it is pending until `when`. It is evaluated again then, or when one of `tasks` finishes."""
 
     when: datetime
     reason: str
@@ -85,7 +93,7 @@ class WaitUntil:
 
 @frozen
 class CannotSay:
-    """No answer, and time alone will not bring one: a person or an outcome of `tasks` has to."""
+    """A gate's answer when it is pending with no known end. It needs an operator, or the outcome of one of `tasks`."""
 
     reason: str
     tasks: tuple[Task, ...] = ()
@@ -98,12 +106,14 @@ Answer: TypeAlias = Yes | No | WaitUntil | CannotSay
 
 @frozen
 class Release:
-    """What a gate may know.
+    """The information about a release that a gate receives.
 
-    `asked_at` is when this gate was first asked in this attempt; `outcomes` are this attempt's acknowledged ones,
-    oldest first, without those that went into a `run`; `asked` is the work that has not come back. `approval` is
-    somebody's yes to this gate in this attempt, `again` how often somebody wished that it looks once more, `run` what
-    it gave with its last answer.
+    - `asked_at`: when this gate was first evaluated in this attempt.
+    - `approval`: an operator's approval of this gate in this attempt, if any.
+    - `outcomes`: the acknowledged task outcomes of this attempt, oldest first, except those included in a `run`.
+    - `asked`: the keys of the tasks that were requested and have not finished.
+    - `again`: how many times an operator has requested that this gate run again.
+    - `run`: the analysis run that the gate returned with its last answer.
     """
 
     rollout: Rollout
@@ -119,13 +129,14 @@ class Release:
 
 
 class Gate(Protocol):
-    """Something that can hold a release back.
+    """A check that can block a release.
 
-    `name` is unique in the rollout. With `deadline_seconds`, counted from when it was first asked, `on_deadline`
-    decides for a gate that has not answered.
+    `name` must be unique within the rollout. If the gate is still pending `deadline_seconds` after it was first
+    evaluated, `on_deadline` decides what happens.
 
-    Its yes counts for the whole attempt. One whose yes has to hold when traffic moves (office hours) also has
-    `must_hold = True`: before the promotion it is asked again at each look. A person's approval opens any gate.
+    A gate that has passed stays passed for the whole attempt. If its condition must still be true when traffic moves
+    (office hours, for example), set `must_hold = True`: the gate is then evaluated in every decision until the
+    promotion. An operator's approval passes any gate.
     """
 
     @property
@@ -138,13 +149,13 @@ class Gate(Protocol):
     def on_deadline(self) -> OnDeadline: ...
 
     def answer(self, release: Release, now: datetime) -> Answer:
-        """The answer for this release at this moment. Pure: the same question has the same answer. Must not raise."""
+        """Evaluate the gate at time `now`. The same arguments must give the same answer. Must not raise."""
         ...
 
 
 @frozen
 class ManualGate:
-    """Waits for a person: `promote` or `approve` (autoPromotionEnabled: false)."""
+    """A gate that waits for an operator to run `promote` or `approve` (autoPromotionEnabled: false)."""
 
     name: str = PROMOTION
     stage: Stage = Stage.PRE_PROMOTION
@@ -152,16 +163,16 @@ class ManualGate:
     on_deadline: OnDeadline = OnDeadline.HOLD
 
     def answer(self, release: Release, now: datetime) -> Answer:
-        """Yes once somebody approved this revision in this attempt; until then it cannot say."""
+        """Pass if an operator has approved this revision in this attempt. Otherwise stay pending."""
         if release.approval:
             return Yes(f"approved by {release.approval.by}")
-        wanted = "promote it" if self.name == PROMOTION else f"approve {self.name}"
-        return CannotSay(f"waits for a person to {wanted}", pause=PauseReason.PERSON)
+        command = "promote" if self.name == PROMOTION else f"approve {self.name}"
+        return CannotSay(f"waiting for an operator to {command}", pause=PauseReason.PERSON)
 
 
 @frozen
 class ClockGate:
-    """Opens by itself after `seconds` (autoPromotionSeconds), or earlier when a person says so, once."""
+    """A gate that passes after `seconds` (autoPromotionSeconds), or earlier if an operator approves this attempt."""
 
     seconds: int
     name: str = PROMOTION
@@ -170,14 +181,14 @@ class ClockGate:
     on_deadline: OnDeadline = field(default=OnDeadline.HOLD, init=False)
 
     def answer(self, release: Release, now: datetime) -> Answer:
-        """Yes when approved, or when `seconds` have passed since it was first asked; else wait until then."""
+        """Pass if approved, or if `seconds` have elapsed since the first evaluation. Otherwise wait until then."""
         if release.approval:
             return Yes(f"approved by {release.approval.by}")
         wait = timedelta(seconds=self.seconds)
         if elapsed(release.asked_at, now) >= wait:
             return Yes(f"{self.seconds} s have passed (autoPromotionSeconds)")
         when = release.asked_at + wait
-        return WaitUntil(when, f"promotes itself at {when:%H:%M:%S} UTC", pause=PauseReason.CLOCK)
+        return WaitUntil(when, f"automatic promotion at {when:%H:%M:%S} UTC", pause=PauseReason.CLOCK)
 
 
 _STAGES = {
@@ -187,71 +198,76 @@ _STAGES = {
     HookPoint.ON_ABORT: Stage.ON_ABORT,
 }
 FIRST_RETRY_S = 2.0
+"""Seconds before the first retry of a hook that failed to start. The delay doubles with each retry."""
 LAST_RETRY_S = 60.0
-"""A hook that did not even begin is tried again after so long, and twice as long each time."""
+"""Maximum seconds between retries of a hook that failed to start."""
 _GRACE_S = 30.0
-"""What decides about a hook that is late is its gate's deadline; the engine's own limit comes so much later, and not at
-all where the hook is held."""
+"""Seconds by which the engine's timeout for a hook exceeds the gate's deadline, so that the deadline applies first.
+
+A hook whose `on_deadline` is `HOLD` has no engine timeout.
+"""
 
 
 @frozen
 class HookGate:
-    """Opens when a step beside the release is done: a migration, a webhook, a program (`policy.hooks`)."""
+    """A gate that passes when a hook from `policy.hooks` has succeeded, such as a migration, webhook or command."""
 
     hook: Hook
 
     @property
     def name(self) -> str:
-        """The hook's place and name: `beforePreview/migrate`."""
+        """The hook point and the hook's name, such as `beforePreview/migrate`."""
         return f"{self.hook.point}/{self.hook.name}"
 
     @property
     def stage(self) -> Stage:
-        """When it is asked, by the hook's place."""
+        """The stage that corresponds to the hook point."""
         return _STAGES[self.hook.point]
 
     @property
     def deadline_seconds(self) -> int | None:
-        """The hook's own."""
+        """The hook's deadline, in seconds."""
         return self.hook.deadline_seconds
 
     @property
     def on_deadline(self) -> OnDeadline:
-        """The hook's own; a missed deadline that counts as a failure is as bad as one."""
-        late = self.hook.on_deadline
-        return OnDeadline.CONTINUE if late is OnDeadline.ABORT and self.harmless else late
+        """The hook's deadline policy. `ABORT` becomes `CONTINUE` if a failure of the hook would not abort either."""
+        policy = self.hook.on_deadline
+        return OnDeadline.CONTINUE if policy is OnDeadline.ABORT and self.harmless else policy
 
     @property
     def harmless(self) -> bool:
-        """The release goes on when the hook fails."""
+        """Whether the release continues when the hook fails."""
         if self.hook.on_failure is not None:
             return self.hook.on_failure is OnHookFailure.CONTINUE
         return self.hook.kind == "webhook" and self.hook.point is HookPoint.AFTER_PROMOTION
 
     def answer(self, release: Release, now: datetime) -> Answer:
-        """Yes when the step succeeded (or somebody says so), No when it failed, unless the release goes on then. What
-        did not begin is tried again."""
+        """Pass if the hook succeeded or an operator approved it. Fail if the hook failed, unless it is `harmless`.
+
+        A hook that failed to start is retried. The hook's result stays in `Record.outcomes` until the next attempt.
+        """
         if release.approval:
             return Yes(f"approved by {release.approval.by}")
-        mine = [one for one in release.outcomes if one.key.run == self.name]
-        if not mine:
-            return CannotSay("runs", (self._task(release, 0, now),))
-        last = mine[-1]
+        outcomes = [outcome for outcome in release.outcomes if outcome.key.run == self.name]
+        if not outcomes:
+            return CannotSay(f"running hook {self.name}", (self._task(release, 0, now),))
+        last = outcomes[-1]
         if not last.error:
-            return Yes(f"done: {brief(last.value)}" if last.value not in (None, "") else "done")
+            return Yes("hook succeeded")
         if not last.retry:
-            return Yes(f"it failed, and the release goes on: {last.error}") if self.harmless else No(last.error)
-        task = self._task(release, len(mine), now)
+            return Yes(f"hook failed, but the release continues: {last.error}") if self.harmless else No(last.error)
+        task = self._task(release, len(outcomes), now)
         late = elapsed(release.asked_at, now) >= timedelta(seconds=self.hook.deadline_seconds)
         if late and task.key not in release.asked:
-            return CannotSay(f"did not begin: {last.error}")
-        when = last.finished_at + timedelta(seconds=min(FIRST_RETRY_S * 2 ** min(len(mine) - 1, 10), LAST_RETRY_S))
+            return CannotSay(f"hook {self.name} did not start: {last.error}")
+        when = last.finished_at + timedelta(seconds=min(FIRST_RETRY_S * 2 ** min(len(outcomes) - 1, 10), LAST_RETRY_S))
         if now < when:
-            return WaitUntil(when, f"did not begin, and is tried again at {when:%H:%M:%S} UTC: {last.error}")
-        return CannotSay(f"is tried again: {last.error}", (task,))
+            return WaitUntil(when, f"hook {self.name} did not start, retrying at {when:%H:%M:%S} UTC: {last.error}")
+        return CannotSay(f"retrying hook {self.name}: {last.error}", (task,))
 
     def _task(self, release: Release, number: int, now: datetime) -> RunHook:
-        about = {
+        details = {
             "rollout": release.rollout.name,
             "namespace": release.rollout.namespace,
             "revision": release.revision,
@@ -260,11 +276,11 @@ class HookGate:
             "hook": self.name,
         }
         key = Key(release.revision, release.attempt, self.name, number=number)
-        hook = {"kind": self.hook.kind, **self.hook.options, "release": about}
+        hook = {"kind": self.hook.kind, **self.hook.options, "release": details}
         if now != release.asked_at:
             hook["resumed"] = True
         if self.hook.kind == "command" and (folder := release.rollout.policy.local.folder):
             hook["cwd"] = posixpath.join(folder, str(self.hook.options.get("cwd") or ""))
-        held = self.hook.on_deadline is OnDeadline.HOLD  # then it may come late, and must not be taken for a no
+        held = self.hook.on_deadline is OnDeadline.HOLD  # it may finish late, so a timeout must not fail it
         limit_s = math.inf if held else self.hook.deadline_seconds + _GRACE_S
         return RunHook(key, hook, limit_s, self.hook.secrets)

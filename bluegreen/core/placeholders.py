@@ -1,4 +1,4 @@
-"""What stands for something else in a query: `{{args.NAME}}` and `{{revision}}` in texts, and references to secrets."""
+"""Placeholders (`{{args.NAME}}` and `{{revision}}`) and secret references in queries."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _NAME = re.compile(r"revision|args\.[A-Za-z0-9_]([A-Za-z0-9_.-]*[A-Za-z0-9_])?")
 
 
 class PlaceholderError(BluegreenError, ValueError):
-    """A text has `{{` with no placeholder behind it. `index` is where, in characters from 0."""
+    """A string contains `{{` that does not start a valid placeholder. `index` is its zero-based position."""
 
     def __init__(self, message: str, index: int) -> None:
         self.index = index
@@ -23,7 +23,7 @@ class PlaceholderError(BluegreenError, ValueError):
 
 @frozen
 class Placeholder:
-    """One placeholder of a text: `args.NAME` or `revision`, and where it begins and ends."""
+    """One placeholder in a string: its name (`args.NAME` or `revision`), and its start and end positions."""
 
     name: str
     begin: int
@@ -31,51 +31,50 @@ class Placeholder:
 
 
 def placeholders(text: str) -> Iterator[Placeholder]:
-    """The placeholders of a text, in their order. Raises `PlaceholderError` at the first `{{` that begins none."""
-    at = 0
-    while (begin := text.find("{{", at)) >= 0:
+    """Yield the placeholders of a string in order. Raises `PlaceholderError` at the first invalid `{{`."""
+    position = 0
+    while (begin := text.find("{{", position)) >= 0:
         end = text.find("}}", begin + 2)
         if end < 0:
-            raise PlaceholderError("{{ begins a placeholder, and nothing ends it", begin)
+            raise PlaceholderError("{{ starts a placeholder that is never closed", begin)
         name = text[begin + 2 : end].strip()
         if not _NAME.fullmatch(name):
             shown = name if len(name) <= 40 else f"{name[:40]}…"
             raise PlaceholderError(
-                f"{{{{{shown}}}}} is no placeholder: {{{{args.NAME}}}} and {{{{revision}}}} are", begin
+                f"{{{{{shown}}}}} is not a valid placeholder: use {{{{args.NAME}}}} or {{{{revision}}}}", begin
             )
         yield Placeholder(name, begin, end + 2)
-        at = end + 2
+        position = end + 2
 
 
 def filled(value: JSON, known: Mapping[str, str]) -> JSON:
-    """The value with the placeholders of these names (`args.NAME`, `revision`) filled in; others are left as they are.
+    """Return the value with the placeholders named in `known` substituted. All other text is left unchanged.
 
-    What is filled in is never looked at again, so an argument cannot bring placeholders of its own. Text that is no
-    placeholder stays as it is.
+    Substituted text is not scanned again, so an argument cannot inject placeholders.
     """
     if isinstance(value, str):
         return _filled_text(value, known)
     if isinstance(value, list | tuple):
-        return [filled(one, known) for one in value]
+        return [filled(item, known) for item in value]
     if isinstance(value, Mapping):
-        return {key: filled(one, known) for key, one in value.items()}
+        return {key: filled(item, known) for key, item in value.items()}
     return value
 
 
 def unfilled(value: JSON) -> str:
-    """The first placeholder of a value that nothing was filled in for, by its name; empty if there is none."""
+    """Return the name of the first placeholder that remains in a value, or "" if there is none."""
     if isinstance(value, str):
         try:
-            return next((one.name for one in placeholders(value)), "")
+            return next((placeholder.name for placeholder in placeholders(value)), "")
         except PlaceholderError:
-            return ""  # what a secret brought along is no placeholder
+            return ""  # braces that came from a secret's value are not a placeholder
     if isinstance(value, Mapping):
         value = list(value.values())
-    return next((name for one in value if (name := unfilled(one))), "") if isinstance(value, list | tuple) else ""
+    return next((name for item in value if (name := unfilled(item))), "") if isinstance(value, list | tuple) else ""
 
 
 def secret_refs(value: JSON) -> Iterator[SecretKeyRef]:
-    """The secrets that a value names, each as `secretKeyRef: {name: ..., key: ...}` at any depth; no optional ones."""
+    """Yield each non-optional `secretKeyRef: {name: ..., key: ...}` in a value, at any depth."""
     if isinstance(value, Mapping):
         ref = value.get("secretKeyRef")
         if isinstance(ref, Mapping) and not ref.get("optional"):
@@ -85,20 +84,20 @@ def secret_refs(value: JSON) -> Iterator[SecretKeyRef]:
                 yield SecretKeyRef(name, key)
         value = list(value.values())
     if isinstance(value, list | tuple):
-        for one in value:
-            yield from secret_refs(one)
+        for item in value:
+            yield from secret_refs(item)
 
 
 def _filled_text(text: str, known: Mapping[str, str]) -> str:
     if "{{" not in text:
         return text
     parts = list[str]()
-    at = 0
+    position = 0
     try:
-        for one in placeholders(text):
-            if one.name in known:
-                parts += [text[at : one.begin], known[one.name]]
-                at = one.end
+        for placeholder in placeholders(text):
+            if placeholder.name in known:
+                parts += [text[position : placeholder.begin], known[placeholder.name]]
+                position = placeholder.end
     except PlaceholderError:
         pass  # it was checked when the manifest was loaded
-    return "".join((*parts, text[at:]))
+    return "".join((*parts, text[position:]))

@@ -1,7 +1,7 @@
-"""The record: what must be remembered, and only that. Whatever can be observed is in the snapshot.
+"""The record: the persistent state of a rollout. It holds only what cannot be observed; the rest is in the snapshot.
 
-The record is saved by compare-and-swap before anything it decided is done. It holds times, never clocks' readings of
-another process: a time that lies in the future counts as now.
+The record is saved with compare-and-swap before any action of its decision runs. It stores wall-clock times, never
+another process's monotonic readings. A stored time in the future is treated as the current time.
 """
 
 from __future__ import annotations
@@ -35,11 +35,11 @@ class Reason(StrEnum):
 
 
 RECOVERING: Final = frozenset({Reason.PROGRESS_DEADLINE, Reason.BACKEND})
-"""Degraded, yet the attempt goes on: it recovers by itself when the revision becomes available after all."""
+"""The Degraded reasons that do not end the attempt. The rollout recovers if the revision becomes available."""
 
 
 class PauseReason(StrEnum):
-    """What a paused rollout waits for."""
+    """The reason why a rollout is paused."""
 
     PERSON = "BlueGreenPause"
     CLOCK = "AutoPromotionSeconds"
@@ -50,10 +50,11 @@ class PauseReason(StrEnum):
 
 @frozen
 class Progressing:
-    """The revision is being prepared, made ready, checked by its gates.
+    """The phase in which the new revision is scaled up, becomes available and is checked by its gates.
 
-    `best` is the most replicas seen available at once, `progressed_at` when that number last rose (or preparing began):
-    the progress deadline counts from there. None = preparing has not begun (traffic goes back to the stable one first).
+    `best` is the highest number of replicas observed available at once. `progressed_at` is when that number last
+    increased, or when the scale-up started, and the progress deadline counts from then. It is None until the scale-up
+    starts, for example while traffic is first returned to the stable revision.
     """
 
     revision: RevisionId | None
@@ -65,7 +66,10 @@ class Progressing:
 
 @frozen
 class Paused:
-    """Waiting for a person, a clock or a gate. `gate` names it, `until` is when the clock goes on by itself."""
+    """The phase in which a release waits for an operator, a timer or a gate before promotion.
+
+    `gate` is the name of the pending gate. `until` is when its timer expires, if it has one.
+    """
 
     revision: RevisionId
     since: datetime
@@ -77,9 +81,9 @@ class Paused:
 
 @frozen
 class Promoting:
-    """Traffic is moving layer by layer, is being verified, and then checked by the post-promotion gates.
+    """The phase in which traffic is switched and verified router by router, and the post-promotion gates then run.
 
-    `reason` and `gate` say what it waits for once all of it has moved, and `until` when a clock goes on by itself.
+    Once all traffic has moved, `reason` and `gate` identify the pending gate, and `until` is when its timer expires.
     """
 
     revision: RevisionId
@@ -92,7 +96,7 @@ class Promoting:
 
 @frozen
 class Healthy:
-    """The stable revision is the current one, and every layer points at it."""
+    """The phase in which the current revision is the stable one, and every router routes to it."""
 
     revision: RevisionId
     since: datetime
@@ -101,7 +105,10 @@ class Healthy:
 
 @frozen
 class Degraded:
-    """Aborted, failed, timed out or held. `message` says why, where traffic is, and what to do next."""
+    """The phase of a release that was aborted, failed, timed out or is frozen.
+
+    `message` gives the cause, where traffic is, and what to do next.
+    """
 
     revision: RevisionId | None
     since: datetime
@@ -117,9 +124,9 @@ Phase: TypeAlias = Progressing | Paused | Promoting | Healthy | Degraded
 
 @frozen
 class GateMemory:
-    """What one gate answered in one attempt. `answer` is `yes`, `no` or, while it is being asked, empty.
+    """The stored result of one gate in one attempt.
 
-    `run` is what a gate that measures has come to so far.
+    `answer` is `yes` (passed), `no` (failed) or empty (pending). `run` is the gate's analysis run, if it has one.
     """
 
     gate: str
@@ -133,9 +140,9 @@ class GateMemory:
 
 @frozen
 class Approval:
-    """A person's (or a program's) yes for one gate, in one attempt. It is worth nothing in any other.
+    """An approval of one gate by an operator or a program. It is valid for one attempt only.
 
-    `again`: no yes, but the wish that the gate looks once more.
+    If `again` is true, this is not an approval but a request to run the gate again.
     """
 
     gate: str
@@ -148,7 +155,7 @@ class Approval:
 
 @frozen
 class Waiver:
-    """Why no gate is asked in this attempt: the first deployment, promote-full, or the fast track back."""
+    """The reason why gates are skipped in an attempt: a first deployment, promote-full, or a fast-track rollback."""
 
     revision: RevisionId
     attempt: int
@@ -159,7 +166,7 @@ class Waiver:
 
 @frozen
 class Request:
-    """A new attempt that a person asked for (`retry`, `promote-full`), and that has not started yet."""
+    """An operator's request for a new attempt (`retry` or `promote-full`) that has not started yet."""
 
     what: str
     revision: RevisionId
@@ -169,9 +176,9 @@ class Request:
 
 @frozen
 class Write:
-    """A traffic write or scale-down that may still land: it was decided on this token of this object.
+    """A pending traffic write or scale-down, which is conditional on `object` still having the version `token`.
 
-    It ends only when a live look sees the object's token differ; until then any number of others may join it.
+    It stays pending until an uncached read shows a different version. Several writes may be pending at once.
     """
 
     object: str
@@ -180,8 +187,10 @@ class Write:
 
 @frozen
 class Retained:
-    """A revision kept running for a while. `since`: when its clock began, None = not running; `delay_s` None = for
-    good."""
+    """An old revision that is kept running for `delay_s` seconds, or indefinitely if that is None.
+
+    `since` is when its scale-down timer started, or None if the timer is not running.
+    """
 
     revision: RevisionId
     delay_s: int | None
@@ -190,10 +199,10 @@ class Retained:
 
 @frozen
 class LayerMemory:
-    """What must be remembered of one slot of one layer.
+    """The stored state of one slot of one router.
 
-    `on` is the revision it was last seen to have converged on, at `converged_at`. `off_since`: since when it has been
-    other than wanted. `heals`: how often in a row it has drifted after it had converged.
+    `on` is the revision that the slot was last observed to have converged on, at `converged_at`. `off_since` is when it
+    stopped matching its target. `heals` counts how many times in a row it has drifted after converging.
     """
 
     name: str
@@ -205,7 +214,7 @@ class LayerMemory:
 
 @frozen
 class Entry:
-    """One line of the history: what happened, when, by whom, why."""
+    """One history entry: what happened, when, who did it and why."""
 
     at: datetime
     what: str
@@ -216,13 +225,16 @@ class Entry:
 
 @frozen
 class Record:
-    """The durable memory of one rollout.
+    """The persistent state of one rollout.
 
-    `stable` is the revision that was last promoted, `current` the one of the attempt in progress or done, `previous`
-    the one that an abort after promotion goes back to. `may_show` are the revisions that some layer may show now or
-    after a write that is under way; `proven` those that were stable and never aborted or undone; `asked` the work
-    that gates asked for and that has not come back; `runs` the analysis runs of earlier attempts. `adopted` is False
-    until the world was first seen whole.
+    - `adopted`: False until the workloads and all routers have been observed together once.
+    - `stable`: the revision that was last promoted.
+    - `current`: the revision of the latest attempt, whether running or finished.
+    - `previous`: the revision that an abort after promotion rolls back to.
+    - `asked`: the keys of the tasks that gates requested and that have not finished.
+    - `runs`: the analysis runs of earlier attempts.
+    - `may_show`: the revisions that any router may route to, now or after a pending write.
+    - `proven`: the revisions that were stable and were never aborted or undone.
     """
 
     phase: Phase
@@ -250,41 +262,45 @@ class Record:
 
     @staticmethod
     def new(now: datetime) -> Record:
-        """The record of a rollout of which nothing is remembered."""
-        return Record(Progressing(None, now, "looking at what is there"))
+        """Return the initial record for a rollout that has no saved state."""
+        return Record(Progressing(None, now, "observing the current state"))
 
     def layer(self, name: str) -> LayerMemory:
-        """What is remembered of this layer's slot; a blank memory when nothing is."""
+        """Return the stored state of a router slot, or an empty one if none is stored."""
         for memory in self.layers:
             if memory.name == name:
                 return memory
         return LayerMemory(name)
 
     def approved(self, gate: str) -> Approval | None:
-        """The yes that somebody gave to this gate for this very revision in this very attempt, if anyone did."""
-        for one in self.approvals:
-            if (one.gate, one.revision, one.attempt) == (gate, self.current, self.attempt) and not one.again:
-                return one
+        """Return the approval of this gate for the current revision and attempt, or None."""
+        for approval in self.approvals:
+            if (approval.gate, approval.revision, approval.attempt) == (
+                gate,
+                self.current,
+                self.attempt,
+            ) and not approval.again:
+                return approval
         return None
 
     def ended_runs(self, now: datetime, why: str) -> Record:
-        """The record with no analysis run in it that still waits for a verdict."""
+        """Return the record with every unfinished analysis run ended as inconclusive."""
         if not any(memory.run and not memory.run.phase.is_terminal for memory in self.gates):
             return self
-        gates = (evolve(one, run=one.run.ended(now, why)) if one.run else one for one in self.gates)
+        gates = (evolve(memory, run=memory.run.ended(now, why)) if memory.run else memory for memory in self.gates)
         return evolve(self, gates=tuple(gates))
 
     def asked_again(self, gate: str) -> int:
-        """How often somebody wished that this gate looks once more, in this very attempt."""
-        mine = (gate, self.current, self.attempt)
-        return sum((one.gate, one.revision, one.attempt) == mine and one.again for one in self.approvals)
+        """Return how many times an operator has requested a rerun of this gate in the current attempt."""
+        key = (gate, self.current, self.attempt)
+        return sum((entry.gate, entry.revision, entry.attempt) == key and entry.again for entry in self.approvals)
 
     def waived(self) -> Waiver | None:
-        """The waiver, when it is for this very revision in this very attempt."""
-        one = self.waiver
-        return one if one and (one.revision, one.attempt) == (self.current, self.attempt) else None
+        """Return the waiver if it applies to the current revision and attempt, otherwise None."""
+        waiver = self.waiver
+        return waiver if waiver and (waiver.revision, waiver.attempt) == (self.current, self.attempt) else None
 
 
 def elapsed(since: datetime, now: datetime) -> timedelta:
-    """Time passed since a stored moment; never negative, so a clock that was set back loses time and gains none."""
+    """Return the time from `since` to `now`. The result is never negative, even if the clock was set back."""
     return max(now - since, timedelta(0))

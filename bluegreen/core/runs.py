@@ -1,4 +1,4 @@
-"""Analysis runs: what was measured, what came of it, and why. Argo's AnalysisRun, as far as it has to be remembered."""
+"""Analysis runs with their measurements and verdicts: the parts of Argo's AnalysisRun that have to be stored."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from bluegreen.core.spec import JSON, RevisionId
 
 @deprecated_names.members(over="is_terminal")
 class AnalysisPhase(StrEnum):
-    """How a measurement, a metric or a run stands, in Argo's words."""
+    """The status of a measurement, a metric or a run. The values are the same as in Argo Rollouts."""
 
     PENDING = "Pending"
     RUNNING = "Running"
@@ -27,12 +27,12 @@ class AnalysisPhase(StrEnum):
 
     @property
     def is_terminal(self) -> bool:
-        """It will not change any more."""
+        """Whether this phase is final."""
         return self not in (AnalysisPhase.PENDING, AnalysisPhase.RUNNING)
 
 
 class ResultKind(StrEnum):
-    """What a measurement came back with: five things that must never be taken for one another."""
+    """The kind of result that a measurement returned. The five kinds are handled differently and never conflated."""
 
     VALUE = "Value"
     NO_DATA = "NoData"
@@ -43,10 +43,10 @@ class ResultKind(StrEnum):
 
 @frozen
 class Measurement:
-    """One measurement, judged.
+    """One measurement and its verdict.
 
-    `value` is the raw value, as `json_values.truncated` leaves it, and `labels` what its series are called. `skipped`:
-    it counts neither as a success nor as a failure. `why` says in words what made it so.
+    `value` is the raw value, shortened by `json_values.truncated`. `labels` holds the names of its series. `why`
+    explains the verdict. A `skipped` measurement counts as neither a success nor a failure.
     """
 
     number: int
@@ -62,13 +62,16 @@ class Measurement:
 
 @frozen
 class MetricResult:
-    """What became of one metric so far.
+    """The accumulated result of one metric in an analysis run.
 
-    `query` is what the provider was asked, as it was sent, but for secrets, which are not in it. `taken` is how
-    many measurements there were, `count` without those that were errors or found no data yet, `samples` only those
-    that had real values, and `passed` those of them that succeeded. `measurements` are the newest ones, as many as
-    the metric's retention says. `preview` and `active` hold the newest values of a metric that compares the two,
-    `half` what came of the two while the other is awaited. `error_since` is when the errors in a row began.
+    - `query`: the query as it was sent to the provider, without secrets.
+    - `taken`: the total number of measurements.
+    - `count`: the number of measurements, excluding errors and those still waiting for data.
+    - `samples`: the number of measurements with real values. `passed` is how many of those succeeded.
+    - `error_since`: when the current series of consecutive errors started.
+    - `measurements`: the newest measurements, up to the metric's retention limit.
+    - `preview`, `active`: the newest values of a metric that compares the two revisions.
+    - `half`: the outcome for one of the two revisions, while the other is still being measured.
     """
 
     name: str
@@ -95,19 +98,19 @@ class MetricResult:
     half: tuple[Outcome, ...] = ()
 
     def stopped(self, phase: AnalysisPhase) -> MetricResult:
-        """What became of it once its run is over, as `phase`: what is unfinished then never counts as a success."""
+        """Return the result after its run has ended in `phase`. An unfinished metric becomes inconclusive."""
         if self.phase.is_terminal:
             return self
-        message = f"{self.name}: stopped, since the run is {phase}"
+        message = f"metric {self.name}: stopped because the run is {phase}"
         return evolve(self, phase=AnalysisPhase.INCONCLUSIVE, half=(), message=message)
 
 
 @frozen
 class AnalysisRun:
-    """One run of an analysis: `name` is the gate's, `number` counts its runs in one attempt from 0.
+    """One run of an analysis. `name` is the gate's name, and `number` counts its runs within an attempt from 0.
 
-    `definition` is a digest of what was declared when it began; with another declaration it begins anew. `again` is
-    how many wishes to look once more it has heeded.
+    `definition` is a digest of the analysis as declared when the run started. If the declaration changes, a new run
+    starts. `again` is the number of rerun requests that this run already accounts for.
     """
 
     name: str
@@ -124,21 +127,21 @@ class AnalysisRun:
 
     @property
     def id(self) -> str:
-        """Its name among the runs of one attempt: the second run has the suffix `.1`, as in Argo."""
+        """The run's name, unique within an attempt. As in Argo, the second run has the suffix `.1`."""
         return f"{self.name}.{self.number}" if self.number else self.name
 
     def ended(self, now: datetime, why: str) -> AnalysisRun:
-        """The run, over: one that had no verdict yet never becomes a success by being ended."""
+        """Return the run as finished. A run that has no verdict yet becomes inconclusive, never successful."""
         if self.phase.is_terminal:
             return self
         phase = AnalysisPhase.INCONCLUSIVE
         message = f"ended without a verdict: {why}"
-        metrics = tuple(one.stopped(phase) for one in self.metrics)
+        metrics = tuple(result.stopped(phase) for result in self.metrics)
         return evolve(self, phase=phase, message=message, finished_at=now, metrics=metrics)
 
     def metric(self, name: str) -> MetricResult:
-        """What became of this metric; a blank result when nothing did yet."""
-        return next((one for one in self.metrics if one.name == name), MetricResult(name))
+        """Return the result of the named metric, or an empty result if there is none yet."""
+        return next((result for result in self.metrics if result.name == name), MetricResult(name))
 
 
 if not TYPE_CHECKING:

@@ -1,7 +1,7 @@
-"""The snapshot: what was observed of the world in one look.
+"""The snapshot: one observation of a rollout's workloads and routers.
 
-"Could not look" (`Unobserved`) is never "nothing there". Whatever is not here cannot be reasoned about; whatever can be
-seen here is not stored in the record.
+A part that could not be read is `Unobserved`, which is never treated as "does not exist". Decisions can use only what
+the snapshot contains, and the record does not store anything that the snapshot can provide.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ T = TypeVar("T")
 
 
 class Slot(StrEnum):
-    """A layer's two pointers: `active` carries live traffic, `preview` carries tests."""
+    """One of a router's two routes: `active` carries live traffic, and `preview` carries test traffic."""
 
     ACTIVE = "active"
     PREVIEW = "preview"
@@ -28,17 +28,17 @@ class Slot(StrEnum):
 
 @frozen
 class Nothing:
-    """A slot that points nowhere."""
+    """The target of a slot that routes nowhere."""
 
 
 @frozen
 class Everything:
-    """A slot that selects all revisions at once (a selector that has no hash)."""
+    """The target of a slot that selects all revisions at once, such as a selector without a template hash."""
 
 
 @frozen
 class Foreign:
-    """A slot that points at something that is no revision of this rollout; `what` names it."""
+    """The target of a slot that routes to something other than a revision of this rollout. `what` names it."""
 
     what: str
 
@@ -47,12 +47,12 @@ NOTHING = Nothing()
 EVERYTHING = Everything()
 
 Shown: TypeAlias = RevisionId | Nothing | Everything | Foreign
-"""What a slot shows. A revision is its plain identifier."""
+"""The target that a slot routes to. A revision is represented by its ID."""
 
 
 @frozen
 class Target:
-    """A revision as a layer reaches it. `addresses` are `host:port`, of the replicas that are available now, sorted."""
+    """A revision as a routing target. `addresses` holds the sorted `host:port` of its available replicas."""
 
     revision: RevisionId
     addresses: tuple[str, ...] = ()
@@ -60,19 +60,21 @@ class Target:
 
 @frozen
 class RouterState:
-    """One look at a traffic layer.
+    """The observed state of one router.
 
-    `version` is the token that a write of the active slot must carry; it never repeats, and every accepted write of the
-    object changes it. A preview slot that lives in an object of its own has its token in `preview_version`.
-    `preview` is None where the layer has no such slot. `converged`: the layer itself says that the active slot's
-    value is in force; with `probed`, fresh connections were seen to be answered by it too. `prepared` is None where a
-    layer needs no preparing. `drained`: no request is known to be in flight to another revision than the active one;
-    `in_flight` names those to which there are some, where the layer can tell them apart. `note` is for people: why it
-    has not converged, for instance.
-
-    `preview_followed`: whether what the preview slot shows is known to be in force there; None when only time tells.
-    `settle_s`: so long after it says that it has converged the layer may go on as before; None: the policy's
-    `settleSeconds`.
+    - `active`, `preview`: the target of each slot. `preview` is None if the router has no preview slot.
+    - `version`: the version that a write to the active slot must carry. Every accepted write to the object changes
+      it, and it never repeats.
+    - `preview_version`: the version of the preview slot, if that slot is a separate object.
+    - `converged`: the router reports that the active slot's value is in effect.
+    - `probed`: a probe takes part in `converged`, so new connections were also seen to reach that target.
+    - `prepared`: the targets that the router can address, or None if it needs no preparing.
+    - `drained`: no request is known to be in flight to any revision but the active one.
+    - `in_flight`: the revisions with requests in flight, if the router can distinguish them.
+    - `note`: text for operators, such as why the router has not converged.
+    - `preview_followed`: whether the preview slot's value is in effect, or None if the router cannot report that.
+    - `settle_s`: seconds for which the router may still use the old route after it reports convergence. None means
+      the policy's `settleSeconds`.
     """
 
     active: Shown
@@ -89,23 +91,26 @@ class RouterState:
     settle_s: float | None = None
 
     def token(self, slot: Slot) -> str:
-        """The version that a write of this slot must carry."""
+        """Return the version that a write to this slot must carry."""
         return self.preview_version if slot is Slot.PREVIEW and self.preview_version is not None else self.version
 
     def busy(self, revision: RevisionId) -> bool:
-        """Requests may be in flight to this revision, which is not the active one."""
+        """Return True if requests may still be in flight to this revision, which must not be the active one."""
         return not self.drained and (self.in_flight is None or revision in self.in_flight)
 
 
 @frozen
 class RevisionState:
-    """One look at a revision's replicas.
+    """The observed state of one revision's replicas.
 
-    `ordinal` orders revisions by birth and never changes. `replicas` is what the world has been asked for,
-    `available` how many count as available (ready for minReadySeconds), `version` the token that a scale-down must
-    carry. `template` is the pod template that made it, `reasons` say in words why replicas are not ready.
-    `cannot_start` is not empty once its replicas have ended so often, and never been ready, that more tries are
-    pointless: why, with the last that they printed.
+    - `ordinal`: orders revisions by creation, and never changes.
+    - `replicas`: the number of replicas requested.
+    - `available`: the number of replicas that have been ready for minReadySeconds.
+    - `version`: the version that a scale-down must carry.
+    - `template`: the pod template that the revision was created from.
+    - `reasons`: messages that explain why replicas are not ready.
+    - `cannot_start`: empty, unless replicas have exited so often without ever becoming ready that retrying is
+      pointless. It then holds the reason and their last output.
     """
 
     id: RevisionId
@@ -122,7 +127,7 @@ class RevisionState:
 
 @frozen
 class WorkloadsState:
-    """One look at all revisions. `template` is the revision that the declared template makes, existing or not."""
+    """The observed state of all revisions. `template` is the declared template's revision, which may not exist yet."""
 
     template: RevisionId
     revisions: tuple[RevisionState, ...] = ()
@@ -130,9 +135,9 @@ class WorkloadsState:
 
 @frozen
 class Observed(Generic[T]):
-    """A part of the world that was seen. `live` is False when it came from a cache and may be out of date.
+    """A value that was read successfully. `live` is False if it came from a cache and may be stale.
 
-    `started_at` is when the read began: what it shows was true at some moment since then.
+    `started_at` is when the read started. The value was true at some time since then.
     """
 
     value: T
@@ -142,9 +147,10 @@ class Observed(Generic[T]):
 
 @frozen
 class Unobserved:
-    """A part of the world that could not be looked at since `since`; `error` says why, in words for a person.
+    """A placeholder for a router or the workloads when reads have been failing since `since`.
 
-    `unexpected`: no adapter should raise that, so it is most likely a mistake in the adapter's code.
+    `error` is a message for operators. `unexpected` means that the exception is not one that adapters should raise, so
+    it is probably a bug in the adapter.
     """
 
     since: datetime
@@ -155,7 +161,7 @@ class Unobserved:
 
 @frozen
 class LayerSeen:
-    """A layer's name, and what was seen of it."""
+    """A router's name and the result of observing it."""
 
     name: str
     seen: Observed[RouterState] | Unobserved
@@ -163,9 +169,9 @@ class LayerSeen:
 
 @frozen
 class Key:
-    """The name of one piece of work that a gate asked for. Asking again for the same key asks for the same work.
+    """The identifier of a task (a measurement or hook) that a gate requested. Equal keys mean the same task.
 
-    `run` is the gate's name, with `.1`, `.2` and so on where the gate begins anew.
+    `run` is the gate's name, followed by `.1`, `.2` and so on if the gate was restarted.
     """
 
     revision: RevisionId
@@ -177,12 +183,15 @@ class Key:
 
 @frozen
 class Outcome:
-    """What became of a measurement or a hook.
+    """The result of a measurement or a hook. It stays in the snapshot until a saved record acknowledges it.
 
-    Exactly one of these holds: `value` is its result; `no_data` is True, and `value` is what nothing looks like there;
-    `error` is not empty. `retry` says whether an error may go away by itself. `value` and `labels` (what its series
-    are called, where they have names) are as `json_values.encoded` made them. Kept in the snapshot until a saved record
-    acknowledges it.
+    Exactly one of these is true:
+
+    - `value` is the result.
+    - `no_data` is True, and `value` is the provider's representation of an empty result.
+    - `error` is not empty. `retry` then says whether the error is transient.
+
+    `labels` holds the names of the series, if they have any. `value` and `labels` are encoded by `json_values.encoded`.
     """
 
     key: Key
@@ -197,8 +206,11 @@ class Outcome:
 
 @frozen
 class ActionFailure:
-    """An action that the world refused. `permanent`: it will be refused until a person acts, as `error` says.
-    `unexpected` is as in `Unobserved`."""
+    """An action that the backend rejected.
+
+    `what` describes the action. `decide` searches it for the labels defined in `bluegreen.core.actions`. `permanent`
+    means that the action will keep failing until an operator fixes `error`. `unexpected` is as in `Unobserved`.
+    """
 
     what: str
     error: str
@@ -209,11 +221,13 @@ class ActionFailure:
 
 @frozen
 class Snapshot:
-    """One look at everything. `layers` are in the order in which they are promoted.
+    """One observation of the workloads and all routers of a rollout.
 
-    `running_since` is when this engine's own clock began: what a process has not lived through it does not count.
-    `running` names the measurements and hooks that are under way, `outcomes` those that ended and are not yet
-    acknowledged by the record, `troubles` the actions that failed last.
+    - `layers`: the routers, in promotion order.
+    - `running_since`: when this engine's clock started. Deadlines do not count time before that.
+    - `outcomes`: the results of finished measurements and hooks that the record has not acknowledged yet.
+    - `running`: the keys of the measurements and hooks that are still running.
+    - `troubles`: the actions that failed on their last try.
     """
 
     workloads: Observed[WorkloadsState] | Unobserved
@@ -235,17 +249,17 @@ _TYPES: Final[Mapping[type, Mapping[str, tuple[type, ...]]]] = {
     RevisionState: {"id": (str,), "ordinal": (int,), "replicas": (int,), "available": (int,), "version": (str,)},
     WorkloadsState: {"template": (str,), "revisions": (tuple,)},
 }
-"""What the rules rely on. An adapter's slip (a version that is a number) would be saved, and never be read again."""
+"""The field types that `decide` relies on. A wrong type, like a numeric version, would make the record unreadable."""
 
 
 def check_types(state: object, due: type) -> None:
-    """Raises `TypeError`, with the field and its type, unless a look gave what its port promises."""
+    """Raise `TypeError`, naming the field and its type, unless an adapter returned a valid instance of `due`."""
     if not isinstance(state, due):
-        raise TypeError(f"a {due.__name__} is due, and a {type(state).__name__} came")
+        raise TypeError(f"expected a {due.__name__}, got {type(state).__name__}")
     for name, kinds in _TYPES[due].items():
         if not isinstance(value := getattr(state, name), kinds):
-            what = " or ".join(kind.__name__ for kind in kinds if kind is not type(None))
-            raise TypeError(f"{due.__name__}.{name} has to be a {what}, and is {value!r:.100}")
+            expected = " or ".join(kind.__name__ for kind in kinds if kind is not type(None))
+            raise TypeError(f"{due.__name__}.{name} must be of type {expected}, got {value!r:.100}")
     for revision in state.revisions if isinstance(state, WorkloadsState) else ():
         check_types(revision, RevisionState)
 

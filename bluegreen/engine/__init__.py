@@ -1,14 +1,14 @@
-"""The engine: the reconcile loop of one rollout. Observe, decide, save, act, wait; again.
+"""The engine: the reconcile loop of one rollout. Each step observes, decides, saves, acts and waits.
 
-- The record is loaded before the world is looked at, and saved before anything acts: a crash between any two of these
-  steps is harmless, and so is a second engine.
-- What cannot be observed is `Unobserved` in the snapshot, never "nothing there"; no failure ends the loop.
-- An action that failed is retried with a growing back-off; one that has not begun 5 s after its save is dropped.
-- Measurements and hooks are tasks beside the loop. Their outcomes are kept until a saved record has taken them in.
+- The record is loaded before the backend is observed, and saved before any action runs. This makes a crash between any
+  two of these stages harmless, and a second engine too.
+- Anything that cannot be read is `Unobserved` in the snapshot, never "absent". No failure stops the loop.
+- A failed action is retried with exponential backoff. An action that has not started 5 s after its save is dropped.
+- Measurements and hooks run as background tasks. Their outcomes are kept until a saved record includes them.
 
-Where to read on: `engine` (`Engine`: what programs use), `driver` (the loop), `look`, `act` and `rest` (its steps),
-`draft` (a decision from a cache), `tasks` and `secrets` (measurements and hooks), `events` (what observers are told),
-`clock`, `unexpected_errors` (mistakes in adapters), `release_job` (a whole release, for scripts).
+Modules: `engine` (the public `Engine`), `driver` (the loop), `observation`, `act` and `waiting` (its stages), `draft`
+(decisions made from a cache), `tasks` and `secrets` (measurements and hooks), `events` (for observers), `clock`,
+`unexpected_errors` (bugs in adapters), and `release_job` (a complete release, for scripts).
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Engine", "ReleaseReport", "ReleaseResult", "Step", "release"]
 
-_PLACES = {
+_MODULE_OF = {
     "Engine": "engine",
     "ReleaseReport": "release_job",
     "ReleaseResult": "release_job",
@@ -34,10 +34,10 @@ _PLACES = {
 if not TYPE_CHECKING:
 
     def __getattr__(name: str) -> Any:
-        """Imports a name when it is first used: whoever only looks at a rollout needs `look`, and no loop."""
-        if name not in _PLACES:
+        """Import a name on first use, so that code that only observes a rollout does not load the loop."""
+        if name not in _MODULE_OF:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        globals()[name] = getattr(import_module(f"{__name__}.{_PLACES[name]}"), name)
+        globals()[name] = getattr(import_module(f"{__name__}.{_MODULE_OF[name]}"), name)
         return globals()[name]
 
 

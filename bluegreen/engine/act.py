@@ -1,4 +1,4 @@
-"""Carries out the actions of a saved decision, and retries what failed with a back-off."""
+"""Runs the actions of a saved decision, and retries failed actions with exponential backoff."""
 
 from __future__ import annotations
 
@@ -8,7 +8,20 @@ from typing import assert_never
 
 from attrs import frozen
 
-from bluegreen.core.actions import Action, Cancel, Ensure, Forget, Measure, Point, Prepare, Retire, RunHook
+from bluegreen.core.actions import (
+    PREPARE_LABEL,
+    Action,
+    Cancel,
+    Ensure,
+    Forget,
+    Measure,
+    Point,
+    Prepare,
+    Retire,
+    RunHook,
+    revision_label,
+    router_label,
+)
 from bluegreen.core.snapshot import NOTHING, ActionFailure
 from bluegreen.core.spec import Rollout
 from bluegreen.engine.clock import Clock
@@ -19,75 +32,76 @@ from bluegreen.errors import BackendError, Conflict, error_text, is_permanent, i
 from bluegreen.ports import Backend, Router
 
 FRESH_S = 5.0
-"""An action that has not begun so long after its save is dropped."""
+"""Seconds after the save within which an action must start. Later actions are dropped."""
 ACT_TIMEOUT_S = 10.0
+"""Timeout for one action, in seconds. A running action delays the next decision, including an abort."""
 PREPARE_TIMEOUT_S = 30.0
-"""So long a write may take (a layer may be slow to prepare). It holds up what is decided next, an abort included."""
+"""Timeout for a `Prepare` action, in seconds. It is longer because some routers are slow to prepare."""
 TIMER_S = 0.001
-"""No wait is shorter than this: a timer may ring a little early, and would be set again and again."""
+"""Minimum wait, in seconds. A timer may fire slightly early, and would otherwise be set again in a busy loop."""
 FIRST_RETRY_S = 0.5
 LAST_RETRY_S = 15.0
 
 
 @frozen
 class _Backoff:
-    trouble: ActionFailure
+    failure: ActionFailure
     times: int
-    again_at_s: float
+    retry_at_s: float
 
 
 class Actor:
-    """Carries decisions out. What failed is held back for a growing while, and reported as `troubles`."""
+    """Runs the actions of decisions. Failed actions are retried with exponential backoff and listed by `troubles`."""
 
     def __init__(self, backend: Backend, clock: Clock, tasks: Tasks, emit: Observer) -> None:
         self._backend = backend
         self._clock = clock
         self._tasks = tasks
         self._emit = emit
-        self._setbacks: dict[str, _Backoff] = {}
+        self._backoffs: dict[str, _Backoff] = {}
         self._unexpected = UnexpectedErrors()
 
     def troubles(self) -> tuple[ActionFailure, ...]:
-        """The actions that failed when they were last tried."""
-        return tuple(one.trouble for one in self._setbacks.values())
+        """Return the actions that failed on their last try."""
+        return tuple(backoff.failure for backoff in self._backoffs.values())
 
     def again_in_s(self) -> float | None:
-        """Seconds until the first of what failed may be tried again; None when nothing failed."""
-        times = [one.again_at_s for one in self._setbacks.values()]
+        """Return the seconds until the next failed action may be retried, or None if none has failed."""
+        times = [backoff.retry_at_s for backoff in self._backoffs.values()]
         left_s = min(times) - self._clock.uptime_s() if times else 0.0
-        if left_s > 0:  # not yet: timers are coarser than clocks, and one that rings too early is set again and again
+        if left_s > 0:  # timers are coarser than clocks: see `TIMER_S`
             left_s = max(left_s, TIMER_S)
         return max(left_s, 0.0) if times else None
 
     async def carry_out(self, rollout: Rollout, actions: tuple[Action, ...], saved_at_s: float) -> bool:
-        """Begins every action; those on different objects side by side. Says whether one lost to somebody else's write.
+        """Run the actions, concurrently if they affect different objects. Return True if one conflicted or was too old.
 
-        `saved_at_s` is when their record was saved, on this clock. A failure is held in `troubles`, never raised.
+        `saved_at_s` is the clock's uptime when their record was saved. Failures are listed by `troubles`, never raised.
         """
         groups: dict[str, list[Action]] = {}
         for action in actions:
-            groups.setdefault(_object(action), []).append(action)
+            groups.setdefault(_target_of(action), []).append(action)
         decided = {action_text(action) for action in actions}
-        self._setbacks = {what: one for what, one in self._setbacks.items() if what in decided}
+        self._backoffs = {what: backoff for what, backoff in self._backoffs.items() if what in decided}
         if len(groups) == 1:
-            return await self._in_turn(rollout, actions, saved_at_s)
+            return await self._run_in_order(rollout, actions, saved_at_s)
         async with asyncio.TaskGroup() as group:
-            running = [group.create_task(self._in_turn(rollout, tuple(g), saved_at_s)) for g in groups.values()]
+            running = [group.create_task(self._run_in_order(rollout, tuple(g), saved_at_s)) for g in groups.values()]
         return any(task.result() for task in running)
 
-    async def _in_turn(self, rollout: Rollout, actions: tuple[Action, ...], saved_at_s: float) -> bool:
-        lost = [await self._one(rollout, action, saved_at_s) for action in actions]
+    async def _run_in_order(self, rollout: Rollout, actions: tuple[Action, ...], saved_at_s: float) -> bool:
+        lost = [await self._run_action(rollout, action, saved_at_s) for action in actions]
         return any(lost)
 
-    async def _one(self, rollout: Rollout, action: Action, saved_at_s: float) -> bool:
+    async def _run_action(self, rollout: Rollout, action: Action, saved_at_s: float) -> bool:
         what = action_text(action)
-        setback = self._setbacks.get(what)
+        backoff = self._backoffs.get(what)
         age_s = self._clock.uptime_s() - saved_at_s
         if age_s > FRESH_S:
             self._emit(Dropped(action, age_s, "its decision is too old"))
             return True
-        if setback and self._clock.uptime_s() < setback.again_at_s:
-            self._emit(Dropped(action, age_s, f"it failed: {setback.trouble.error}"))
+        if backoff and self._clock.uptime_s() < backoff.retry_at_s:
+            self._emit(Dropped(action, age_s, f"backing off after a failure: {backoff.failure.error}"))
             return False
         self._emit(Acting(action))
         try:
@@ -97,22 +111,24 @@ class Actor:
             self._emit(Failed(what, conflict, 0.0, action))
             return True
         except Exception as error:
-            self._set_back(what, action, error, setback)
+            self._back_off(what, action, error, backoff)
             return False
-        self._setbacks.pop(what, None)
+        self._backoffs.pop(what, None)
         self._emit(Acted(action))
         return False
 
-    def _set_back(self, what: str, action: Action, error: Exception, before: _Backoff | None) -> None:
+    def _back_off(self, what: str, action: Action, error: Exception, before: _Backoff | None) -> None:
         self._unexpected.log(what, error)
         times = before.times + 1 if before else 1
-        asked = error.retry_after_s if isinstance(error, BackendError) else None
-        wait_s = asked if asked is not None else min(FIRST_RETRY_S * 2 ** min(times - 1, 10), LAST_RETRY_S)
-        since: datetime = before.trouble.since if before else self._clock.now()
-        words = error_text(error, _timeout_s(action))
+        retry_after_s = error.retry_after_s if isinstance(error, BackendError) else None
+        wait_s = (
+            retry_after_s if retry_after_s is not None else min(FIRST_RETRY_S * 2 ** min(times - 1, 10), LAST_RETRY_S)
+        )
+        since: datetime = before.failure.since if before else self._clock.now()
+        message = error_text(error, _timeout_s(action))
         unexpected = is_unexpected(error)
-        trouble = ActionFailure(what, words, since, permanent=is_permanent(error), unexpected=unexpected)
-        self._setbacks[what] = _Backoff(trouble, times, self._clock.uptime_s() + wait_s)
+        failure = ActionFailure(what, message, since, permanent=is_permanent(error), unexpected=unexpected)
+        self._backoffs[what] = _Backoff(failure, times, self._clock.uptime_s() + wait_s)
         self._emit(Failed(what, error, wait_s, action))
 
     async def _perform(self, rollout: Rollout, action: Action) -> None:
@@ -143,7 +159,7 @@ def _timeout_s(action: Action) -> float:
     return PREPARE_TIMEOUT_S if isinstance(action, Prepare) else ACT_TIMEOUT_S
 
 
-def _object(action: Action) -> str:
+def _target_of(action: Action) -> str:
     match action:
         case Prepare() | Point():
             return f"layer {action.layer}"
@@ -156,18 +172,19 @@ def _object(action: Action) -> str:
 
 
 def action_text(action: Action) -> str:
-    """What an action asks for, without the token it carries: the name under which its failures are counted."""
+    """Describe an action, without its version. The text identifies the action's failures in `ActionFailure.what`."""
     match action:
         case Ensure(revision, replicas):
-            return f"ensure {replicas} replicas of revision {revision}"
+            return f"ensure {replicas} replicas of {revision_label(revision)}"
         case Retire(revision, _, replicas):
-            return f"scale revision {revision} down to {replicas}"
+            return f"scale {revision_label(revision)} down to {replicas}"
         case Forget(revision):
-            return f"forget revision {revision}"
+            return f"forget {revision_label(revision)}"
         case Prepare(layer):
-            return f"prepare layer {layer}"
+            return f"{PREPARE_LABEL} {layer}"
         case Point(layer, slot, revision):
-            return f"point {slot} of layer {layer} at " + (f"revision {revision}" if revision != NOTHING else "nothing")
+            target = revision_label(revision) if revision != NOTHING else "nothing"
+            return f"point {slot} of {router_label(layer)} at {target}"
         case Measure(key) | RunHook(key) | Cancel(key):
             return f"{type(action).__name__.lower()} {key.run} {key.metric} {key.number} of attempt {key.attempt}"
         case _:

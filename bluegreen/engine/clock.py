@@ -1,40 +1,52 @@
-"""The engine's clock: wall time at the start, plus the monotonic time since."""
+"""The engine's clock: the wall time at startup plus the monotonic time since then."""
 
 from __future__ import annotations
 
 import asyncio
+import warnings
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
+from typing import Any, cast
 
 from bluegreen import deprecated_names
 
 
 @deprecated_names.members(lived_s="uptime_s")
 class Clock:
-    """Time that neither jumps nor goes back while the process lives.
+    """A clock that never jumps or runs backwards during the life of the process.
 
-    `monotonic` gives seconds (default: the running loop's clock, so virtual time works); `wall` is asked once.
+    `monotonic` returns seconds. It defaults to the running event loop's clock, so virtual time works. `wall` returns
+    the wall time, and is called only once.
     """
 
     def __init__(
         self, monotonic: Callable[[], float] | None = None, wall: Callable[[], datetime] | None = None
     ) -> None:
         self._monotonic = monotonic or _loop().time
-        self._born = self._monotonic()
+        self._monotonic_start = self._monotonic()
         self.started_at = wall() if wall else datetime.now(UTC)
 
     def now(self) -> datetime:
-        """The present moment, in UTC."""
-        return self.started_at + timedelta(seconds=self._monotonic() - self._born)
+        """Return the current time, in UTC."""
+        return self.started_at + timedelta(seconds=self._monotonic() - self._monotonic_start)
 
     def uptime_s(self) -> float:
-        """Seconds since this clock began."""
-        return self._monotonic() - self._born
+        """Return the seconds since this clock was created."""
+        return self._monotonic() - self._monotonic_start
+
+
+def with_uptime(clock: Any) -> Clock:
+    """Return the clock, adapting a duck-typed one that has only the deprecated `lived_s` instead of `uptime_s`."""
+    if not hasattr(clock, "uptime_s"):
+        warnings.warn("Clock.lived_s is now Clock.uptime_s", DeprecationWarning, stacklevel=3)
+        clock = SimpleNamespace(started_at=clock.started_at, now=clock.now, uptime_s=clock.lived_s)
+    return cast(Clock, clock)
 
 
 def _loop() -> asyncio.AbstractEventLoop:
     try:
         return asyncio.get_running_loop()
     except RuntimeError:
-        remedy = "make engines inside of a coroutine, which asyncio.run(...) runs"
-        raise RuntimeError(f"no event loop runs here: {remedy}") from None
+        remedy = "create the engine inside a coroutine, for example one started by asyncio.run(...)"
+        raise RuntimeError(f"no running event loop: {remedy}") from None

@@ -1,4 +1,4 @@
-"""A decision that was made on a cache, for an engine to save and carry out without waiting for a live look first."""
+"""A decision made from cached data, which an engine can save without first waiting for an uncached read."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from bluegreen.engine.observation import Observation
 
 @frozen
 class Draft:
-    """What `decide` has made of a look at a cache, at the moment `now`.
+    """A decision that `decide` made from a cached observation at time `now`.
 
-    The cache must be no older than the look that the stored record was decided on: else a write that may still land
-    counts as ended. Then the draft may be saved. Replicas may be added on it alone; all else is carried out only if a
-    live look gives the very same decision.
+    The cache must be at least as new as the observation that the stored record was decided on. Otherwise a pending
+    write could be mistaken for a finished one. Given that, the draft may be saved, and its scale-ups may run. Any other
+    action runs only if an uncached observation gives exactly the same decision.
     """
 
     look: Observation
@@ -26,9 +26,9 @@ class Draft:
 
     @property
     def needs_live_look(self) -> bool:
-        """Whether it does more than add replicas."""
-        return not all(isinstance(one, Ensure) for one in self.decision.actions)
+        """Whether the decision has actions other than scale-ups, and so must be confirmed by an uncached read."""
+        return not all(isinstance(action, Ensure) for action in self.decision.actions)
 
     def is_confirmed_by(self, live: Observation) -> bool:
-        """Whether this look, of the same record, gives the same decision."""
+        """Return True if an uncached observation with the same record gives the same decision."""
         return decide(live.rollout, live.stored.record, live.snapshot, self.now) == self.decision

@@ -1,4 +1,4 @@
-"""The driver: the loop that observes, decides, saves, acts and waits."""
+"""The reconcile loop, which observes, decides, saves, acts and waits."""
 
 from __future__ import annotations
 
@@ -39,19 +39,23 @@ from bluegreen.ports import Backend
 log = logging.getLogger("bluegreen")
 
 POLL_BUSY_S = 1.0
+"""Polling interval, in seconds, while work is in progress on a backend that cannot be watched."""
 POLL_SETTLED_S = 15.0
-"""How often the world is looked at, at least: while something is under way in a world that cannot be watched; else."""
+"""Polling interval, in seconds, when the rollout is settled or the backend can be watched."""
 
-LOST_MAX = 8
-"""Where the clocks of two engines differ, each may undo what the other did, as fast as both can. Who has lost so many
-saves in a second looks once a second."""
+MAX_CONFLICTS_PER_S = 8
+"""Number of save conflicts per second above which an engine slows down to one step per second.
+
+Two engines whose clocks differ could otherwise undo each other's work as fast as they can.
+"""
 
 
 @frozen
 class Step:
-    """One look, what was decided on it, and how soon to go on. `again_s` 0: at once, since the world has moved on.
+    """The result of one reconcile step: the observation, the decision, and when to run the next step.
 
-    `contended`: it was saved over what somebody else had saved since the last save of this engine.
+    `again_s` is the delay in seconds before a retry. It is 0 if the observation is already out of date. `contended`
+    means that this step saved over a record that another process had saved since this engine's last save.
     """
 
     look: Observation
@@ -61,22 +65,25 @@ class Step:
 
     @property
     def settled(self) -> bool:
-        """Nothing is under way, and nothing is due."""
+        """Whether the rollout is Healthy with no actions, retained revisions or pending writes."""
         record = self.decision.record
         busy = self.decision.actions or record.retained or record.outstanding
         return isinstance(record.phase, Healthy) and not busy
 
     @property
     def saw_all(self) -> bool:
-        """No part of the world was unobserved. A watch of one that is says nothing, or says it without end."""
+        """Whether everything was observed. A watch on an unreadable part may never fire, or may fire constantly."""
         snapshot = self.look.snapshot
         return all(
-            isinstance(one, Observed) for one in (snapshot.workloads, *(layer.seen for layer in snapshot.layers))
+            isinstance(part, Observed) for part in (snapshot.workloads, *(layer.seen for layer in snapshot.layers))
         )
 
     def wait_s(self, now: datetime, *, watched: bool, missed_s: float = POLL_SETTLED_S) -> float:
-        """Seconds until the next step is due at the latest. `watched`: whoever waits is told of changes, or expects
-        none, and looks every `missed_s` seconds, in case one was missed."""
+        """Return the maximum seconds to wait before the next step.
+
+        Set `watched` if the caller is notified of changes or expects none. It then polls only every `missed_s` seconds,
+        in case a notification was missed.
+        """
         if self.again_s == 0.0:
             return 0.0
         waits = [missed_s if watched else POLL_BUSY_S]
@@ -87,18 +94,18 @@ class Step:
         return max(min(waits), 0.0)
 
     def due_s(self, now: datetime) -> float:
-        """Seconds until the next step is due at the latest, for a queue of one's own: sooner is always right."""
+        """Return the maximum seconds until the next step, for callers with their own queue. Earlier is always safe."""
         return self.wait_s(now, watched=self.settled and self.saw_all)
 
     @property
     def template(self) -> RevisionId | None:
-        """The revision that was declared when the world was looked at; None when the workloads could not be seen."""
+        """The revision that was declared at the time of the observation, or None if the workloads were unobserved."""
         seen = self.look.snapshot.workloads
         return seen.value.template if isinstance(seen, Observed) else None
 
 
 class Driver:
-    """Takes steps, remembers the last one, and tells whoever waits for one."""
+    """Runs reconcile steps, keeps the latest one, and notifies coroutines that are waiting for a step."""
 
     def __init__(self, rollout: Rollout, backend: Backend, observers: Iterable[Observer], clock: Clock) -> None:
         self.backend = backend
@@ -113,51 +120,51 @@ class Driver:
         self._unexpected = UnexpectedErrors()
         self.wake = asyncio.Event()
         self.missed_s = POLL_SETTLED_S
-        """How often it looks at a world that tells it of changes, in case one was missed."""
+        """Polling interval, in seconds, for a backend that reports changes, in case a notification was missed."""
         ports = (backend.workloads, backend.records, *backend.routers)
         self._all_watched = all(watched(port) for port in ports)
         self._version: str | None = None
         self.ended = False
         self.begun = 0
-        """The number of the last step that was begun."""
+        """The number of the last step that started."""
         self.done = 0
-        """The number of the last step that was taken to its end."""
+        """The number of the last step that completed."""
         self._stepped = asyncio.Condition()
         self._stopping = False
-        self._lost_at_s: list[float] = []
+        self._conflict_times_s: list[float] = []
 
     async def step(self, draft: Draft | None = None) -> Step:
-        """One look, decide, save, act; a `draft` takes the place of the first two.
+        """Observe, decide, save and act once. A `draft` replaces the observation and the decision.
 
-        Raises `RecordConflict` when somebody else saved first (nothing was done), what loading the record raises, and
-        `RuntimeError` when a gate has work to do and `tasks` was not entered.
+        Raises `RecordConflict` if another process saved first, in which case no action ran. Raises `RuntimeError` if a
+        gate requests a task and `tasks` was not entered. Errors from loading the record propagate.
         """
         self.begun += 1
         number = self.begun
-        look = draft.look if draft else await self.looker.look(self._actor.troubles())
+        observation = draft.look if draft else await self.looker.look(self._actor.troubles())
         now = self.clock.now()
-        before = look.stored.record
-        self.emit(SnapshotTaken(before, look.snapshot, now, look.rollout))
-        decision = draft.decision if draft else decide(look.rollout, before, look.snapshot, now)
-        if any(isinstance(one, Measure | RunHook) for one in decision.actions):
-            self.tasks.require_home()
+        before = observation.stored.record
+        self.emit(SnapshotTaken(before, observation.snapshot, now, observation.rollout))
+        decision = draft.decision if draft else decide(observation.rollout, before, observation.snapshot, now)
+        if any(isinstance(action, Measure | RunHook) for action in decision.actions):
+            self.tasks.require_entered()
         for what, error in decision.errors:
             self._unexpected.log(what, error)
         self.emit(Decided(decision, now))
         saved_at_s = self.clock.uptime_s()
-        saves = decision.record is not before or look.stored.rollout is None or look.stored.unsaved
-        contended = saves and self._version not in (None, look.stored.version)
-        checking = asyncio.create_task(self._confirm(draft)) if draft and draft.needs_live_look else None
+        saves = decision.record is not before or observation.stored.rollout is None or observation.stored.unsaved
+        contended = saves and self._version not in (None, observation.stored.version)
+        confirmation = asyncio.create_task(self._confirm(draft)) if draft and draft.needs_live_look else None
         try:
             if saves:
-                await self._save(look, decision)
-            confirmed = checking is None or await checking
+                await self._save(observation, decision)
+            confirmed = confirmation is None or await confirmation
         finally:
-            if checking:
-                checking.cancel()
-        self.tasks.acknowledge(look.snapshot.outcomes)
-        lost_a_write = not confirmed or await self._actor.carry_out(look.rollout, decision.actions, saved_at_s)
-        step = Step(look, decision, 0.0 if lost_a_write else self._actor.again_in_s(), contended)
+            if confirmation:
+                confirmation.cancel()
+        self.tasks.acknowledge(observation.snapshot.outcomes)
+        needs_new_step = not confirmed or await self._actor.carry_out(observation.rollout, decision.actions, saved_at_s)
+        step = Step(observation, decision, 0.0 if needs_new_step else self._actor.again_in_s(), contended)
         async with self._stepped:
             self.last = step
             self.done = number
@@ -168,69 +175,71 @@ class Driver:
     async def _confirm(self, draft: Draft) -> bool:
         return draft.is_confirmed_by(await self.looker.look_with(draft.look.stored, self._actor.troubles()))
 
-    async def _save(self, look: Observation, decision: Decision) -> None:
+    async def _save(self, observation: Observation, decision: Decision) -> None:
         try:
-            version = await self.backend.records.save(decision.record, look.rollout, if_version=look.stored.version)
-        except RecordConflict as lost:
-            self.emit(SaveLost(lost))
+            version = await self.backend.records.save(
+                decision.record, observation.rollout, if_version=observation.stored.version
+            )
+        except RecordConflict as conflict:
+            self.emit(SaveLost(conflict))
             raise
         self._version = version
-        self.saved(look.stored.record, decision.record, version)
+        self.saved(observation.stored.record, decision.record, version)
 
     async def run(self) -> None:
-        """Steps and rests until `stop`. No failure ends it: it is told to the observers, and tried again."""
+        """Run steps until `stop` is called. A failed step is reported to the observers and retried."""
         try:
-            await self._step_and_rest()
+            await self._loop()
         finally:
             async with self._stepped:
                 self.ended = True
                 self._stepped.notify_all()
 
-    async def _step_and_rest(self) -> None:
-        setbacks = 0
+    async def _loop(self) -> None:
+        retries = 0
         while not self._stopping:
             watching = False
             try:
                 step = await self.step()
                 self.last_error = ""
-                setbacks = setbacks + 1 if step.again_s == 0.0 or step.contended else 0
-                watching = step.saw_all and setbacks < 2  # two that undo each other's saves would never rest
+                retries = retries + 1 if step.again_s == 0.0 or step.contended else 0
+                watching = step.saw_all and retries < 2  # or two competing engines would wake each other for ever
                 wait_s = self._wait_s(step)
             except RecordConflict:
-                setbacks = setbacks + 1
+                retries = retries + 1
                 wait_s = 0.0
                 if self._is_contended():
                     wait_s = POLL_BUSY_S
             except Exception as error:
                 self.last_error = error_text(error, LOOK_TIMEOUT_S)
-                self._unexpected.log("a look, or the decision on it,", error)
-                setbacks += 1
-                wait_s = min(0.25 * 2 ** min(setbacks, 10), POLL_SETTLED_S)
+                self._unexpected.log("observing or deciding", error)
+                retries += 1
+                wait_s = min(0.25 * 2 ** min(retries, 10), POLL_SETTLED_S)
                 self.emit(Failed("look, decide and save", error, wait_s))
                 await self._note_failure(error)
-            if setbacks > 1:
-                wait_s = max(wait_s, min(0.01 * 2 ** min(setbacks, 10), 1.0))
+            if retries > 1:
+                wait_s = max(wait_s, min(0.01 * 2 ** min(retries, 10), 1.0))
             self.emit(Resting(self.clock.now() + timedelta(seconds=wait_s)))
             if not self._stopping:
                 await wait_for_change(self.backend if watching else None, self.wake, wait_s)
 
     def _is_contended(self) -> bool:
-        """Too many saves were lost within the last second for anything but two engines that undo each other's work."""
+        """Record a save conflict. Return True if conflicts are so frequent that two engines must be competing."""
         now_s = self.clock.uptime_s()
-        self._lost_at_s = [*(at_s for at_s in self._lost_at_s if now_s - at_s < 1.0), now_s]
-        return len(self._lost_at_s) > LOST_MAX
+        self._conflict_times_s = [*(at_s for at_s in self._conflict_times_s if now_s - at_s < 1.0), now_s]
+        return len(self._conflict_times_s) > MAX_CONFLICTS_PER_S
 
     def begin(self) -> None:
-        """`run` may be called, also once more after it has ended."""
+        """Reset the stop flags, so that `run` can be called, or called again."""
         self._stopping = self.ended = False
 
     def stop(self) -> None:
-        """Ends `run` after the step in hand."""
+        """Make `run` return after the current step."""
         self._stopping = True
         self.wake.set()
 
     async def _note_failure(self, error: Exception) -> None:
-        """Whoever waits is told when the record itself cannot be used: that will not pass by waiting."""
+        """Notify waiters if the record itself is unusable, because waiting longer will not fix that."""
         if isinstance(error, RecordError):
             async with self._stepped:
                 self.failure = error
@@ -241,10 +250,10 @@ class Driver:
         watched = watched or (step.settled and step.saw_all)
         return step.wait_s(self.clock.now(), watched=watched, missed_s=self.missed_s)
 
-    # For those who wait for a step.
+    # Waiting for a step.
 
     async def next(self) -> None:
-        """Returns after the next step, or when there will be none. Raises what makes further steps useless."""
+        """Wait until the next step completes or the loop ends. Raises `RecordError` if the record is unusable."""
         done = self.done
         async with self._stepped:
             await self._stepped.wait_for(lambda: self.done != done or self.ended or self.failure is not None)
@@ -252,23 +261,25 @@ class Driver:
             raise self.failure
 
     async def included(self, seen: Callable[[Step], bool]) -> None:
-        """Returns after a step that began after this call, and of which `seen` is true; at once when there is no driver
-        any more. Raises as `next` does."""
-        before = self.begun  # the step in hand may have loaded the record before
+        """Wait for a step that started after this call and satisfies `seen`, or until the loop ends.
+
+        Raises the same errors as `next`.
+        """
+        before = self.begun  # the current step may have loaded the record before this call
         self.wake.set()
         while not self.ended and (self.done <= before or self.last is None or not seen(self.last)):
             await self.next()
 
-    # Telling.
+    # Notifying observers.
 
     def saved(self, before: Record | None, after: Record, version: str) -> None:
-        """Tells the observers that a record is durable, and that it goes over to another phase if it does."""
+        """Emit `Saved` for a saved record, and `Transition` if its phase changed."""
         self.emit(Saved(after, version))
         if before is None or type(before.phase) is not type(after.phase):
             self.emit(Transition(before.phase if before else None, after.phase, self.clock.now()))
 
     def emit(self, event: Event) -> None:
-        """Tells the observers. What one of them raises is logged and changes nothing."""
+        """Send an event to every observer. An exception from an observer is logged and otherwise ignored."""
         for observer in self._observers:
             try:
                 observer(event)

@@ -1,4 +1,4 @@
-"""`Engine`: drives one rollout to its declared state, and takes commands for it."""
+"""`Engine`, which reconciles one rollout to its declared state and accepts commands for it."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from bluegreen.core.gates import PROMOTION, Stage
 from bluegreen.core.record import Degraded, Healthy, Paused, Phase, Record
 from bluegreen.core.snapshot import Observed, RevisionState
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.engine.clock import Clock
+from bluegreen.engine.clock import Clock, with_uptime
 from bluegreen.engine.draft import Draft
 from bluegreen.engine.driver import Driver, Step
 from bluegreen.engine.events import Observer
@@ -28,22 +28,22 @@ P = TypeVar("P", bound=Phase)
 Q = TypeVar("Q", bound=Phase)
 T = TypeVar("T")
 
-FINISH_S = 5.0
-"""How long a driver that is told to stop may take to finish the step in hand."""
-PEEK_S = 0.2
-"""How often a rollout that somebody else drives is looked up."""
+STOP_TIMEOUT_S = 5.0
+"""Seconds that a stopping engine may take to finish its current step."""
+POLL_INTERVAL_S = 0.2
+"""Seconds between reads while waiting for a rollout that another process reconciles."""
 
 
 @deprecated_names.members(trouble="last_error")
 class Engine:
-    """Drives one rollout through a backend.
+    """Reconciles one rollout through a backend.
 
-    `async with Engine(rollout, backend) as engine:` looks, decides, saves and acts in the background until the block
-    ends. Whoever has a queue of their own calls `step()` instead (inside `async with engine.tasks:` when gates measure
-    or run hooks). Without either, commands still work: they are saved for whoever drives.
+    `async with Engine(rollout, backend) as engine:` runs the reconcile loop in the background until the block ends. If
+    you have your own work queue, call `step()` instead, inside `async with engine.tasks:` if gates take measurements or
+    run hooks. Commands work without either: they are saved for the process that reconciles the rollout.
 
-    `rollout` counts only while nothing is applied yet; after that the stored one does, and `apply` changes it.
-    `observers` are told of every look, decision, save, action and error.
+    `rollout` is used only until one has been applied. After that the stored rollout is used, and `apply` changes it.
+    `observers` receive an event for every observation, decision, save, action and error.
     """
 
     def __init__(
@@ -51,34 +51,34 @@ class Engine:
     ) -> None:
         given: object = backend
         if not isinstance(given, Backend):
-            remedy = "a backend comes from `async with memory.connect(rollout) as backend:`, or is made by Backend(...)"
-            raise TypeError(f"an engine needs a Backend, and this is a {type(given).__name__}: {remedy}")
+            remedy = "get one from `async with memory.connect(rollout) as backend:`, or create one with Backend(...)"
+            raise TypeError(f"an engine needs a Backend, got {type(given).__name__}: {remedy}")
         self.rollout = rollout
         self.backend = backend
         self.clock = clock or Clock()
-        self._driver = Driver(rollout, backend, observers, self.clock)
+        self._driver = Driver(rollout, backend, observers, with_uptime(self.clock))
         self._driving: asyncio.Task[None] | None = None
         self._revisions: tuple[RevisionState, ...] = ()
         self._phase: Phase | None = None
-        """The phase that whoever waits has seen last."""
+        """The last phase that a `wait` call saw."""
         self._failed_at: datetime | None = None
-        """Since when the declared revision had been Degraded when it was declared last; None when it was not."""
+        """When the declared revision became Degraded, if it already was at the last `apply`. Otherwise None."""
 
     @property
     def tasks(self) -> Tasks:
-        """The measurements and hooks that are under way; an async context manager for those who step by themselves."""
+        """The running measurements and hooks. Enter this async context manager if you call `step` yourself."""
         return self._driver.tasks
 
     @property
-    def _driven(self) -> bool:
-        """It drives, here and now."""
+    def _is_running(self) -> bool:
+        """Whether this engine's reconcile loop is running."""
         return self._driving is not None and not self._driver.ended
 
-    # Driving.
+    # Reconciling.
 
     async def __aenter__(self) -> Self:
         if self._driving is not None:
-            raise RuntimeError("this engine drives already: enter it once, or make another for another rollout")
+            raise RuntimeError("this engine is already running: enter it only once, and use one engine per rollout")
         await self.tasks.__aenter__()
         self._driver.begin()
         self._driving = self.tasks.spawn(self._driver.run(), name=f"driver of {self.rollout.name}")
@@ -92,36 +92,37 @@ class Engine:
         try:
             self.stop()
             if driving is not None:
-                await asyncio.wait([driving], timeout=FINISH_S)
+                await asyncio.wait([driving], timeout=STOP_TIMEOUT_S)
         finally:
             if driving is not None:
                 driving.cancel()
             await self.tasks.__aexit__(kind, error, trace)
 
     def stop(self) -> None:
-        """Ends driving after the step in hand."""
+        """Stop the reconcile loop after the current step."""
         self._driver.stop()
 
     async def step(self, draft: Draft | None = None) -> Step:
-        """One look, decide, save, act. A `draft` takes the place of the first two.
+        """Observe, decide, save and act once. A `draft` replaces the observation and the decision.
 
-        Raises `RecordConflict` when somebody else saved first (nothing was done), and what loading the record raises.
+        Raises `RecordConflict` if another process saved first, in which case no action ran. Errors from loading the
+        record propagate.
         """
         return await self._driver.step(draft)
 
-    # Asking for something.
+    # Commands.
 
     async def apply(self, rollout: Rollout, *, by: str = "") -> RevisionId:
-        """Declares what is wanted from now on, and returns the revision that its template makes.
+        """Declare the desired state, and return the revision ID of its pod template.
 
-        Returns once a decision that includes it is saved (or, with no driver here, once it is stored for the driver).
-        What somebody paused by hand stays paused. With `by`, the history says who declared it. Raises `SpecError` when
-        it is a rollout of another name.
+        If this engine is running, the call returns once a decision based on the new rollout is saved. Otherwise it
+        returns once the rollout is stored. A manual pause is preserved. If `by` is given, the history records it as the
+        author. Raises `SpecError` if the rollout's name differs from this engine's.
         """
         return await self._declare(lambda stored: commands.keep_pause(rollout, stored), by)
 
     async def change(self, change: Callable[[Rollout], Rollout], *, by: str = "") -> RevisionId:
-        """Applies a changed declaration: `engine.change(commands.pause)`. Returns as `apply` does."""
+        """Apply a function to the declared rollout, as in `engine.change(commands.pause)`. Otherwise like `apply`."""
         return await self._declare(lambda stored: commands.keep_pause(change(stored or self.rollout), None), by)
 
     async def _declare(self, change: Callable[[Rollout | None], Rollout], by: str) -> RevisionId:
@@ -129,70 +130,70 @@ class Engine:
         while True:
             rollout = change(stored.rollout)
             if rollout.name != self.rollout.name:
-                message = f"this engine drives {self.rollout.name!r}, not {rollout.name!r}"
-                raise SpecError([Problem(("metadata", "name"), message, "use an engine of its own for it")])
+                message = f"this engine manages {self.rollout.name!r}, not {rollout.name!r}"
+                raise SpecError([Problem(("metadata", "name"), message, "use a separate engine for each rollout")])
             revision = (await self.backend.workloads.observe(rollout)).template
             record = stored.record
             now = self.clock.now()
             if by and rollout != stored.rollout:
                 record = commands.note_declaration(record, stored.rollout, rollout, revision, by, now)
-            if await self._saved(stored, record, rollout):
+            if await self._try_save(stored, record, rollout):
                 phase = stored.record.phase if stored.record else None
                 failed = isinstance(phase, Degraded) and phase.revision == revision
                 self._failed_at = phase.since if failed and phase else None
                 break
             stored = await self.backend.records.load()
         self._driver.looker.rollout = self.rollout = rollout
-        if self._driven:
+        if self._is_running:
             await self._driver.included(lambda step: step.template is not None)
         return revision
 
     async def promote(self, revision: RevisionId, *, by: str) -> None:
-        """Opens the pause before promotion (`commands.promote`)."""
+        """End the pause before promotion. See `commands.promote`."""
         await self._command(lambda record, now: commands.promote(record, revision, by, now))
 
     async def promote_full(self, revision: RevisionId, *, by: str) -> None:
-        """Skips every gate of this attempt (`commands.promote_full`)."""
+        """Skip every gate of the current attempt. See `commands.promote_full`."""
         await self._command(lambda record, now: commands.promote_full(record, revision, by, now))
 
     async def approve(self, revision: RevisionId, *, gate: str, by: str) -> None:
-        """Says yes to one gate (`commands.approve`). Raises `IllegalCommand` for one that the rollout does not have."""
+        """Approve one gate. See `commands.approve`. Raises `IllegalCommand` if the rollout has no such gate."""
         stored = await self.backend.records.load()
-        known = [one.name for stage in Stage for one in gates_of(stored.rollout or self.rollout, stage)]
+        known = [candidate.name for stage in Stage for candidate in gates_of(stored.rollout or self.rollout, stage)]
         if gate not in (*known, PROMOTION):
             near = get_close_matches(gate, known, 1)
-            hint = f"did you mean {near[0]}?" if near else f"there are: {', '.join(known) or 'none'}"
+            hint = f"did you mean {near[0]}?" if near else f"available gates: {', '.join(known) or 'none'}"
             raise IllegalCommand(f"the rollout has no gate {gate!r}; {hint}")
         await self._command(lambda record, now: commands.approve(record, revision, by, now, gate=gate))
 
     async def abort(self, revision: RevisionId, *, by: str, why: str = "") -> None:
-        """Takes traffic back (`commands.abort`)."""
+        """Abort the release and roll traffic back. See `commands.abort`."""
         await self._command(lambda record, now: commands.abort(record, revision, by, now, why=why))
 
     async def retry(self, revision: RevisionId, *, by: str) -> None:
-        """Asks for a new attempt (`commands.retry`)."""
+        """Request a new attempt of a failed revision. See `commands.retry`."""
         await self._command(lambda record, now: commands.retry(record, revision, by, now))
 
     async def _command(self, command: Callable[[Record, datetime], Record]) -> None:
-        """Saves what a command makes of the record; returns once a decision that includes it is saved."""
+        """Apply a command to the record and save it. If the loop is running, wait for a step that includes it."""
 
         def change(stored: Stored) -> tuple[Record | None, Rollout | None]:
             if stored.record is None:
-                raise IllegalCommand(f"nothing is recorded of {self.rollout.name!r} yet: apply it first")
+                raise IllegalCommand(f"rollout {self.rollout.name!r} has no record yet: apply it first")
             return command(stored.record, self.clock.now()), stored.rollout
 
-        await self._swap(change)
-        if self._driven:
+        await self._update_stored(change)
+        if self._is_running:
             await self._driver.included(lambda _step: True)
 
-    async def _swap(self, change: Callable[[Stored], tuple[Record | None, Rollout | None]]) -> None:
+    async def _update_stored(self, change: Callable[[Stored], tuple[Record | None, Rollout | None]]) -> None:
         while True:
             stored = await self.backend.records.load()
-            if await self._saved(stored, *change(stored)):
+            if await self._try_save(stored, *change(stored)):
                 return
 
-    async def _saved(self, stored: Stored, record: Record | None, rollout: Rollout | None) -> bool:
-        """Saves both over what was stored, if they differ from it; False when somebody else was first."""
+    async def _try_save(self, stored: Stored, record: Record | None, rollout: Rollout | None) -> bool:
+        """Save the record and the rollout if they differ from `stored`. Return False if another process saved first."""
         if record is stored.record and rollout == stored.rollout:
             return True
         try:
@@ -213,87 +214,95 @@ class Engine:
     async def wait_for(self, phase: type[P], *others: type[Q], timeout_s: float | None = None) -> P | Q: ...
 
     async def wait_for(self, phase: Any, *others: Any, timeout_s: float | None = None) -> Any:
-        """Waits until the declared revision is in this phase, or in one of several, and returns the phase.
+        """Wait until the declared revision is in one of the given phases, and return the phase.
 
-        Paused for a person means that the preview was seen to show the revision. Raises `RolloutDegraded` when it
-        becomes Degraded instead, and `WaitTimedOut` after `timeout_s` seconds.
+        If the rollout is Paused for manual promotion, the preview is confirmed to route to the revision. Raises
+        `RolloutDegraded` if the rollout becomes Degraded instead, and `WaitTimedOut` after `timeout_s` seconds.
         """
-        wanted = tuple(one for one in (phase, *others) if isinstance(one, type))
+        phase_types = tuple(phase_type for phase_type in (phase, *others) if isinstance(phase_type, type))
         if others and not isinstance(others[-1], type):  # wait_for(Healthy, 60)
             timeout_s = others[-1]
 
         def reached(record: Record) -> Phase | None:
-            return record.phase if isinstance(record.phase, wanted) else None
+            return record.phase if isinstance(record.phase, phase_types) else None
 
-        return await self.wait(reached, " or ".join(one.__name__ for one in wanted), timeout_s)
+        return await self.wait(reached, " or ".join(phase_type.__name__ for phase_type in phase_types), timeout_s)
 
     async def wait_until_retired(self, timeout_s: float | None = None) -> Phase:
-        """Waits until the release is over to its last step, whether it went well or was refused: nothing runs any more
-        that is kept for a while only. Returns the phase.
+        """Wait until the release has succeeded or failed and all old revisions are scaled down, and return the phase.
 
-        It takes as long as the policy keeps an old revision (`scaleDownDelaySeconds`), and a new process lives through
-        that delay first, or through 30 s of it. Raises `WaitTimedOut`.
+        Revisions that are retained indefinitely are not waited for. The wait lasts as long as old revisions are kept
+        (`scaleDownDelaySeconds`). A newly started process first waits for that delay itself, up to 30 s. Raises
+        `WaitTimedOut` after `timeout_s` seconds.
         """
 
         def reached(record: Record) -> Phase | None:
-            over = isinstance(record.phase, Healthy | Degraded) and not record.outstanding
-            left = any(one.delay_s is not None for one in record.retained)
-            ending = any(not one.replicas and (one.available or one.reasons) for one in self._revisions)
-            return record.phase if over and not left and not ending else None
+            finished = isinstance(record.phase, Healthy | Degraded) and not record.outstanding
+            retaining = any(entry.delay_s is not None for entry in record.retained)
+            terminating = any(not state.replicas and (state.available or state.reasons) for state in self._revisions)
+            return record.phase if finished and not retaining and not terminating else None
 
-        return await self.wait(reached, "over with every old revision scaled down", timeout_s, fails=False)
+        return await self.wait(reached, "finished with every old revision scaled down", timeout_s, fails=False)
 
     async def wait(
         self, reached: Callable[[Record], T | None], wanted: str, timeout_s: float | None = None, *, fails: bool = True
     ) -> T:
-        """Waits until `reached` finds something in the record of the declared revision, and returns that. `wanted` says
-        in words what it is. Raises as `wait_for` does, but no `RolloutDegraded` unless it `fails` then."""
+        """Wait until `reached` returns a value other than None for the declared revision's record, and return it.
+
+        `wanted` describes the condition for the timeout message. Raises the same errors as `wait_for`, except that
+        `RolloutDegraded` is raised only if `fails` is true.
+        """
         last: Phase | None = None
-        asked_after = self._driver.begun
+        steps_before = self._driver.begun
         limit = asyncio.timeout(timeout_s)
         try:
             async with limit:
                 while True:
-                    record, template = await self._peek()
+                    record, template = await self._read_state()
                     last = self._phase = record.phase if record else None
                     if record is not None and template is not None and record.request is None:
-                        found = reached(record) if record.current == template else None
+                        result = reached(record) if record.current == template else None
                         failed = last if fails and isinstance(last, Degraded) and last.revision == template else None
-                        if (found is not None or failed) and self._may_be_outdated(record.phase, asked_after):
+                        if (result is not None or failed) and self._may_be_outdated(record.phase, steps_before):
                             self._driver.wake.set()
-                        elif found is not None:
-                            return found
+                        elif result is not None:
+                            return result
                         elif failed:
                             raise RolloutDegraded(failed, earlier=failed.since == self._failed_at)
-                    await (self._driver.next() if self._driven else asyncio.sleep(PEEK_S))
+                    await (self._driver.next() if self._is_running else asyncio.sleep(POLL_INTERVAL_S))
         except TimeoutError:
             if not limit.expired():
                 raise
             raise WaitTimedOut(f"not {wanted} within {timeout_s:g} s", self.stands(last)) from None
 
-    def _may_be_outdated(self, phase: Phase, asked_after: int) -> bool:
-        """The driver rests in such a phase, and learns late that somebody else has ended it. A step that began before
-        the question does not answer it then. The other phases pass by themselves: one more step might miss them."""
-        return self._driven and self._driver.done <= asked_after and isinstance(phase, Healthy | Degraded | Paused)
+    def _may_be_outdated(self, phase: Phase, steps_before: int) -> bool:
+        """Return True if the phase must be confirmed by a step that starts after the wait began.
+
+        The loop is idle in Healthy, Degraded and Paused, so it may notice late that another process ended the phase.
+        The other phases are short-lived, and waiting for another step could miss them.
+        """
+        return self._is_running and self._driver.done <= steps_before and isinstance(phase, Healthy | Degraded | Paused)
 
     def stands(self, phase: Phase | None = None) -> str:
-        """How the rollout stands, in words: by the last look, unless a phase is given."""
+        """Describe the rollout's status in a sentence, using the last phase seen unless `phase` is given."""
         phase = phase or self._phase
-        if phase is None and not self._driven:
-            return "it is not recorded yet, and nobody seems to drive it: this engine does inside `async with engine:`"
+        if phase is None and not self._is_running:
+            return (
+                "the rollout has no record yet, and no engine seems to be running: start one with `async with engine:`"
+            )
         name = type(phase).__name__ if phase else "not recorded yet"
         message = phase.message if phase else ""
-        trouble = f"; the last look failed: {self.last_error}" if self.last_error else ""
-        return f"it is {name}" + (f": {message}" if message else "") + trouble
+        error = f"; the last step failed: {self.last_error}" if self.last_error else ""
+        return f"the rollout is {name}" + (f": {message}" if message else "") + error
 
     @property
     def last_error(self) -> str:
-        """Why the last look or decision of this engine failed; empty when it went well."""
+        """The error that made this engine's last step fail, or "" if it succeeded."""
         return self._driver.last_error
 
-    async def _peek(self) -> tuple[Record | None, RevisionId | None]:
-        """The record, and the declared revision: from the last step, or looked up when somebody else drives."""
-        if self._driven:
+    async def _read_state(self) -> tuple[Record | None, RevisionId | None]:
+        """Return the record and the declared revision: from the last step if running, otherwise from the backend."""
+        if self._is_running:
             last = self._driver.last
             seen = last.look.snapshot.workloads if last else None
             self._revisions = seen.value.revisions if isinstance(seen, Observed) else self._revisions

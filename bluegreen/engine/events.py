@@ -1,4 +1,4 @@
-"""Events that an engine sends to its observers: for logs, progress output, metrics and tests."""
+"""Events that an engine sends to its observers, for logs, progress output, metrics and tests."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from bluegreen.core.spec import Rollout
 
 @frozen
 class SnapshotTaken:
-    """The record was loaded, and then the world was looked at. `rollout` is the one that counts in this look."""
+    """The engine loaded the record and then observed the backend. `rollout` is the one in effect for this step."""
 
     record: Record | None
     snapshot: Snapshot
@@ -28,7 +28,7 @@ class SnapshotTaken:
 
 @frozen
 class Decided:
-    """A decision was made on the last look. Nothing of it is saved or done yet."""
+    """The engine made a decision from the latest snapshot. Nothing has been saved or executed yet."""
 
     decision: Decision
     at: datetime
@@ -36,7 +36,7 @@ class Decided:
 
 @frozen
 class Saved:
-    """The decision's record is durable; its actions begin now. Also sent for a command that was saved."""
+    """A decision's record was saved, and its actions start next. Also sent when a command is saved."""
 
     record: Record
     version: str
@@ -44,28 +44,28 @@ class Saved:
 
 @frozen
 class SaveLost:
-    """Somebody else saved first: this decision is void, and the engine looks again."""
+    """Another process saved the record first. The engine discards its decision and observes again."""
 
     error: Exception
 
 
 @frozen
 class Acting:
-    """An action begins."""
+    """An action is starting."""
 
     action: Action
 
 
 @frozen
 class Acted:
-    """An action was accepted by the world."""
+    """The backend accepted an action."""
 
     action: Action
 
 
 @frozen
 class Dropped:
-    """An action was not begun: its decision is too old (`age_s` seconds), or it waits after a failure."""
+    """An action was skipped, because its decision is too old (`age_s` seconds) or it is backing off after a failure."""
 
     action: Action
     age_s: float
@@ -74,7 +74,7 @@ class Dropped:
 
 @frozen
 class Failed:
-    """Something did not work: what, why, and in how many seconds it is tried again. `action` when it was one."""
+    """An operation failed, and will be retried in `retry_in_s` seconds. `action` is set if it was an action."""
 
     what: str
     error: Exception
@@ -84,14 +84,14 @@ class Failed:
 
 @frozen
 class Finished:
-    """A measurement or hook ended. Its outcome waits to be acknowledged by a saved record."""
+    """A measurement or hook finished. Its outcome is kept until a saved record acknowledges it."""
 
     outcome: Outcome
 
 
 @frozen
 class Transition:
-    """The rollout went over from one phase to another, durably."""
+    """The rollout entered another phase, and the change was saved."""
 
     before: Phase | None
     after: Phase
@@ -100,7 +100,7 @@ class Transition:
 
 @frozen
 class Resting:
-    """Nothing to do before `until`, unless something changes."""
+    """The engine is idle until `until`, unless something changes earlier."""
 
     until: datetime
 
@@ -110,7 +110,7 @@ Event: TypeAlias = (
 )
 
 Observer: TypeAlias = Callable[[Event], None]
-"""Called synchronously with each event, in order. What it raises is logged and changes nothing."""
+"""A callback that is called synchronously with each event, in order. Its exceptions are logged and ignored."""
 
 
 if not TYPE_CHECKING:

@@ -1,4 +1,4 @@
-"""Observes the world: loads the record first, then reads all parts at once."""
+"""Observes a rollout: loads the record first, then reads the workloads and all routers concurrently."""
 
 from __future__ import annotations
 
@@ -29,12 +29,12 @@ from bluegreen.ports import Backend, Stored
 T = TypeVar("T")
 
 LOOK_TIMEOUT_S = 5.0
-"""A part that does not answer within this time could not be observed."""
+"""Timeout for reading the workloads or one router, in seconds. A part that times out is `Unobserved`."""
 
 
 @frozen
 class Observation:
-    """What one look found: the record as stored, the rollout that counts, and the world."""
+    """The inputs of one decision: the stored record, the rollout in effect, and the snapshot."""
 
     stored: Stored
     rollout: Rollout
@@ -42,52 +42,57 @@ class Observation:
 
 
 class WorldReader:
-    """Looks at one rollout's world, and remembers since when a part of it could not be seen."""
+    """Reads the workloads and routers of one rollout, and tracks since when each part has been unreadable."""
 
     def __init__(self, rollout: Rollout, backend: Backend, clock: Clock, tasks: Tasks) -> None:
         self.rollout = rollout
         self._backend = backend
         self._clock = clock
         self._tasks = tasks
-        self._blind: dict[str, Unobserved] = {}
+        self._unobserved: dict[str, Unobserved] = {}
         self._unexpected = UnexpectedErrors()
 
     async def look(self, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
-        """Loads the record, and only then reads the world: a write saved later than the record is never mistaken.
+        """Load the record, and then read the workloads and routers.
 
-        Raises what loading the record raises; a part of the world that cannot be read is `Unobserved` instead.
+        This order ensures that the snapshot is never older than the record, so a pending write is never mistaken for a
+        finished one. Errors from loading the record propagate. Any other part that cannot be read is `Unobserved`.
         """
         return await self.look_with(await self._backend.records.load(), troubles)
 
     async def look_with(self, stored: Stored, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
-        """Reads the world, for a record that was loaded before."""
+        """Read the workloads and routers for a record that is already loaded."""
         rollout = stored.rollout or self.rollout
         outcomes = self._tasks.outcomes()
         running = self._tasks.running()
         routers = self._backend.routers
-        see = self._see
+        read_part = self._read_part
         observe = self._backend.workloads.observe
         async with asyncio.TaskGroup() as group:
-            parts = [group.create_task(see(f"layer {one.name}", one.observe, RouterState)) for one in routers]
-            workloads = await see("the workloads", lambda: observe(rollout), WorkloadsState)
+            parts = [
+                group.create_task(read_part(f"router {router.name}", router.observe, RouterState)) for router in routers
+            ]
+            workloads = await read_part("the workloads", lambda: observe(rollout), WorkloadsState)
         layers = tuple(LayerSeen(router.name, part.result()) for router, part in zip(routers, parts, strict=True))
         snapshot = Snapshot(
             workloads, layers, self._clock.started_at, outcomes=outcomes, running=running, troubles=troubles
         )
         return Observation(stored, rollout, snapshot)
 
-    async def _see(self, what: str, reading: Callable[[], Awaitable[T]], due: type[T]) -> Observed[T] | Unobserved:
+    async def _read_part(
+        self, what: str, read: Callable[[], Awaitable[T]], expected_type: type[T]
+    ) -> Observed[T] | Unobserved:
         started_at: datetime = self._clock.now()
         try:
             async with asyncio.timeout(LOOK_TIMEOUT_S):
-                value = await reading()
-            check_types(value, due)
+                value = await read()
+            check_types(value, expected_type)
         except Exception as error:
-            self._unexpected.log(f"looking at {what}", error)
-            since = self._blind[what].since if what in self._blind else started_at
-            words = error_text(error, LOOK_TIMEOUT_S)
+            self._unexpected.log(f"observing {what}", error)
+            since = self._unobserved[what].since if what in self._unobserved else started_at
+            message = error_text(error, LOOK_TIMEOUT_S)
             unexpected = is_unexpected(error)
-            self._blind[what] = Unobserved(since, words, permanent=is_permanent(error), unexpected=unexpected)
-            return self._blind[what]
-        self._blind.pop(what, None)
+            self._unobserved[what] = Unobserved(since, message, permanent=is_permanent(error), unexpected=unexpected)
+            return self._unobserved[what]
+        self._unobserved.pop(what, None)
         return Observed(value, started_at)

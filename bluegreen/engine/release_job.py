@@ -1,4 +1,4 @@
-"""`release`: one release from its beginning to its end, for CI jobs and scripts."""
+"""`release`, which runs one release from start to finish, for CI jobs and scripts."""
 
 from __future__ import annotations
 
@@ -16,15 +16,18 @@ from bluegreen.engine.engine import Engine
 from bluegreen.errors import BackendError, RolloutDegraded
 
 T = TypeVar("T")
-AGAIN_S: Final = 0.5
-_UNSEEN: Final = "no look has shown it yet, but it may be declared: then it goes on as soon as something drives it"
+RETRY_DELAY_S: Final = 0.5
+"""Seconds before retrying a transient backend error that does not specify its own delay."""
+_UNCONFIRMED: Final = "the rollout may have been applied, in which case the release continues once an engine runs"
 
 
 class ReleaseResult(StrEnum):
-    """How a release ended.
+    """The outcome of `release`.
 
-    `released`: it has all live traffic, and every gate said yes. `refused`: live traffic is back where it was, or on
-    its way there. `waiting`: it goes on when a person says so. `late`: none of these in time.
+    - `released`: every gate passed, and the revision has all live traffic.
+    - `refused`: the release failed. Live traffic has been rolled back, or is being rolled back.
+    - `waiting`: the release is waiting for an operator.
+    - `late`: none of these happened before the timeout.
     """
 
     RELEASED = "released"
@@ -35,7 +38,7 @@ class ReleaseResult(StrEnum):
 
 @frozen
 class ReleaseReport:
-    """What became of a release, and why, in words. `revision` is the one that was declared; None: that was not seen."""
+    """The outcome of a release, with an explanation. `revision` is None if applying the rollout was never confirmed."""
 
     result: ReleaseResult
     revision: RevisionId | None
@@ -50,67 +53,70 @@ async def release(
     timeout_s: float | None = None,
     by: str = "",
 ) -> ReleaseReport:
-    """Declares the rollout, and follows the release to its end; `engine` may drive it, or another process.
+    """Apply the rollout and wait until the release ends. Either `engine` or another process may reconcile it.
 
-    `check` is a test of your own, of the preview: it is called once, when the release waits for a person to promote it
-    and the preview was seen to show the new revision. True promotes it, False aborts it; an exception aborts it too,
-    and is raised again. Where nobody has to promote (`autoPromotionEnabled`, a first deployment) it is not called.
+    `check` is your own test of the preview. It is called once, when the release is waiting for manual promotion and the
+    preview is confirmed to route to the new revision. True promotes the revision and False aborts it. An exception also
+    aborts it, and is re-raised. `check` is not called if no manual promotion is needed (`autoPromotionEnabled`, or a
+    first deployment).
 
-    An error of the backend that may pass is tried again until the time is up. Raised are `SpecError` for a rollout that
-    cannot be, `PermanentBackendError` and `RecordError` where only a person can help, and what `check` raises.
+    Transient backend errors are retried until the timeout. Raises `SpecError` for an invalid rollout, and
+    `PermanentBackendError` or `RecordError` if an operator must act.
     """
     report = ReleaseReport(ReleaseResult.LATE, None)
     limit = asyncio.timeout(timeout_s)
     try:
         async with limit:
-            revision = await _patiently(lambda: engine.apply(rollout, by=by))
+            revision = await _with_retries(lambda: engine.apply(rollout, by=by))
             report = evolve(report, revision=revision)
-            phase: Phase = await engine.wait(_ended, "released")
+            phase: Phase = await engine.wait(_resting_phase, "released")
             if check is not None and isinstance(phase, Paused) and phase.gate == PROMOTION:
-                await _judge(engine, revision, check, by or "release")
-                phase = await engine.wait(_ended, "released")
+                await _run_check(engine, revision, check, by or "release")
+                phase = await engine.wait(_resting_phase, "released")
     except RolloutDegraded as failed:
         return evolve(report, result=ReleaseResult.REFUSED, why=str(failed))
     except TimeoutError:
         if not limit.expired():
             raise
-        stands = engine.stands() if report.revision else _UNSEEN
-        return evolve(report, why=f"not released within {timeout_s:g} s; {stands}")
+        status = engine.stands() if report.revision else _UNCONFIRMED
+        return evolve(report, why=f"not released within {timeout_s:g} s; {status}")
     result = ReleaseResult.RELEASED if isinstance(phase, Healthy) else ReleaseResult.WAITING
     return evolve(report, result=result, why=phase.message)
 
 
-async def _patiently(call: Callable[[], Awaitable[T]]) -> T:
-    """Until an adapter does it: an error that may pass is waited out."""
+async def _with_retries(call: Callable[[], Awaitable[T]]) -> T:
+    """Call until it succeeds, retrying transient backend errors."""
     while True:
         try:
             return await call()
         except BackendError as error:
             if error.permanent:
                 raise
-            await asyncio.sleep(error.retry_after_s or AGAIN_S)
+            await asyncio.sleep(error.retry_after_s or RETRY_DELAY_S)
 
 
-async def _judge(engine: Engine, revision: RevisionId, check: Callable[[RevisionId], Awaitable[bool]], by: str) -> None:
+async def _run_check(
+    engine: Engine, revision: RevisionId, check: Callable[[RevisionId], Awaitable[bool]], by: str
+) -> None:
     try:
-        good = await check(revision)
+        passed = await check(revision)
     except Exception as error:
-        why = f"its check raised {type(error).__name__}"
-        await _patiently(lambda: engine.abort(revision, by=by, why=why))
+        why = f"the preview check raised {type(error).__name__}"
+        await _with_retries(lambda: engine.abort(revision, by=by, why=why))
         raise
-    if good:
-        await _patiently(lambda: engine.promote(revision, by=by))
+    if passed:
+        await _with_retries(lambda: engine.promote(revision, by=by))
     else:
-        await _patiently(lambda: engine.abort(revision, by=by, why="its check said no"))
+        await _with_retries(lambda: engine.abort(revision, by=by, why="the preview check failed"))
 
 
-def _ended(record: Record) -> Phase | None:
-    """The phase, once the release is done or waits for a person: nothing is under way that could end the wait."""
+def _resting_phase(record: Record) -> Phase | None:
+    """Return the phase if the release is complete or is waiting only for an operator. Otherwise return None."""
     phase = record.phase
     if isinstance(phase, Healthy):
         return phase
-    waits = isinstance(phase, Paused) or (isinstance(phase, Promoting) and phase.reason is not None)
-    if not waits or not isinstance(phase, Paused | Promoting):
+    is_waiting = isinstance(phase, Paused) or (isinstance(phase, Promoting) and phase.reason is not None)
+    if not is_waiting or not isinstance(phase, Paused | Promoting):
         return None
-    under_way = phase.until is not None or record.asked or record.approved(phase.gate)
-    return None if under_way else phase
+    in_progress = phase.until is not None or record.asked or record.approved(phase.gate)
+    return None if in_progress else phase

@@ -1,4 +1,4 @@
-"""Secrets: read just before they are used, and masked in whatever comes back."""
+"""Reads secrets just before they are used, and masks them in results and errors."""
 
 from __future__ import annotations
 
@@ -15,110 +15,113 @@ from bluegreen.ports import Backend
 
 HIDDEN = "***"
 _DERIVED_MIN: Final = 4
-"""What a secret is written as in another form is searched for from so many characters on: less is everywhere.
+"""Minimum length, in characters, of an encoded form of a secret that is masked. Shorter strings occur everywhere.
 
-A secret that is shorter itself is looked for as a word of its own: taken out of other words, it could be read from what
-is left of them.
+A secret that is itself shorter is masked only as a whole word. If it were masked inside other words, it could be
+inferred from what remains of them.
 """
-_REST_MIN = 8
-_RESTS_MAX = 24
-"""What a cut may leave of a secret is searched for from so many characters on, at so many breaks of each line."""
-_CUT: Final = "\u2026 "
-"""Behind this mark of a hook's output (see `hooks.command.process`) what a cut left is looked for however short."""
-_GO = str.maketrans({"<": "\\u003c", ">": "\\u003e", "&": "\\u0026"})
+_FRAGMENT_MIN = 8
+"""Minimum length, in characters, of a fragment of a truncated secret that is masked."""
+_FRAGMENTS_MAX = 24
+"""Maximum number of fragments generated from each line of a secret."""
+_TRUNCATION_MARK: Final = "\u2026 "
+"""The mark of truncated hook output (see `hooks.command.process`). A fragment of any length is masked after it."""
+_GO_JSON_ESCAPES = str.maketrans({"<": "\\u003c", ">": "\\u003e", "&": "\\u0026"})
 
 
 async def secrets_of(backend: Backend, wanted: Mapping[str, SecretKeyRef]) -> dict[str, str]:
-    """The values of these arguments, by their placeholders (`args.NAME`), each read now.
+    """Read the secrets of these arguments, and return their values keyed by placeholder name (`args.NAME`).
 
-    Raises what the backend's secrets raise, and `PermanentBackendError` when it has none at all.
+    Raises `PermanentBackendError` if the backend has no source of secrets. Errors from the source propagate.
     """
     if not wanted:
         return {}
     if backend.secrets is None:
-        names = ", ".join(f"{one.name}/{one.key}" for one in wanted.values())
-        remedy = "give the command line --secrets DIRECTORY, or the backend a reader of secrets"
-        raise PermanentBackendError(f"the secrets {names} are needed, and there is nowhere to read them", remedy=remedy)
+        names = ", ".join(f"{ref.name}/{ref.key}" for ref in wanted.values())
+        remedy = "pass --secrets DIRECTORY, or use a backend that has secrets"
+        raise PermanentBackendError(f"cannot read {names}: no source of secrets is configured", remedy=remedy)
     return {f"args.{name}": await backend.secrets.read(ref.name, ref.key) for name, ref in wanted.items()}
 
 
 def redacted(value: JSON, secrets: Mapping[str, str]) -> JSON:
-    """The value with each secret, however it is commonly written, replaced by `***`.
+    """Return the value with each secret, in any common encoding, replaced by `***`.
 
-    A number goes when it is the whole of a secret (482913, and 482913.0 too), not when it has one in it.
+    A number is masked only if it equals a whole secret (482913 or 482913.0), not if it merely contains one.
     """
-    words = sorted({word for secret in secrets.values() for word in _forms(secret)}, key=len, reverse=True)
+    patterns = sorted({pattern for secret in secrets.values() for pattern in _forms(secret)}, key=len, reverse=True)
     numbers = {secret.strip() for secret in secrets.values()}
-    return _redacted(value, words, numbers) if words else value
+    return _redacted(value, patterns, numbers) if patterns else value
 
 
 def in_result(value: JSON, secrets: Mapping[str, str]) -> bool:
-    """Whether a measured value has a secret in it. Shorter ones are in too many values to mean anything there."""
+    """Return True if a measured value contains a secret. Very short secrets are ignored, as they match by chance."""
     long = {name: secret for name, secret in secrets.items() if len(secret.strip()) >= _DERIVED_MIN}
     return bool(redacted(value, long) != value)
 
 
 def _forms(secret: str) -> set[str]:
-    """As it is, without the line end that files have, as a hook's output shows it; quoted, in a URL, in base64."""
+    """Return every form of a secret to mask: plain, stripped, as in hook output, quoted, URL-encoded and base64."""
     exact = {secret, secret.strip()} - {""}
-    plain = exact | {_shown(one) for one in exact}
-    quoted = {form for one in plain for form in _quoted(one)}
-    quoted |= {form for one in quoted for form in _quoted(one)}  # an answer in JSON, itself quoted in an error
-    urls = {form for one in plain for form in (quote(one), quote_plus(one), quote(one, safe=""))}
-    derived = quoted | urls | {form for one in plain for form in _base64(one)}
-    rests = {rest for one in plain | derived for rest in _rests(one)}
-    return plain | {one for one in derived if len(one) >= _DERIVED_MIN} | rests
+    plain = exact | {_as_displayed(text) for text in exact}
+    quoted = {form for text in plain for form in _quoted(text)}
+    quoted |= {form for text in quoted for form in _quoted(text)}  # a JSON response that is quoted again in an error
+    urls = {form for text in plain for form in (quote(text), quote_plus(text), quote(text, safe=""))}
+    derived = quoted | urls | {form for text in plain for form in _base64(text)}
+    fragments = {fragment for text in plain | derived for fragment in _fragments(text)}
+    return plain | {text for text in derived if len(text) >= _DERIVED_MIN} | fragments
 
 
-def _shown(secret: str) -> str:
-    """As `hooks.command.process.last_lines` has it, for a terminal."""
+def _as_displayed(secret: str) -> str:
+    """Return the secret as `hooks.command.process.last_lines` would display it on a terminal."""
     lines = secret.replace("\r\n", "\n").replace("\r", "\n")
-    return "".join(letter if letter.isprintable() or letter in "\n\t" else "\ufffd" for letter in lines)
+    return "".join(char if char.isprintable() or char in "\n\t" else "\ufffd" for char in lines)
 
 
 def _quoted(secret: str) -> set[str]:
-    """Inside a string of JSON (as most write it, and as Go does), and of Python's `repr` with either quote."""
+    """Return the secret as escaped in a JSON string (standard and Go style) and by `repr` with either quote."""
     short = json.dumps(secret, ensure_ascii=False)[1:-1]
-    either = repr(f"{secret}'\"")[1:-4]  # with both quotes in a text, one of them is escaped
-    return {short, short.translate(_GO), json.dumps(secret)[1:-1], repr(secret)[1:-1], either}
+    either = repr(f"{secret}'\"")[1:-4]  # if a string contains both quotes, `repr` escapes one of them
+    return {short, short.translate(_GO_JSON_ESCAPES), json.dumps(secret)[1:-1], repr(secret)[1:-1], either}
 
 
 def _base64(secret: str) -> set[str]:
-    """In base64, also as a part of something longer: without the characters that its neighbours have a share in."""
-    found: set[str] = set()
+    """Return the base64 forms of a secret at each alignment, also without characters shared with adjacent data."""
+    forms: set[str] = set()
     for before in range(3):
         data = b"\0" * before + secret.encode()
         first = -(-before * 8 // 6)
         end = len(data) * 8 // 6
-        for written in (base64.b64encode(data).decode(), base64.urlsafe_b64encode(data).decode()):
-            found |= {written[first:], written[first:end]}
-    return found
+        for encoded in (base64.b64encode(data).decode(), base64.urlsafe_b64encode(data).decode()):
+            forms |= {encoded[first:], encoded[first:end]}
+    return forms
 
 
-def _rests(secret: str) -> set[str]:
-    """What is left of it where a text was cut at a break: its lines, and the ends of these."""
-    found: set[str] = set()
+def _fragments(secret: str) -> set[str]:
+    """Return what may remain of a secret in text truncated at whitespace: its lines, and their trailing words."""
+    forms: set[str] = set()
     for line in secret.splitlines():
-        rest = line.strip()
-        for _ in range(_RESTS_MAX):
-            found.add(rest)
-            rest = "".join(rest.split(maxsplit=1)[1:])
-    return {one for one in found if len(one) >= _REST_MIN} | {f"{_CUT}{one}" for one in found if one}
+        fragment = line.strip()
+        for _ in range(_FRAGMENTS_MAX):
+            forms.add(fragment)
+            fragment = "".join(fragment.split(maxsplit=1)[1:])
+    return {form for form in forms if len(form) >= _FRAGMENT_MIN} | {
+        f"{_TRUNCATION_MARK}{form}" for form in forms if form
+    }
 
 
-def _redacted(value: JSON, words: list[str], numbers: set[str]) -> JSON:
+def _redacted(value: JSON, patterns: list[str], numbers: set[str]) -> JSON:
     if isinstance(value, str):
-        for word in words:
-            if len(word) >= _DERIVED_MIN:
-                value = value.replace(word, HIDDEN)
-            elif word in value:
-                value = re.sub(rf"(?<!\w){re.escape(word)}(?!\w)", HIDDEN, value)
+        for pattern in patterns:
+            if len(pattern) >= _DERIVED_MIN:
+                value = value.replace(pattern, HIDDEN)
+            elif pattern in value:
+                value = re.sub(rf"(?<!\w){re.escape(pattern)}(?!\w)", HIDDEN, value)
         return value
     if isinstance(value, list):
-        return [_redacted(one, words, numbers) for one in value]
+        return [_redacted(item, patterns, numbers) for item in value]
     if isinstance(value, dict):
-        return {_redacted(key, words, numbers): _redacted(one, words, numbers) for key, one in value.items()}
+        return {_redacted(key, patterns, numbers): _redacted(item, patterns, numbers) for key, item in value.items()}
     if isinstance(value, int | float) and not isinstance(value, bool):
-        whole = isinstance(value, float) and value.is_integer()
-        return HIDDEN if {str(value), str(int(value)) if whole else str(value)} & numbers else value
+        is_integer = isinstance(value, float) and value.is_integer()
+        return HIDDEN if {str(value), str(int(value)) if is_integer else str(value)} & numbers else value
     return value

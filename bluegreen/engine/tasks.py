@@ -1,4 +1,4 @@
-"""Runs measurements and hooks as tasks beside the loop, each known by its key."""
+"""Runs measurements and hooks as background tasks, each identified by its key."""
 
 from __future__ import annotations
 
@@ -24,15 +24,15 @@ from bluegreen.ports import Backend, MetricProvider, NoData, Reading
 from bluegreen.ports.metric_secrets import allow_secrets
 
 POLL_S = 0.5
-"""How often a running hook is asked whether it has ended."""
-AGAIN_MIN_S = 1.0
-"""A server that wants to be asked again at once is asked after so long."""
+"""Seconds between polls of a running hook."""
+MIN_RETRY_AFTER_S = 1.0
+"""Minimum seconds before a retry, even if the server's Retry-After is shorter."""
 
 
 class Tasks:
-    """The work that is under way, and the outcomes that no saved record has acknowledged yet.
+    """The running measurements and hooks, and the outcomes that no saved record has acknowledged yet.
 
-    An async context manager: work that is still running when it closes is cancelled, and no task outlives it.
+    Use it as an async context manager. On exit it cancels the tasks that are still running, and waits for them.
     """
 
     def __init__(self, backend: Backend, clock: Clock, finished: Callable[[Outcome], None]) -> None:
@@ -42,8 +42,8 @@ class Tasks:
         self._running: dict[Key, asyncio.Task[None]] = {}
         self._outcomes: dict[Key, Outcome] = {}
         self._group: asyncio.TaskGroup | None = None
-        self._read_by: dict[str, dict[str, str]] = {}
-        """The secrets that each provider has read itself: it may keep them, and show them later."""
+        self._secrets_read_by: dict[str, dict[str, str]] = {}
+        """The secrets that each provider has read itself. A provider may cache them and leak them in later results."""
         self._unexpected = UnexpectedErrors()
 
     async def __aenter__(self) -> Self:
@@ -59,44 +59,46 @@ class Tasks:
         for task in self._running.values():
             task.cancel()
         if group is not None:
-            await group.__aexit__(None, None, None)  # the block's own error stays what it is: no group is made of it
+            await group.__aexit__(None, None, None)  # do not wrap the block's own error in an ExceptionGroup
 
     def spawn(self, work: Coroutine[Any, Any, None], *, name: str) -> asyncio.Task[None]:
-        """Runs something beside the measurements and hooks, in the same group: it ends before the group does."""
-        return self._home().create_task(work, name=name)
+        """Run a coroutine in the same task group as the measurements and hooks. The group waits for it on exit."""
+        return self._task_group().create_task(work, name=name)
 
     def running(self) -> frozenset[Key]:
-        """The keys of the work that is under way."""
+        """Return the keys of the running tasks."""
         return frozenset(self._running)
 
     def outcomes(self) -> tuple[Outcome, ...]:
-        """What has ended and is not acknowledged, oldest first."""
+        """Return the outcomes that have not been acknowledged, oldest first."""
         return tuple(self._outcomes.values())
 
     def acknowledge(self, outcomes: tuple[Outcome, ...]) -> None:
-        """A saved record (or a decision that had no use for them) has taken these outcomes in."""
+        """Discard outcomes that a saved record includes, or that a decision did not need."""
         for outcome in outcomes:
             if self._outcomes.get(outcome.key) is outcome:
                 del self._outcomes[outcome.key]
 
     def start(self, task: Measure | RunHook) -> None:
-        """Starts the work, unless it runs or has just ended under this key."""
-        home = self._home()
+        """Start the task, unless one with the same key is running or has an unacknowledged outcome."""
+        group = self._task_group()
         if task.key in self._running or task.key in self._outcomes:
             return
-        self._running[task.key] = home.create_task(self._work(task))
+        self._running[task.key] = group.create_task(self._work(task))
 
-    def require_home(self) -> None:
-        """Raises `RuntimeError` when work could not begin, since nobody has entered this."""
-        self._home()
+    def require_entered(self) -> None:
+        """Raise `RuntimeError` if tasks cannot be started because this context manager has not been entered."""
+        self._task_group()
 
-    def _home(self) -> asyncio.TaskGroup:
+    def _task_group(self) -> asyncio.TaskGroup:
         if self._group is None:
-            raise RuntimeError("measurements and hooks need a home: `async with engine:` or `async with engine.tasks:`")
+            raise RuntimeError(
+                "measurements and hooks can run only inside `async with engine:` or `async with engine.tasks:`"
+            )
         return self._group
 
     async def cancel(self, cancel: Cancel) -> None:
-        """Stops the work of this key, wherever it runs, and reports it as cancelled."""
+        """Stop the task with this key, even if another process started it, and report it as cancelled."""
         task = self._running.get(cancel.key)
         if task is not None:
             task.cancel()
@@ -105,14 +107,14 @@ class Tasks:
             await self._backend.hooks.cancel(cancel.key)
         if cancel.key not in self._outcomes:
             now = self._clock.now()
-            self._end(Outcome(cancel.key, now, now, error="cancelled", retry=False))
+            self._finish(Outcome(cancel.key, now, now, error="cancelled", retry=False))
 
-    def _end(self, outcome: Outcome) -> None:
+    def _finish(self, outcome: Outcome) -> None:
         self._outcomes[outcome.key] = outcome
         self._finished(outcome)
 
     async def _work(self, task: Measure | RunHook) -> None:
-        """Does the work within its time, and reports what became of it, with no secret in it."""
+        """Run the task with its timeout, and report its outcome with secrets masked."""
         started_at = self._clock.now()
         secrets = dict[str, str]()
         outcome: Outcome
@@ -125,19 +127,19 @@ class Tasks:
         except Exception as error:
             what = f"{task.key.run} {task.key.metric}".rstrip()
             self._unexpected.log(what, error, lambda text: str(redacted(text, secrets)))
-            words = error_text(error, task.timeout_s)
+            message = error_text(error, task.timeout_s)
             retry = not is_permanent(error)
-            outcome = Outcome(task.key, started_at, self._clock.now(), error=words, retry=retry)
+            outcome = Outcome(task.key, started_at, self._clock.now(), error=message, retry=retry)
             if isinstance(error, TimeoutError) and isinstance(task, RunHook):
-                outcome = await self._too_late(task, outcome)
+                outcome = await self._stop_timed_out_hook(task, outcome)
         finally:
             self._running.pop(task.key, None)
-        found = redacted([outcome.value, outcome.labels, outcome.error], secrets)
-        value = outcome.value if isinstance(task, Measure) else found[0]  # what is judged is whole, or an error
-        self._end(evolve(outcome, value=value, labels=found[1], error=found[2]))
+        masked = redacted([outcome.value, outcome.labels, outcome.error], secrets)
+        value = outcome.value if isinstance(task, Measure) else masked[0]  # `_measure` rejects values with secrets
+        self._finish(evolve(outcome, value=value, labels=masked[1], error=masked[2]))
 
-    async def _too_late(self, task: RunHook, outcome: Outcome) -> Outcome:
-        """A step that took too long is stopped, and not begun once more: it may have done half of its work."""
+    async def _stop_timed_out_hook(self, task: RunHook, outcome: Outcome) -> Outcome:
+        """Stop a hook that timed out, and mark it as not retryable, because it may have done part of its work."""
         if self._backend.hooks is not None:
             with suppress(Exception):
                 await self._backend.hooks.cancel(task.key)
@@ -147,24 +149,24 @@ class Tasks:
         started_at = self._clock.now()
         if task.provider not in self._backend.metrics:
             known = ", ".join(self._backend.metrics) or "none"
-            raise LookupError(f"no metric provider named {task.provider!r}; there are: {known}")
+            raise LookupError(f"no metric provider named {task.provider!r}; available providers: {known}")
         query = filled(task.query, secrets)
-        if left := unfilled(query):
-            remedy = "see what its argument refers to"
-            raise PermanentBackendError(f"nothing was asked: {{{{{left}}}}} has no value now", remedy=remedy)
+        if missing := unfilled(query):
+            remedy = "check what the argument refers to"
+            raise PermanentBackendError(f"the query was not sent: {{{{{missing}}}}} has no value", remedy=remedy)
         provider = self._backend.metrics[task.provider]
-        read = self._read_by.setdefault(task.provider, {})
+        read = self._secrets_read_by.setdefault(task.provider, {})
         named = {*task.secrets.values(), *secret_refs(task.query), *secret_refs_of(provider, task.query)}
         allow_secrets(self._backend.secrets, named, read)
         try:
-            found = await answer_of(provider, query, task.timeout_s)
+            answer = await answer_of(provider, query, task.timeout_s)
         finally:
             secrets |= read
-        reading = found if isinstance(found, Reading | NoData) else Reading(found)
+        reading = answer if isinstance(answer, Reading | NoData) else Reading(answer)
         value = encoded(reading.result)
-        if in_result(value, secrets):  # with it taken out, a condition might hold that does not
-            message = "what came back has a secret of the query in it, and is neither judged nor kept"
-            raise PermanentBackendError(message, remedy="ask for less, or for something else")
+        if in_result(value, secrets):  # masking would change the value, and could make a false condition true
+            message = "the result contains a secret used in the query, so it was discarded without being evaluated"
+            raise PermanentBackendError(message, remedy="change the query so that it does not return the secret")
         labels = encoded(reading.labels) if isinstance(reading, Reading) else None
         empty = isinstance(reading, NoData)
         return Outcome(task.key, started_at, self._clock.now(), value, no_data=empty, labels=labels)
@@ -172,15 +174,15 @@ class Tasks:
     async def _run_hook(self, task: RunHook, secrets: Mapping[str, str]) -> Outcome:
         hooks = self._backend.hooks
         if hooks is None:
-            raise LookupError("this backend runs no hooks")
+            raise LookupError("this backend does not support hooks")
         await hooks.start(task.key, filled(task.hook, secrets))
-        while (ended := await hooks.poll(task.key)) is None:  # noqa: ASYNC110 (another program is asked)
+        while (ended := await hooks.poll(task.key)) is None:  # noqa: ASYNC110 (polls another process)
             await asyncio.sleep(POLL_S)
         return evolve(ended, value=encoded(ended.value))
 
 
 async def answer_of(provider: MetricProvider, query: Mapping[str, JSON], timeout_s: float) -> JSON | NoData | Reading:
-    """One measurement. A server that says when it can answer is asked again then, if that is within the time."""
+    """Take one measurement. If the server specifies a retry delay, retry after it, as long as the timeout allows."""
     time = asyncio.get_running_loop().time
     until = time() + timeout_s
     while True:
@@ -189,7 +191,7 @@ async def answer_of(provider: MetricProvider, query: Mapping[str, JSON], timeout
         except BackendError as error:
             if error.permanent or error.retry_after_s is None:
                 raise
-            wait_s = max(error.retry_after_s, AGAIN_MIN_S)
+            wait_s = max(error.retry_after_s, MIN_RETRY_AFTER_S)
             if time() + wait_s >= until:
                 raise
         await asyncio.sleep(wait_s)

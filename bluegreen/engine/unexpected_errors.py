@@ -1,4 +1,4 @@
-"""Exceptions that an adapter lets through, though its port has others for that: most are mistakes in its code."""
+"""Logs exceptions that an adapter should not raise according to its port. Most are bugs in the adapter."""
 
 from __future__ import annotations
 
@@ -12,18 +12,20 @@ log = logging.getLogger("bluegreen")
 
 
 class UnexpectedErrors:
-    """Logs each of them once with its traceback, though what raised it is tried again and again."""
+    """Logs each unexpected exception once with its traceback, however often the failing call is retried."""
 
     def __init__(self) -> None:
         self._logged: set[tuple[str, type[Exception], int]] = set()
 
     def log(self, what: str, error: Exception, hide: Callable[[str], str] = str) -> None:
-        """`what` failed. Errors of this library's own, and a call that took too long, are nothing unexpected. `hide`
-        takes secrets out of the text. What caused it is left out, since it might have some too."""
+        """Log that the operation `what` failed, unless the error is a `BluegreenError`, a timeout or already logged.
+
+        `hide` removes secrets from the text. Chained exceptions are omitted, because they might contain secrets too.
+        """
         if not is_unexpected(error):
             return
         line = traceback.extract_tb(error.__traceback__)[-1].lineno or 0 if error.__traceback__ else 0
         if (key := (what, type(error), line)) not in self._logged:
             self._logged.add(key)
             text = hide("".join(traceback.format_exception(error, chain=False))).rstrip()
-            log.error("%s failed, and is tried again\n%s", what, text)
+            log.error("%s failed and will be retried\n%s", what, text)

@@ -1,4 +1,4 @@
-"""Waiting between two steps: until something changes, the engine is woken, or time is up."""
+"""Waits between two steps until something changes, the engine is woken, or a timeout expires."""
 
 from __future__ import annotations
 
@@ -9,15 +9,15 @@ from bluegreen.ports import Backend, Watched
 
 
 def watched(port: object) -> TypeGuard[Watched]:
-    """Whether the adapter can tell when another look may differ."""
-    return callable(getattr(port, "changed", None))  # `isinstance` says the same, ten times as slowly
+    """Return True if the adapter can report changes, that is, if it implements `Watched`."""
+    return callable(getattr(port, "changed", None))  # equivalent to `isinstance`, and ten times faster
 
 
 async def wait_for_change(backend: Backend | None, wake: asyncio.Event, seconds: float) -> None:
-    """Returns after so many seconds, once `wake` is set, or when a port says that another look may differ.
+    """Wait until `seconds` have elapsed, `wake` is set, or an adapter reports a possible change.
 
-    `wake` is cleared when it ends the wait; if set at any other time, it ends the next one. A port that cannot watch,
-    or whose watch fails, is polled instead; with no backend, all of them are.
+    `wake` is cleared if it ends the wait. If it is set at any other time, it ends the next wait. An adapter that cannot
+    be watched, or whose watch fails, is covered only by the timeout. If `backend` is None, no adapter is watched.
     """
 
     async def woken() -> None:
@@ -27,12 +27,12 @@ async def wait_for_change(backend: Backend | None, wake: asyncio.Event, seconds:
     ports = (backend.workloads, backend.records, *backend.routers) if backend else ()
     waits = [asyncio.ensure_future(woken())]
     waits += [asyncio.ensure_future(port.changed()) for port in ports if watched(port)]
-    left = set(waits)
+    pending = set(waits)
     deadline = asyncio.get_running_loop().time() + seconds
     try:
-        while left:
+        while pending:
             time_left = max(deadline - asyncio.get_running_loop().time(), 0.0)
-            done, left = await asyncio.wait(left, timeout=time_left, return_when=asyncio.FIRST_COMPLETED)
+            done, pending = await asyncio.wait(pending, timeout=time_left, return_when=asyncio.FIRST_COMPLETED)
             if not done or any(task.exception() is None for task in done):
                 return
     finally:

@@ -1,9 +1,8 @@
-"""The ports: Protocols that adapters implement, with all that they need for it. Nothing to inherit: any object with
-these methods will do.
+"""The ports: protocols that adapters implement, and the types they need. Adapters do not inherit from anything.
 
-Every method may be called again after it failed or was cancelled at any await, and may be called by two engines at
-once. An adapter raises `Conflict` when a version no longer holds, `PermanentBackendError` when only a person can
-help, and `BackendError` for all that may pass; any other exception is treated as one that may pass.
+Every method must be safe to call again after it failed or was cancelled at any await, and safe to call from two engines
+at once. An adapter raises `Conflict` if a version is out of date, `PermanentBackendError` if an operator must act, and
+`BackendError` for transient errors. Any other exception is treated as transient.
 """
 
 from __future__ import annotations
@@ -82,83 +81,85 @@ __all__ = [
 
 
 class Workloads(Protocol):
-    """The lifecycle of the revisions' replicas, for one rollout."""
+    """The port that creates, scales and deletes the revisions of one rollout."""
 
     async def observe(self, rollout: Rollout) -> WorkloadsState:
-        """A live look at all revisions, and the name of the one that `rollout.template` makes, existing or not.
+        """Read all revisions, bypassing any cache, and compute the revision ID of `rollout.template`. Changes nothing.
 
-        The same template always has the same name. Availability counts `rollout.min_ready_seconds`. Changes nothing.
+        The same template always gives the same ID, whether or not that revision exists. A replica is available once it
+        has been ready for `rollout.min_ready_seconds`.
         """
         ...
 
     async def ensure(self, rollout: Rollout, revision: RevisionId, replicas: int) -> None:
-        """The revision has at least `replicas` replicas; it is made from `rollout.template` if it is new.
+        """Scale the revision up to at least `replicas` replicas, creating it from `rollout.template` if it is new.
 
-        Never lowers, never waits for readiness. Always changes the revision's version, even when nothing else changes.
-        One that could not start is tried anew: `cannot_start` is empty until that has failed as often.
+        Never scales down and never waits for readiness. Always changes the revision's version, even if nothing else
+        changes. A revision that could not start is tried again: `cannot_start` is empty until it has failed as often.
         """
         ...
 
     async def retire(self, revision: RevisionId, *, if_version: str, replicas: int = 0) -> None:
-        """The revision has at most `replicas` replicas. Replicas that go finish their requests first.
+        """Scale the revision down to at most `replicas` replicas. Removed replicas finish their requests first.
 
-        Raises `Conflict` when the revision's version is not `if_version` any more. Changes the version.
+        Changes the revision's version. Raises `Conflict` if that version is no longer `if_version`.
         """
         ...
 
     async def forget(self, revision: RevisionId, *, if_version: str) -> None:
-        """A revision without replicas leaves the history. Forgetting what is gone is no error.
+        """Delete a revision that has no replicas. Deleting one that is already gone is not an error.
 
-        Raises `Conflict` when the version differs or replicas are left.
+        Raises `Conflict` if the revision's version is not `if_version`, or if it still has replicas.
         """
         ...
 
 
 class Router(Protocol):
-    """One traffic layer. It addresses revisions, never another layer's slot."""
+    """The port for one traffic router. A router routes directly to revisions, never to another router's slot."""
 
     @property
     def name(self) -> str: ...
 
     async def observe(self) -> RouterState:
-        """A live look at both slots. Changes nothing."""
+        """Read both slots, bypassing any cache. Changes nothing."""
         ...
 
     async def prepare(self, targets: Collection[Target]) -> None:
-        """These revisions, and only these, are addressable; what a slot shows stays so in any case. May be slow.
+        """Make exactly these revisions addressable. A revision that a slot routes to always stays addressable.
 
-        Moves no traffic. Does nothing where a layer needs no preparing.
+        May be slow. Moves no traffic. Does nothing if the router needs no preparing.
         """
         ...
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
-        """One small write: the slot shows the revision. Only a preview slot is ever asked to show `NOTHING`: whoever
-        asks there is answered by no replica then.
+        """Route a slot to the revision, in one small write.
 
-        Raises `Conflict` when the slot's version is not `if_version` any more. An accepted write always changes the
-        version, to one never used before, even when the slot showed that revision already.
+        Only a preview slot is ever routed to `NOTHING`, after which no replica answers its requests.
+
+        Raises `Conflict` if the slot's version is no longer `if_version`. An accepted write always changes the version
+        to one never used before, even if the slot already routed to that revision.
         """
         ...
 
 
 @runtime_checkable
 class Watched(Protocol):
-    """An adapter that can tell when another look may differ. One that cannot is polled."""
+    """An adapter that can report when its state may have changed. Adapters without this method are polled."""
 
     async def changed(self) -> None:
-        """Returns when something may have changed since the last `observe` or `load` (or since the adapter began).
+        """Wait until the state may have changed since the last `observe` or `load`, or since the adapter was created.
 
-        May return for no reason; must not miss a change for ever. Cancelled at will.
+        May return spuriously, but must eventually return after every change. May be cancelled at any time.
         """
         ...
 
 
 @frozen
 class Stored:
-    """What `Records.load` found. `record` None: none was saved yet. `version` is what `save` must carry.
+    """The result of `Records.load`. `record` is None if none was saved yet. Pass `version` to the next `save`.
 
-    `unsaved`: the record has what somebody asked for where it is kept, and wants to be saved even if nothing else
-    changes.
+    `unsaved` means that the store merged an external request into the record, so it must be saved even if the
+    decision changes nothing.
     """
 
     version: str
@@ -168,25 +169,25 @@ class Stored:
 
 
 class Records(Protocol):
-    """Where the record is kept, and (where no API server keeps it) the applied Rollout beside it."""
+    """The port that stores the record. It also stores the applied Rollout, unless an API server does that."""
 
     async def load(self) -> Stored:
-        """The newest saved record and Rollout. Raises `RecordFromTheFuture` or `RecordDamaged`."""
+        """Return the latest saved record and Rollout. Raises `RecordFromTheFuture` or `RecordDamaged`."""
         ...
 
     async def save(self, record: Record | None, rollout: Rollout | None, *, if_version: str) -> str:
-        """Saves both in one compare-and-swap, durably, and returns the new version.
+        """Save the record and the Rollout durably in one compare-and-swap, and return the new version.
 
-        Raises `RecordConflict` when the stored version is not `if_version` any more. Versions never repeat.
+        Raises `RecordConflict` if the stored version is no longer `if_version`. Versions never repeat.
         """
         ...
 
 
 @frozen
 class NoData:
-    """What a provider returns when the query is fine and there is nothing to see. Not zero, and not an error.
+    """A provider's result when the query is valid but matches no data. This is neither zero nor an error.
 
-    `result` is what nothing looks like there, for conditions that can tell: `[]`, for instance.
+    `result` is the provider's representation of an empty result, such as `[]`, which conditions can test for.
     """
 
     result: JSON = None
@@ -194,60 +195,61 @@ class NoData:
 
 @frozen
 class Reading:
-    """A result, and what its series are called: `labels` has the shape of `result`, with a mapping for each value."""
+    """A measured result with the labels of its series. `labels` has the shape of `result`, with a mapping per value."""
 
     result: JSON
     labels: JSON = None
 
 
 class MetricProvider(Protocol):
-    """Where a measurement comes from."""
+    """The port for a source of measurements, such as Prometheus."""
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON | NoData | Reading:
-        """One measurement; numbers may be NaN or infinite. It may be asked anew for the same at any time.
+        """Take one measurement. Numbers may be NaN or infinite. The same query may be repeated at any time.
 
-        Raises `BackendError` (worth another try) or `PermanentBackendError` (not). The query may hold secrets: none of
-        it goes into an error or a log.
+        Raises `BackendError` for a transient error and `PermanentBackendError` for a permanent one. The query may
+        contain secrets, so never put any part of it into an error or a log.
         """
         ...
 
 
 class Secrets(Protocol):
-    """Where secrets are read from, each time anew."""
+    """The port that reads secrets. Values are read again on every use."""
 
     async def read(self, name: str, key: str) -> str:
-        """The value of one key of a Secret. Raises `BackendError`, or `PermanentBackendError` when there is none."""
+        """Return one key's value from a Secret. Raises `BackendError`, or `PermanentBackendError` if it is absent."""
         ...
 
 
 class Hooks(Protocol):
-    """Runs steps beside a release (a migration job, a webhook, a program), each found again by its key.
+    """The port that runs hooks, such as a migration job, a webhook or a command. Each hook is identified by its key.
 
-    A step is started at most once under a key, whoever asks, and however often they crash in between.
+    A hook is started at most once per key, even if several engines request it or they crash in between.
     """
 
     async def start(self, key: Key, hook: Mapping[str, JSON]) -> None:
-        """Starts the step, unless it has been started under this key before. `hook` is as in `RunHook`.
+        """Start the hook, unless it was already started with this key. See `RunHook` for the contents of `hook`.
 
-        Raises `BackendError` when it has not begun and may later, `PermanentBackendError` when it never will.
+        Raises `BackendError` if the hook did not start but may later, and `PermanentBackendError` if it never will.
         """
         ...
 
     async def poll(self, key: Key) -> Outcome | None:
-        """The step's outcome, or None while it runs. `retry` in it says that it did not happen, and may later.
+        """Return the hook's outcome, or None while it is running.
 
-        Raises `BackendError` when no step was started under this key.
+        In an outcome with an error, `retry` means that the hook did not run and may be tried again. Raises
+        `BackendError` if no hook was started with this key.
         """
         ...
 
     async def cancel(self, key: Key) -> None:
-        """Stops the step if it runs. Cancelling what has ended, or never began, is no error."""
+        """Stop the hook if it is running. Cancelling a hook that has finished or never started is not an error."""
         ...
 
 
 @frozen
 class Backend:
-    """Everything an engine acts through. `routers` are in the order of promotion."""
+    """The set of adapters that an engine uses. `routers` must be in promotion order."""
 
     workloads: Workloads
     routers: tuple[Router, ...]
@@ -259,5 +261,5 @@ class Backend:
     def __attrs_post_init__(self) -> None:
         given: object = self.routers
         if not isinstance(given, tuple):
-            what = type(given).__name__
-            raise TypeError(f"routers is a tuple, in the order of promotion, and this is a {what}: write (router,)")
+            actual = type(given).__name__
+            raise TypeError(f"routers must be a tuple in promotion order, got {actual}: write (router,)")

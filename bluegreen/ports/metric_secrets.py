@@ -1,4 +1,4 @@
-"""How a metric provider reads secrets: only those that its metric names, each masked in whatever comes back."""
+"""Lets a metric provider read only the secrets that its metric references, and tracks their values for masking."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from bluegreen.ports import Secrets
 
 @frozen
 class _Scope:
-    """What one measurement may read, from where, and what was read: the engine masks these values."""
+    """The secrets that one measurement may read, their source, and the values read so far, which the engine masks."""
 
     source: Secrets | None
     named: Collection[SecretKeyRef]
@@ -26,15 +26,15 @@ _SCOPE: Final[ContextVar[_Scope | None]] = ContextVar("bluegreen_metric_secrets"
 
 
 def allow_secrets(source: Secrets | None, named: Collection[SecretKeyRef], values: dict[str, str]) -> None:
-    """Lets this task, and those that it starts, read these secrets. Each value that is read is added to `values`."""
+    """Allow the current task and its child tasks to read the `named` secrets. Each value read is added to `values`."""
     _SCOPE.set(_Scope(source, named, values))
 
 
 class ProviderSecrets:
-    """The `secrets` of a provider's context. Keeps the `Secrets` port.
+    """The implementation of the `Secrets` port that metric providers receive in their context.
 
-    Reads from the backend of the engine that measures, and only what the metric names. `own` is a reader that a program
-    gave its provider: it is asked instead, for whatever it has.
+    It reads from the backend of the engine that is measuring, and only the secrets that the metric references. If a
+    program passes its own reader as `own`, that reader is used instead, without this restriction.
     """
 
     def __init__(self, own: Secrets | None = None) -> None:
@@ -44,12 +44,14 @@ class ProviderSecrets:
         scope = _SCOPE.get()
         source = self._own or (scope.source if scope else None)
         if source is None:
-            message = f"a metric provider needs the secret {name}/{key}, and there is nowhere to read it"
-            raise PermanentBackendError(message, remedy="give --secrets DIRECTORY, or a backend that has secrets")
+            message = f"a metric provider needs the secret {name}/{key}, but no source of secrets is configured"
+            raise PermanentBackendError(message, remedy="pass --secrets DIRECTORY, or use a backend that has secrets")
         if scope and self._own is None and SecretKeyRef(name, key) not in scope.named:
-            remedy = "write secretKeyRef: {name: NAME, key: KEY} into its query"
-            raise PermanentBackendError(f"the metric does not name the secret {name}/{key}", remedy=remedy)
+            remedy = "add secretKeyRef: {name: NAME, key: KEY} to its query"
+            raise PermanentBackendError(f"the metric does not reference the secret {name}/{key}", remedy=remedy)
         value = await source.read(name, key)
         if scope:
-            scope.values[f"{name}/{key}={value}"] = value  # beside the one from before it was changed
+            scope.values[f"{name}/{key}={value}"] = (
+                value  # keyed by value, so a rotated secret's old value stays masked
+            )
         return value

@@ -1,12 +1,15 @@
-"""Analysis: measurements and conditions to a gate's answer. Pure: what measures is elsewhere.
+"""Analysis: turns measurements and conditions into a gate's answer. This package is pure and takes no measurements.
 
-    Analysis (what is declared) + outcomes -> AnalysisRun (what came of it) -> a gate's answer
+    Analysis (the declaration) + outcomes -> AnalysisRun (the results) -> a gate's answer
 
-Verdicts are Argo's where Argo's are sound. Beyond them: no data, NaN or infinity, several series and a failed query are
-not taken for one another; ending a run never makes a success of it; a metric of which nothing succeeded has not.
+Verdicts match Argo's wherever Argo's are sound. The differences are:
 
-Where to read on: `measurement` (what one counts as), `verdict` (how a metric and a run stand), `run` (what to measure
-next, and when), `gate` (a run as a gate), `comparison` (the new revision's values against the active one's).
+- No data, NaN or infinity, multiple series and a failed query are all treated as distinct results.
+- Terminating a run never makes it successful.
+- A metric with no successful measurement is never successful.
+
+Modules: `measurement` evaluates one measurement, `verdict` gives the status of a metric and of a run, `run` schedules
+the next measurements, `gate` wraps a run as a gate, and `comparison` compares the new revision with the active one.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The gate that an analysis run answers for, before or after a promotion."""
+"""The gate that runs an analysis before or after a promotion."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ from bluegreen.core.spec import Analysis
 
 @frozen
 class AnalysisGate:
-    """Opens when an analysis succeeds, closes when it fails or errs; without a verdict a person has to look."""
+    """A gate that passes if its analysis succeeds, and fails if the analysis fails or ends in an error.
+
+    If the analysis is inconclusive, the gate waits for an operator.
+    """
 
     name: str
     stage: Stage
@@ -25,18 +28,18 @@ class AnalysisGate:
     on_deadline: OnDeadline = field(default=OnDeadline.HOLD, init=False)
 
     def answer(self, release: Release, now: datetime) -> Answer:
-        """The run's verdict, or what to measure next.
+        """Return the run's verdict, or the measurements to take next.
 
-        Somebody's yes stands in place of a verdict. A run begins anew when somebody wished so after one without a
-        verdict, or when something else is declared than what it began with.
+        An operator's approval overrides the verdict. A new run starts if an operator requests one after an inconclusive
+        run, or if the declared analysis has changed.
         """
         run = self._run(release, now)
         if release.approval:
             why = f"approved by {release.approval.by}"
-            said = f" (the analysis said {run.phase})" if run.phase.is_terminal else ""
-            return Yes(why + said, run.ended(now, why))
-        about = RunContext(release.revision, release.stable, release.rollout.template)
-        progress = advance(self.analysis, run, release.outcomes, about, now)
+            overridden = f" (the analysis was {run.phase})" if run.phase.is_terminal else ""
+            return Yes(why + overridden, run.ended(now, why))
+        context = RunContext(release.revision, release.stable, release.rollout.template)
+        progress = advance(self.analysis, run, release.outcomes, context, now)
         run = progress.run
         match run.phase:
             case AnalysisPhase.SUCCESSFUL:
@@ -44,16 +47,16 @@ class AnalysisGate:
             case AnalysisPhase.FAILED:
                 return No(run.message, run)
             case AnalysisPhase.ERROR:
-                return No(f"it could not be measured: {run.message}", run)
+                return No(f"measurement error: {run.message}", run)
             case AnalysisPhase.INCONCLUSIVE:
-                return CannotSay(self._what_to_look_at(run), pause=PauseReason.INCONCLUSIVE, run=run)
+                return CannotSay(self._inconclusive_message(run), pause=PauseReason.INCONCLUSIVE, run=run)
             case AnalysisPhase.PENDING | AnalysisPhase.RUNNING:
                 return self._measuring(progress)
             case _:
                 assert_never(run.phase)
 
     def _run(self, release: Release, now: datetime) -> AnalysisRun:
-        """The run in hand, or a new one."""
+        """Return the current run, or a new one if there is none or it is out of date."""
         run = release.run
         definition = definition_of(self.analysis)
         if run is not None and run.definition == definition and run.again >= release.again:
@@ -64,19 +67,21 @@ class AnalysisGate:
     def _measuring(self, progress: Progress) -> Answer:
         several = len(self.analysis.metrics) > 1
         counts = [
-            f"{one.name} " * several + f"{one.count} of {metric.wanted}"
-            for one, metric in zip(progress.run.metrics, self.analysis.metrics, strict=True)
+            f"{result.name} " * several + f"{result.count} of {metric.wanted}"
+            for result, metric in zip(progress.run.metrics, self.analysis.metrics, strict=True)
         ]
-        worst = [
-            one.message
-            for one in progress.run.metrics
-            if one.failed or one.consecutive_error or one.inconclusive or one.consecutive_no_data
+        problems = [
+            result.message
+            for result in progress.run.metrics
+            if result.failed or result.consecutive_error or result.inconclusive or result.consecutive_no_data
         ]
-        reason = f"analysis running, {', '.join(counts)} measurements" + (f" ({'; '.join(worst)})" if worst else "")
+        reason = f"analysis running, {', '.join(counts)} measurements" + (
+            f" ({'; '.join(problems)})" if problems else ""
+        )
         if progress.when is not None:
             return WaitUntil(progress.when, reason, progress.tasks, run=progress.run)
         return CannotSay(reason, progress.tasks, run=progress.run)
 
-    def _what_to_look_at(self, run: AnalysisRun) -> str:
-        ways = f"promote measures once more, approve --gate {self.name} goes on, abort gives up"
-        return f"came to no verdict: {run.message}. {ways}"
+    def _inconclusive_message(self, run: AnalysisRun) -> str:
+        options = f"Use promote to measure again, approve --gate {self.name} to continue, or abort to roll back"
+        return f"analysis inconclusive: {run.message}. {options}"

@@ -1,7 +1,8 @@
-"""Judges one measurement: successful, failed, inconclusive or an error, and why."""
+"""Evaluates one measurement as successful, failed, inconclusive or an error, and explains why."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import assert_never
 
@@ -13,15 +14,21 @@ from bluegreen.core.runs import AnalysisPhase, ResultKind
 from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import JSON, Metric, OnNoData
 
-_FIRST = ("preview", "active")
+_SIDES = ("preview", "active")
 SERIES_MAX = 100
-"""Of more series than these a condition about the first one has no verdict: each would have to be asked about."""
+"""Maximum number of series that a condition on the first series is evaluated for. More are inconclusive."""
+_COMPARISON = re.compile(r"(\S+) (?:[<>]=?|[=!]=) (\S+)")
+"""Matches a condition's explanation if it is a single comparison, such as `0 < 0.99`."""
 
 
 @frozen
 class Judged:
-    """A judged measurement. `skipped`: neither a success nor a failure; `sample`: it had a real value. `awaited`: there
-    was nothing to see yet, so it does not count, and is taken again, as an error is."""
+    """The verdict on one measurement.
+
+    - `skipped`: it counts as neither a success nor a failure.
+    - `sample`: it had a real value.
+    - `awaited`: there was no data yet. Like an error, it is not counted and is retried.
+    """
 
     phase: AnalysisPhase
     came: ResultKind
@@ -32,12 +39,15 @@ class Judged:
 
 
 def judge(metric: Metric, outcome: Outcome) -> Judged:
-    """What an outcome counts as. Of a metric that measures both revisions it is what `join_outcomes` makes.
+    """Evaluate an outcome against a metric's conditions. For a metric of both revisions, use `join_outcomes` first.
 
-    Success only: true succeeds, else fails. Failure only: true fails, else succeeds. Both: failure wins, and with
-    neither true it is inconclusive. None: whatever has a value succeeds. A condition that cannot be evaluated is an
-    error. NaN or infinity never succeeds unless a condition asks for it by name; of several series, under conditions
-    that look at the first alone, all have to agree.
+    - Success condition only: the measurement succeeds if it is true, and otherwise fails.
+    - Failure condition only: the measurement fails if it is true, and otherwise succeeds.
+    - Both: the failure condition takes precedence. If neither is true, the measurement is inconclusive.
+    - Neither: any value succeeds.
+
+    A condition that cannot be evaluated gives an error. NaN or infinity succeeds only if a condition tests for it
+    explicitly. If there are several series and the conditions read only the first, all series must give one verdict.
     """
     if outcome.error:
         return Judged(AnalysisPhase.ERROR, ResultKind.ERROR, outcome.error)
@@ -45,47 +55,47 @@ def judge(metric: Metric, outcome: Outcome) -> Judged:
         success = compiled(metric.success_condition) if metric.success_condition else None
         failure = compiled(metric.failure_condition) if metric.failure_condition else None
     except ConditionError as error:
-        return Judged(AnalysisPhase.ERROR, ResultKind.ERROR, f"a condition cannot be used: {error.message}")
-    if outcome.no_data or _empty(outcome.value):
-        return _nothing(metric, outcome, success, failure)
+        return Judged(AnalysisPhase.ERROR, ResultKind.ERROR, f"invalid condition: {error.message}")
+    if outcome.no_data or _is_empty(outcome.value):
+        return _judge_no_data(metric, outcome, success, failure)
     programs = [program for program in (success, failure) if program]
-    seen = _looked_at(outcome.value, programs)
-    if words := not_finite(seen):
-        return _not_finite(outcome, words, success, failure)
-    if _several(outcome.value, programs):
-        return _each(outcome, success, failure)
+    inspected = _inspected_part(outcome.value, programs)
+    if non_finite := not_finite(inspected):
+        return _judge_not_finite(outcome, non_finite, success, failure)
+    if _has_several_series(outcome.value, programs):
+        return _judge_each_series(outcome, success, failure)
     phase, why = _by_conditions(success, failure, outcome.value, outcome.labels)
-    return _of_value(phase, ResultKind.VALUE, why)
+    return _judged_value(phase, ResultKind.VALUE, why)
 
 
-def _of_value(phase: AnalysisPhase, came: ResultKind, why: str) -> Judged:
-    """Of a value that the conditions could be asked about; one that they cannot makes an error, and is no sample."""
+def _judged_value(phase: AnalysisPhase, came: ResultKind, why: str) -> Judged:
+    """Return the verdict for a real value. If the conditions could not be evaluated, it is an error, not a sample."""
     if phase is AnalysisPhase.ERROR:
         return Judged(phase, ResultKind.ERROR, why)
     return Judged(phase, came, why, sample=True)
 
 
-def _empty(value: JSON) -> bool:
-    """Nothing to see, whatever the provider calls it, and however it is wrapped. An empty text alone is an answer."""
+def _is_empty(value: JSON) -> bool:
+    """Return True if the value holds no data, however deeply it is nested. A bare empty string counts as data."""
     if isinstance(value, list | dict):
-        return all(one == "" or _empty(one) for one in (value.values() if isinstance(value, dict) else value))
+        return all(item == "" or _is_empty(item) for item in (value.values() if isinstance(value, dict) else value))
     return value is None
 
 
-def _looked_at(value: JSON, programs: list[Program]) -> JSON:
+def _inspected_part(value: JSON, programs: list[Program]) -> JSON:
     if isinstance(value, list) and programs and all(program.first_only for program in programs):
-        return value[:1] if not _several(value, programs) else value
+        return value[:1] if not _has_several_series(value, programs) else value
     return value
 
 
-def _several(value: JSON, programs: list[Program]) -> bool:
-    """Several series came, and the conditions look at the first of them only."""
-    plain = isinstance(value, list) and len(value) > 1 and all(_is_plain(one) for one in value)
+def _has_several_series(value: JSON, programs: list[Program]) -> bool:
+    """Return True if the value holds several series, but the conditions read only the first."""
+    plain = isinstance(value, list) and len(value) > 1 and all(_is_plain(item) for item in value)
     return plain and bool(programs) and all(program.first_only for program in programs)
 
 
 def _is_plain(value: JSON) -> bool:
-    """One series' value; a list or a map in a list is a part of one answer."""
+    """Return True if a list item is the value of one series. A nested list or map is part of a single result."""
     return not isinstance(value, list | dict) or isinstance(decoded(value), float)
 
 
@@ -96,24 +106,24 @@ def _by_conditions(
     for program, phase in ((failure, AnalysisPhase.FAILED), (success, AnalysisPhase.SUCCESSFUL)):
         if program is None:
             continue
-        unlike = program.mismatch(variables["result"])
-        holds = Fault(unlike) if unlike else program.evaluate(variables)
+        mismatch = program.mismatch(variables["result"])
+        holds = Fault(mismatch) if mismatch else program.evaluate(variables)
         if isinstance(holds, Fault):
             why = f"{program.source} cannot be evaluated on {brief(value)}: {holds.message}"
             return AnalysisPhase.ERROR, why + _remedy(program, variables["result"])
         if holds:
-            return phase, _words(program, variables)
+            return phase, _describe(program, variables, passed=phase is AnalysisPhase.SUCCESSFUL, expected=False)
     if success and failure:
         return AnalysisPhase.INCONCLUSIVE, f"{brief(value)}: neither {success.source} nor {failure.source}"
     if success:
-        return AnalysisPhase.FAILED, _words(success, variables)
+        return AnalysisPhase.FAILED, _describe(success, variables, passed=False, expected=True)
     if failure:
-        return AnalysisPhase.SUCCESSFUL, _words(failure, variables)
+        return AnalysisPhase.SUCCESSFUL, _describe(failure, variables, passed=True, expected=False)
     return AnalysisPhase.SUCCESSFUL, brief(value)
 
 
 def _remedy(program: Program, value: JSON) -> str:
-    """What to write where one value was taken for a list of them, or a list for one value."""
+    """Return a hint for a condition that treats a single value as a list, or a list as a single value."""
     if isinstance(value, list) and program.list_fault:
         return ". The result is a list: write result[0]"
     if isinstance(value, int | float) and "result[" in program.cel:
@@ -121,32 +131,40 @@ def _remedy(program: Program, value: JSON) -> str:
     return ""
 
 
-def _words(program: Program, variables: Mapping[str, JSON]) -> str:
-    return f"{program.explain(variables)} ({program.source})"
+def _describe(program: Program, variables: Mapping[str, JSON], *, passed: bool, expected: bool) -> str:
+    """Explain a condition's result. For a failed measurement, `expected` is the value the condition should have had."""
+    explanation = program.explain(variables)
+    if passed:
+        return f"{explanation} ({program.source})"
+    comparison = _COMPARISON.fullmatch(explanation)
+    repeats_threshold = comparison and program.source.endswith(f" {comparison[2]}")
+    actual = comparison[1] if comparison and repeats_threshold else explanation
+    return f"expected `{program.source}`{'' if expected else ' to be false'}, got {actual}"
 
 
-def _nothing(metric: Metric, outcome: Outcome, success: Program | None, failure: Program | None) -> Judged:
-    """No data: as declared; else as the conditions say, if they can make something of nothing; else it is waited for.
+def _judge_no_data(metric: Metric, outcome: Outcome, success: Program | None, failure: Program | None) -> Judged:
+    """Evaluate a measurement that returned no data. It never counts as a sample.
 
-    It is never a sample. Metrics come late after a start: in Argo no data is an error there, and so is tried again.
+    The metric's `on_no_data` setting decides. Without it, the conditions decide if they can handle an empty value.
+    Otherwise the measurement is retried, because metrics often appear late after a start. Argo retries it as an error.
     """
     match metric.on_no_data:
         case OnNoData.PASS:
-            return Judged(AnalysisPhase.SUCCESSFUL, ResultKind.NO_DATA, "no data, which is declared to pass")
+            return Judged(AnalysisPhase.SUCCESSFUL, ResultKind.NO_DATA, "no data, which is configured to pass")
         case OnNoData.FAIL:
-            return Judged(AnalysisPhase.FAILED, ResultKind.NO_DATA, "no data, which is declared to fail")
+            return Judged(AnalysisPhase.FAILED, ResultKind.NO_DATA, "no data, which is configured to fail")
         case OnNoData.SKIP:
-            why = "no data, which is declared to be skipped"
+            why = "no data, which is configured to be skipped"
             return Judged(AnalysisPhase.INCONCLUSIVE, ResultKind.NO_DATA, why, skipped=True)
         case OnNoData.INCONCLUSIVE:
             return Judged(AnalysisPhase.INCONCLUSIVE, ResultKind.NO_DATA, "no data")
         case None:
-            return _made_of_nothing(outcome, success, failure)
+            return _judge_empty_value(outcome, success, failure)
         case _:
             assert_never(metric.on_no_data)
 
 
-def _made_of_nothing(outcome: Outcome, success: Program | None, failure: Program | None) -> Judged:
+def _judge_empty_value(outcome: Outcome, success: Program | None, failure: Program | None) -> Judged:
     waiting = Judged(AnalysisPhase.INCONCLUSIVE, ResultKind.NO_DATA, "no data", awaited=True)
     if not (success or failure):
         return waiting
@@ -156,55 +174,59 @@ def _made_of_nothing(outcome: Outcome, success: Program | None, failure: Program
     return Judged(phase, ResultKind.NO_DATA, f"no data, and {why}")
 
 
-def _not_finite(outcome: Outcome, words: tuple[str, ...], success: Program | None, failure: Program | None) -> Judged:
-    """NaN or infinity came, and passes only where the conditions ask for each of what came by its name."""
+def _judge_not_finite(
+    outcome: Outcome, names: tuple[str, ...], success: Program | None, failure: Program | None
+) -> Judged:
+    """Evaluate a result with NaN or infinity. It passes only if the conditions test explicitly for each of `names`."""
     phase, why = _by_conditions(success, failure, outcome.value, outcome.labels)
-    asked_for = {word for program in (success, failure) if program for word in program.minds}
-    word = " and ".join(words)
-    if phase is AnalysisPhase.SUCCESSFUL and not {one.lstrip("+-") for one in words} <= asked_for:
-        return Judged(AnalysisPhase.INCONCLUSIVE, ResultKind.NOT_FINITE, f"{word} came, and that is no value: {why}")
-    return Judged(phase, ResultKind.NOT_FINITE, f"{word}: {why}")
+    tested = {name for program in (success, failure) if program for name in program.minds}
+    listed = " and ".join(names)
+    if phase is AnalysisPhase.SUCCESSFUL and not {name.lstrip("+-") for name in names} <= tested:
+        return Judged(AnalysisPhase.INCONCLUSIVE, ResultKind.NOT_FINITE, f"got {listed}, not a finite number: {why}")
+    return Judged(phase, ResultKind.NOT_FINITE, f"{listed}: {why}")
 
 
-def _each(outcome: Outcome, success: Program | None, failure: Program | None) -> Judged:
-    """Several series under conditions that look at the first: each is put in its place, and all have to agree.
+def _judge_each_series(outcome: Outcome, success: Program | None, failure: Program | None) -> Judged:
+    """Evaluate conditions that read only the first series once for each series, and require the same verdict for all.
 
-    Their number stays what it is, for conditions that look at that too.
+    Each series is moved to the front in turn. The list keeps its length, because a condition may test that too.
     """
     values = outcome.value
-    many = f"{len(outcome.value)} series came"
+    prefix = f"got {len(outcome.value)} series"
     if len(values) > SERIES_MAX:
-        why = f"{many}, and the condition looks at the first one only. Aggregate them: the most is {SERIES_MAX}"
+        why = f"{prefix}, but the condition reads only the first. Aggregate them: the limit is {SERIES_MAX}"
         return Judged(AnalysisPhase.INCONCLUSIVE, ResultKind.SEVERAL, why, sample=True)
-    turns = ([one, *values[:index], *values[index + 1 :]] for index, one in enumerate(values))
-    verdicts = [_by_conditions(success, failure, turn, outcome.labels) for turn in turns]
+    orderings = ([series, *values[:index], *values[index + 1 :]] for index, series in enumerate(values))
+    verdicts = [_by_conditions(success, failure, ordering, outcome.labels) for ordering in orderings]
     phases = {phase for phase, _ in verdicts}
     if len(phases) == 1:
-        worst = _extreme(outcome.value, verdicts)
-        return _of_value(phases.pop(), ResultKind.SEVERAL, f"{many}, and for each of them {worst}")
-    tally = ", ".join(f"{sum(one is phase for one, _ in verdicts)} {phase}" for phase in sorted(phases))
-    why = f"{many}, and the condition looks at the first one only: {tally}. Aggregate them, or ask about all of them"
+        summary = _summarize(outcome.value, verdicts)
+        return _judged_value(phases.pop(), ResultKind.SEVERAL, f"{prefix} with the same verdict: {summary}")
+    tally = ", ".join(f"{sum(other is phase for other, _ in verdicts)} {phase}" for phase in sorted(phases))
+    why = f"{prefix}, but the condition reads only the first: {tally}. Aggregate them, or test all in the condition"
     return Judged(AnalysisPhase.INCONCLUSIVE, ResultKind.SEVERAL, why, sample=True)
 
 
-def _extreme(values: JSON, verdicts: list[tuple[AnalysisPhase, str]]) -> str:
+def _summarize(values: JSON, verdicts: list[tuple[AnalysisPhase, str]]) -> str:
     return verdicts[0][1] if len({why for _, why in verdicts}) == 1 else f"{verdicts[0][1]} and so on"
 
 
 def join_outcomes(preview: Outcome, active: Outcome) -> Outcome:
-    """The two outcomes of a metric that measures both revisions as one: `{preview: ..., active: ...}`.
+    """Combine the two outcomes of a metric that measures both revisions into `{preview: ..., active: ...}`.
 
-    An error of either is its error; no data of either is no data.
+    If either has an error or no data, so does the combined outcome.
     """
-    first, last = sorted((preview, active), key=lambda one: one.finished_at)
-    errors = [f"{name}: {one.error}" for name, one in zip(_FIRST, (preview, active), strict=True) if one.error]
+    first, last = sorted((preview, active), key=lambda outcome: outcome.finished_at)
+    errors = [
+        f"{name}: {outcome.error}" for name, outcome in zip(_SIDES, (preview, active), strict=True) if outcome.error
+    ]
     value = {"preview": preview.value, "active": active.value}
     return Outcome(
         key=preview.key,
         started_at=min(preview.started_at, active.started_at),
         finished_at=last.finished_at,
         value=value,
-        no_data=any(one.no_data or _empty(one.value) for one in (preview, active)),
+        no_data=any(outcome.no_data or _is_empty(outcome.value) for outcome in (preview, active)),
         error="; ".join(errors),
         retry=first.retry and last.retry,
         labels={"preview": preview.labels, "active": active.labels},
@@ -212,14 +234,14 @@ def join_outcomes(preview: Outcome, active: Outcome) -> Outcome:
 
 
 def numbers(value: JSON) -> tuple[float, ...] | None:
-    """The numbers of a value that is one, or a list of them; None for anything else, NaN and infinity included.
+    """Return a number or a list of numbers as a tuple of floats, or None for any other encoded value.
 
-    A whole number too large for a float is no number either.
+    NaN, infinity and integers too large for a float also give None.
     """
-    found = value if isinstance(value, list) else [value]
-    if not all(isinstance(one, int | float) and not isinstance(one, bool) for one in found):
+    items = value if isinstance(value, list) else [value]
+    if not all(isinstance(item, int | float) and not isinstance(item, bool) for item in items):
         return None
     try:
-        return tuple(float(one) for one in found)
+        return tuple(float(item) for item in items)
     except OverflowError:
         return None

@@ -1,4 +1,4 @@
-"""The next step of an analysis run: add new outcomes, find the verdict, say what to measure next and when."""
+"""Advances an analysis run: adds new outcomes, computes the verdict, and schedules the next measurements."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, Analysis, Arg, Metric, PodTemplateHash, RevisionId, SecretKeyRef
 
 ERROR_BACKOFF_MAX_S = 60.0
-"""However many errors there were in a row, the next try comes after so long."""
+"""Maximum backoff after consecutive measurement errors, in seconds."""
 PREVIEW = "preview"
 ACTIVE = "active"
 
 
 @frozen
 class RunContext:
-    """What a run is about: the new revision and the active one, and the pod template that arguments may look into."""
+    """The subject of an analysis run: the new revision, the stable one, and the pod template that arguments read."""
 
     revision: RevisionId
     stable: RevisionId | None = None
@@ -34,7 +34,7 @@ class RunContext:
 
 @frozen
 class Progress:
-    """A run after a step, what is to be measured now, and when the next measurement is due if nothing is."""
+    """The result of `advance`: the updated run, the measurements to take now, and when the next one is due."""
 
     run: AnalysisRun
     tasks: tuple[Measure, ...] = ()
@@ -42,7 +42,7 @@ class Progress:
 
 
 def definition_of(analysis: Analysis) -> str:
-    """A digest of what is declared: two analyses of the same digest ask the same of the same."""
+    """Return a digest of the declared analysis. Analyses with equal digests have the same queries and conditions."""
     text = json.dumps(asdict(analysis), sort_keys=True, default=str)
     return hashlib.sha256(text.encode()).hexdigest()[:16]
 
@@ -50,24 +50,24 @@ def definition_of(analysis: Analysis) -> str:
 def advance(
     analysis: Analysis, run: AnalysisRun, outcomes: Iterable[Outcome], about: RunContext, now: datetime
 ) -> Progress:
-    """One step of a run. Outcomes of other runs are not looked at; a run that is over stays as it is.
+    """Advance a run by one step. Outcomes of other runs are ignored, and a finished run is returned unchanged.
 
-    Pure, and order makes no difference: of metrics, or of the outcomes of one look.
+    This function is pure. The order of the metrics and of the outcomes does not affect the result.
     """
     if run.phase.is_terminal:
         return Progress(run)
-    mine = {(one.key.metric, one.key.number): one for one in outcomes if one.key.run == run.id}
+    by_key = {(outcome.key.metric, outcome.key.number): outcome for outcome in outcomes if outcome.key.run == run.id}
     known = resolve_args(analysis.args, about)
-    results = tuple(_take_outcomes(metric, run, mine, known) for metric in analysis.metrics)
+    results = tuple(_take_outcomes(metric, run, by_key, known) for metric in analysis.metrics)
     phase = verdict(results)
     if phase.is_terminal:
-        results = tuple(one.stopped(phase) for one in results)
-        message = "; ".join(one.message for one in results if one.phase is phase and not one.dry_run)
-        done = message or "only dry runs, which decide nothing"
-        return Progress(evolve(run, phase=phase, message=done, finished_at=now, metrics=results))
+        results = tuple(result.stopped(phase) for result in results)
+        message = "; ".join(result.message for result in results if result.phase is phase and not result.dry_run)
+        message = message or "all metrics are dry runs, which do not affect the verdict"
+        return Progress(evolve(run, phase=phase, message=message, finished_at=now, metrics=results))
     run = evolve(run, metrics=results)
     tasks = list[Measure]()
-    whens = list[datetime]()
+    due_times = list[datetime]()
     for metric, result in zip(analysis.metrics, results, strict=True):
         if result.phase.is_terminal:
             continue
@@ -75,27 +75,27 @@ def advance(
         if due <= now:
             tasks += _tasks(metric, result, run, analysis.args, known, about)
         else:
-            whens.append(due)
-    return Progress(run, tuple(tasks), min(whens, default=None))
+            due_times.append(due)
+    return Progress(run, tuple(tasks), min(due_times, default=None))
 
 
 def _take_outcomes(
     metric: Metric, run: AnalysisRun, outcomes: Mapping[tuple[str, int], Outcome], known: Mapping[str, str]
 ) -> MetricResult:
-    """The metric's result with what came back for it."""
+    """Return the metric's result, updated with any new outcome for it."""
     result = evolve(run.metric(metric.name), dry_run=metric.dry_run)
     if not result.query:
         result = evolve(result, query=filled(metric.query, known))
     if result.phase.is_terminal:
         return result
     if not metric.both:
-        came = outcomes.get((metric.name, result.taken))
-        return add_measurement(metric, result, came) if came else result
-    halves = {one.key.metric: one for one in result.half}
+        outcome = outcomes.get((metric.name, result.taken))
+        return add_measurement(metric, result, outcome) if outcome else result
+    halves = {half.key.metric: half for half in result.half}
     for side in (PREVIEW, ACTIVE):
         name = f"{metric.name}/{side}"
-        if came := outcomes.get((name, result.taken)):
-            halves.setdefault(name, came)
+        if outcome := outcomes.get((name, result.taken)):
+            halves.setdefault(name, outcome)
     if len(halves) == 2:
         both = join_outcomes(halves[f"{metric.name}/{PREVIEW}"], halves[f"{metric.name}/{ACTIVE}"])
         return add_measurement(metric, result, both)
@@ -103,7 +103,7 @@ def _take_outcomes(
 
 
 def _due(metric: Metric, result: MetricResult, run: AnalysisRun) -> datetime:
-    """When the next one is due: an interval after the last one finished; after an error, a back-off of its own."""
+    """Return when the next measurement is due: one interval after the last finished, or after a backoff on errors."""
     if result.last_finished_at is None:
         return run.started_at + timedelta(seconds=metric.initial_delay_seconds)
     if result.consecutive_error:
@@ -111,7 +111,7 @@ def _due(metric: Metric, result: MetricResult, run: AnalysisRun) -> datetime:
         return result.last_finished_at + timedelta(
             seconds=min(wait_s, max(ERROR_BACKOFF_MAX_S, metric.error_backoff_seconds))
         )
-    wait_s = metric.interval_seconds or metric.error_backoff_seconds  # without an interval: for data to come
+    wait_s = metric.interval_seconds or metric.error_backoff_seconds  # no interval: retry until there is data
     return result.last_finished_at + timedelta(seconds=wait_s)
 
 
@@ -123,8 +123,8 @@ def _tasks(
     known: Mapping[str, str],
     about: RunContext,
 ) -> list[Measure]:
-    """What has to be measured: one thing, or, of a metric that measures both revisions, what is missing of the two."""
-    secrets: dict[str, SecretKeyRef] = {one.name: one.secret for one in args if one.secret}
+    """Return the measurements to take: one, or those still missing for a metric that measures both revisions."""
+    secrets: dict[str, SecretKeyRef] = {arg.name: arg.secret for arg in args if arg.secret}
 
     def measure(name: str, known: Mapping[str, str]) -> Measure:
         key = Key(run.revision, run.attempt, run.id, name, result.taken)
@@ -132,43 +132,46 @@ def _tasks(
 
     if not metric.both:
         return [measure(metric.name, known)]
-    there = {one.key.metric for one in result.half}
+    finished = {outcome.key.metric for outcome in result.half}
     sides = {PREVIEW: about.revision, ACTIVE: about.stable or about.revision}
     names = {f"{metric.name}/{side}": revision for side, revision in sides.items()}
-    return [measure(name, {**known, "revision": one}) for name, one in names.items() if name not in there]
+    return [measure(name, {**known, "revision": revision}) for name, revision in names.items() if name not in finished]
 
 
 def resolve_args(args: tuple[Arg, ...], about: RunContext) -> dict[str, str]:
-    """What the arguments stand for now. Those of secrets are not among them, nor one whose place has nothing in it: a
-    query in which something is left to fill in is not asked."""
-    found: dict[str, str] = {}
-    for one in args:
-        if one.pod_template_hash is PodTemplateHash.LATEST:
-            found[f"args.{one.name}"] = about.revision
-        elif one.pod_template_hash is PodTemplateHash.STABLE:
-            found[f"args.{one.name}"] = about.stable or about.revision
-        elif one.field and (value := _at(about.template, one.field)) is not None:
-            found[f"args.{one.name}"] = value
-    return found
+    """Return the current value of each argument, keyed by its placeholder name (`args.NAME`).
+
+    Secret arguments are omitted, as are field references that resolve to nothing. A query that still contains a
+    placeholder is never sent.
+    """
+    values: dict[str, str] = {}
+    for arg in args:
+        if arg.pod_template_hash is PodTemplateHash.LATEST:
+            values[f"args.{arg.name}"] = about.revision
+        elif arg.pod_template_hash is PodTemplateHash.STABLE:
+            values[f"args.{arg.name}"] = about.stable or about.revision
+        elif arg.field and (value := _field_value(about.template, arg.field)) is not None:
+            values[f"args.{arg.name}"] = value
+    return values
 
 
-def _at(template: JSON, path: str) -> str | None:
-    """The value at a place such as `spec.template.metadata.labels['app']` or `...containers[0].image`, if there is."""
-    here = template
-    for part in _parts(path.removeprefix("spec.template").removeprefix(".")):
-        if isinstance(here, Mapping):
-            here = here.get(part)
-        elif isinstance(here, list) and part.isdecimal() and int(part) < len(here):
-            here = here[int(part)]
+def _field_value(template: JSON, path: str) -> str | None:
+    """Return the value at a path like `spec.template.metadata.labels['app']` or `...containers[0].image`, or None."""
+    node = template
+    for part in _split_path(path.removeprefix("spec.template").removeprefix(".")):
+        if isinstance(node, Mapping):
+            node = node.get(part)
+        elif isinstance(node, list) and part.isdecimal() and int(part) < len(node):
+            node = node[int(part)]
         else:
-            here = None
-    if isinstance(here, bool):
-        return str(here).lower()
-    return str(here) if isinstance(here, str | int | float) else None
+            node = None
+    if isinstance(node, bool):
+        return str(node).lower()
+    return str(node) if isinstance(node, str | int | float) else None
 
 
-def _parts(path: str) -> list[str]:
-    """The steps of a path: words between dots, and whatever stands in brackets, quoted or not."""
+def _split_path(path: str) -> list[str]:
+    """Split a path into its dot-separated names and its bracketed keys, which may be quoted."""
     parts = list[str]()
     while path:
         if path[0] == "[":

@@ -1,4 +1,4 @@
-"""The verdict on a metric from its measurements, and on a run from its metrics."""
+"""Computes the verdict of a metric from its measurements, and the verdict of a run from its metrics."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import Metric
 
 _WORST = (AnalysisPhase.FAILED, AnalysisPhase.ERROR, AnalysisPhase.INCONCLUSIVE)
-"""The phases that are worse than Successful, the worst first: Argo's order across the metrics of a run."""
+"""The phases that are worse than Successful, worst first. Argo uses this order to combine the metrics of a run."""
 
 
 def add_measurement(metric: Metric, result: MetricResult, outcome: Outcome) -> MetricResult:
-    """The result with one more measurement, judged, and with the verdict that follows if it is certain by now."""
+    """Evaluate an outcome, add it to the metric's result, and set the verdict if it is now certain."""
     judged = judge(metric, outcome)
-    why = printable(judged.why).strip()  # what a service says ends up on terminals
+    why = printable(judged.why).strip()  # text from an external service ends up on terminals
     result = _with_samples(metric, result, outcome, judged)
     phase = judged.phase
     error = judged.phase is AnalysisPhase.ERROR
@@ -39,10 +39,11 @@ def add_measurement(metric: Metric, result: MetricResult, outcome: Outcome) -> M
         truncated(outcome.labels),
         skipped,
     )
+    unmet_condition = phase is AnalysisPhase.FAILED and judged.came is ResultKind.VALUE  # `why` starts with a verb
     result = evolve(
         result,
         phase=AnalysisPhase.RUNNING,
-        message=f"{metric.name}: {why}",
+        message=f"metric {metric.name}{'' if unmet_condition else ':'} {why}",
         dry_run=metric.dry_run,
         taken=result.taken + 1,
         count=result.count + (not error and not judged.awaited),
@@ -66,7 +67,7 @@ def add_measurement(metric: Metric, result: MetricResult, outcome: Outcome) -> M
 
 
 def _with_samples(metric: Metric, result: MetricResult, outcome: Outcome, judged: Judged) -> MetricResult:
-    """What a comparison will be made of: no more than it will look at, so that what is remembered stays small."""
+    """Add the outcome's values to the comparison samples. Only the newest `SAMPLES_MAX` are stored."""
     if metric.comparison is None or judged.came is not ResultKind.VALUE:
         return result
     preview = numbers(outcome.value["preview"])
@@ -81,77 +82,85 @@ def _with_samples(metric: Metric, result: MetricResult, outcome: Outcome, judged
 
 
 def settled(metric: Metric, result: MetricResult) -> MetricResult:
-    """The result with its verdict, if that is certain; as it was if not. Argo's order: error, inconclusive, failed.
+    """Return the result with its verdict if that is certain, and unchanged otherwise.
 
-    Enough failures or consecutive successes end it early; else its count does. No data that nobody declared anything
-    about is waited for as often in a row as errors are. Then too few real samples make it
-    inconclusive, and a metric of which nothing succeeded has not, nor one of which no real value did.
+    Limits are checked in Argo's order: error, inconclusive, failed. Enough failures or consecutive successes end the
+    metric early. Otherwise it ends when it reaches its count. If the metric does not configure how to treat missing
+    data, it is retried as many times in a row as errors are.
+
+    At its count, a metric with too few real samples is inconclusive. It is successful only if a measurement with a
+    real value succeeded.
     """
     why = result.message
     if result.consecutive_error > metric.consecutive_error_limit:
-        return _over(result, AnalysisPhase.ERROR, f"{why}, {_nth(result.consecutive_error)} error in a row")
+        return _finished(result, AnalysisPhase.ERROR, f"{why} ({_ordinal(result.consecutive_error)} error in a row)")
     if result.error_since and result.last_finished_at and result.consecutive_error > 1:
         lasted = elapsed(result.error_since, result.last_finished_at)
         if lasted >= timedelta(seconds=metric.error_total_seconds):
-            return _over(result, AnalysisPhase.ERROR, f"{why}, nothing but errors for {lasted.total_seconds():.0f} s")
+            return _finished(result, AnalysisPhase.ERROR, f"{why} (only errors for {lasted.total_seconds():.0f} s)")
     if result.consecutive_no_data > metric.consecutive_error_limit:
-        times = _nth(result.consecutive_no_data)
-        return _over(result, AnalysisPhase.INCONCLUSIVE, f"{metric.name}: no data, {times} time in a row")
+        times = _ordinal(result.consecutive_no_data)
+        return _finished(result, AnalysisPhase.INCONCLUSIVE, f"metric {metric.name}: no data ({times} time in a row)")
     if result.inconclusive > metric.inconclusive_limit:
-        allowed = f"{_nth(result.inconclusive)} inconclusive measurement of {metric.inconclusive_limit} allowed"
-        return _over(result, AnalysisPhase.INCONCLUSIVE, f"{why}, {allowed}")
+        tally = f"{result.inconclusive} inconclusive, limit {metric.inconclusive_limit}"
+        return _finished(result, AnalysisPhase.INCONCLUSIVE, f"{why} ({tally})")
     if 0 <= metric.failure_limit < result.failed:
-        failures = f"{result.failed} failure{'s' * (result.failed > 1)}, failureLimit is {metric.failure_limit}"
-        return _over(result, AnalysisPhase.FAILED, f"{why}, {failures}")
+        failures = f"{result.failed} failure{'s' * (result.failed > 1)}, limit {metric.failure_limit}"
+        return _finished(result, AnalysisPhase.FAILED, f"{why} ({failures})")
     streak = metric.consecutive_success_limit
-    if 0 < streak <= result.consecutive_success and _proven(metric, result) and metric.comparison is None:
-        return _over(result, AnalysisPhase.SUCCESSFUL, f"{why}, {_nth(streak)} success in a row")
-    return _counted(metric, result) if result.count >= metric.wanted else result
+    if 0 < streak <= result.consecutive_success and _has_enough_evidence(metric, result) and metric.comparison is None:
+        return _finished(result, AnalysisPhase.SUCCESSFUL, f"{why}, {_ordinal(streak)} success in a row")
+    return _final_verdict(metric, result) if result.count >= metric.wanted else result
 
 
-def _counted(metric: Metric, result: MetricResult) -> MetricResult:
-    """The verdict when as many measurements as wanted were taken, and no limit was exceeded."""
-    name = metric.name
-    of = f"of {result.count} measurements"
+def _final_verdict(metric: Metric, result: MetricResult) -> MetricResult:
+    """Return the verdict of a metric that has reached its count without exceeding any limit."""
+    name = f"metric {metric.name}"
+    total = f"of {result.count} measurement{'s' * (result.count != 1)}"
     if result.samples < metric.samples_wanted:
-        samples = f"{result.samples} real samples, and {metric.samples_wanted} are needed for a verdict"
-        return _over(result, AnalysisPhase.INCONCLUSIVE, f"{result.message}; {samples}")
+        samples = f"too few real samples for a verdict ({result.samples} of {metric.samples_wanted})"
+        return _finished(result, AnalysisPhase.INCONCLUSIVE, f"{result.message}; {samples}")
     if not result.successful:
         phase = AnalysisPhase.FAILED if result.failed else AnalysisPhase.INCONCLUSIVE
-        return _over(result, phase, f"{result.message}; none {of} succeeded")
-    if not _proven(metric, result):
-        why = f"{result.message}; only those succeeded that had no value to judge"
-        return _over(result, AnalysisPhase.INCONCLUSIVE, why)
+        return _finished(result, phase, f"{result.message}; none {total} succeeded")
+    if not _has_enough_evidence(metric, result):
+        why = f"{result.message}; only measurements without a real value succeeded"
+        return _finished(result, AnalysisPhase.INCONCLUSIVE, why)
     if metric.consecutive_success_limit > result.consecutive_success:
         phase = AnalysisPhase.INCONCLUSIVE if metric.failure_limit >= 0 else AnalysisPhase.FAILED
-        wanted = f"{metric.consecutive_success_limit} successes in a row were wanted"
-        return _over(result, phase, f"{result.message}; {wanted}, and there were {result.consecutive_success}")
+        required = f"needed {metric.consecutive_success_limit} successes in a row"
+        return _finished(result, phase, f"{result.message}; {required}, got {result.consecutive_success}")
     if metric.comparison is not None:
         compared = compare(result.preview, result.active, metric.comparison)
-        return _over(result, compared.phase, f"{name}: {compared.why}")
-    return _over(result, AnalysisPhase.SUCCESSFUL, f"{name}: {result.successful} {of} successful")
+        return _finished(result, compared.phase, f"{name}: {compared.why}")
+    return _finished(result, AnalysisPhase.SUCCESSFUL, f"{name}: {result.successful} {total} successful")
 
 
-def _proven(metric: Metric, result: MetricResult) -> bool:
-    """A success rests on as many real values as wanted, and at least one of them succeeded."""
+def _has_enough_evidence(metric: Metric, result: MetricResult) -> bool:
+    """Return True if there are enough real samples and at least one succeeded, or if no samples are required."""
     return result.samples >= metric.samples_wanted and (result.passed > 0 or metric.samples_wanted == 0)
 
 
-def _over(result: MetricResult, phase: AnalysisPhase, message: str) -> MetricResult:
+def _finished(result: MetricResult, phase: AnalysisPhase, message: str) -> MetricResult:
     return evolve(result, phase=phase, message=message)
 
 
 def verdict(results: Iterable[MetricResult]) -> AnalysisPhase:
-    """How a run stands: as its worst metric that is over; Successful when all are. Dry runs only have to be over."""
-    all_of_them = list(results)
-    phases = {one.phase for one in all_of_them if not one.dry_run}
+    """Return the phase of a run: that of its worst finished metric, or Successful once all have succeeded.
+
+    Dry-run metrics must finish, but their verdicts are ignored.
+    """
+    all_results = list(results)
+    phases = {result.phase for result in all_results if not result.dry_run}
     for phase in _WORST:
         if phase in phases:
             return phase
-    return AnalysisPhase.SUCCESSFUL if all(one.phase.is_terminal for one in all_of_them) else AnalysisPhase.RUNNING
+    return (
+        AnalysisPhase.SUCCESSFUL if all(result.phase.is_terminal for result in all_results) else AnalysisPhase.RUNNING
+    )
 
 
-def _nth(number: int) -> str:
+def _ordinal(number: int) -> str:
     if 10 <= number % 100 <= 20:
         return f"{number}th"
     return f"{number}{ {1: 'st', 2: 'nd', 3: 'rd'}.get(number % 10, 'th') }"

@@ -1,54 +1,67 @@
-"""The rules: what a release does next. Everything here is pure: no I/O, no clock, no randomness.
+"""The state machine that decides what a release does next. It is pure: no I/O, no clock, no randomness.
 
     decide(rollout, record, snapshot, now) -> Decision(record, actions, wake_at)
 
-The only event is a full observation. The record is saved before the actions begin; any subset of them, in any order,
-repeated, is harmless.
+The only input event is a snapshot, a full observation of the workloads and the routers (called layers in the code).
+The caller saves the new record before it starts the actions. It is safe to run any subset of the actions, in any
+order, any number of times.
 
-What must always be true
-    1. Live traffic is pointed only at a revision seen available. Forward: available >= wanted >= 1. Back to the stable
-       one: at once if it has 75% of what is wanted, or any while the other has none; else after 30 s with at least one.
-    2. No decision leaves a layer that had traffic pointing at nothing.
-    3. A revision that has traffic, or may be needed to roll back, is never scaled below what is wanted; it is tried for
-       ever. With nothing to go back to, a revision that was given up is scaled down, unless it has traffic.
-    4. Nothing is promoted unless every gate said yes for that revision in this attempt. Waived, each time recorded:
-       the first deployment, promote-full, the fast track back.
-    5. An abort always takes traffic back, by rule 1.
-    6. All layers agree, or are being brought to agree; a split that must be held is Degraded.
-    7. Crashes, two engines at once, stale or missing observations and clocks that jump change none of this.
-    8. Deciding again on the same inputs gives the same decision; a settled world gives no actions.
+Safety rules
+    1. Live traffic is routed only to a revision that was observed to be available.
+       - A promotion requires available replicas >= desired replicas >= 1.
+       - A rollback to the stable revision happens at once if that revision has 75% of the desired replicas available,
+         or if it has any available while the other revision has none. Otherwise it happens after 30 s, and requires at
+         least one available replica.
+    2. No decision leaves a router that had traffic routing to nothing.
+    3. A revision that has traffic, or may be needed for a rollback, is never scaled below the desired replicas, and its
+       replicas are retried indefinitely. If there is no revision to roll back to, an aborted revision is scaled down,
+       unless it has traffic.
+    4. A revision is promoted only if every gate passed for that revision in the current attempt. The gates are waived
+       in three cases, and each waiver is recorded: the first deployment, promote-full, and a fast-track rollback.
+    5. An abort always rolls traffic back, subject to rule 1.
+    6. All routers route to the same revision, or are being moved to it. If a split has to be kept, the rollout is
+       Degraded.
+    7. These rules hold despite crashes, two engines running at once, stale or missing observations, and clock jumps.
+    8. The same inputs always give the same decision. A settled rollout gives no actions.
 
-How a stalled engine is kept harmless: another one drives, and its late writes may still land
-    - Every saved traffic write or scale-down is outstanding until a live look sees its object's token changed.
-    - While a traffic write is outstanding, nothing is scaled down and no attempt starts. While a scale-down of a
-      revision is outstanding, no traffic is pointed at that revision. Either is ended by writing the object anew: same
-      value, new token.
-    - A revision is scaled down on one complete live look after its time, with the stable one whole, on that token, and
-      with nobody connected to it (or after the longest drain). Its time is the declared delay. For one that had live
-      traffic it is no less than what others need to follow the layers, and the shortest drain.
-    - What was not seen live moves no traffic and scales nothing down.
+Fencing a stalled engine
+    When an engine stalls and another takes over, the writes of the stalled engine may still be applied later.
+    - Every saved traffic write or scale-down is pending until an uncached read shows that its object's version changed.
+    - While a traffic write is pending, nothing is scaled down and no attempt starts. While a scale-down of a revision
+      is pending, no traffic is routed to that revision. To invalidate either kind of pending write, the object is
+      rewritten with the same value, which gives it a new version.
+    - A scale-down is decided on one complete, uncached observation, and is conditional on the version seen there. The
+      revision's delay must have expired, and the stable revision must be fully available. No client may be connected
+      to the revision, unless the maximum drain time has expired too.
+    - That delay is the declared one. For a revision that had live traffic, it is at least the time that router changes
+      need to propagate plus the minimum drain time.
+    - A cached observation never moves traffic and never scales anything down.
 
-The phases, and every way from one to another (one decision may take several)
-    Progressing -> Paused       a gate does not answer yet, or spec.paused is set
-    Progressing -> Promoting    available, and every gate said yes
-    Progressing -> Healthy      the declared template is the stable one
-    Progressing -> Degraded     a gate said no, no progress in time, it cannot start, or a person aborted
-    Paused -> Progressing       a new template, or replicas are missing once the gates said yes
-    Paused -> Promoting         the last gate said yes
-    Paused -> Degraded          a gate said no, it cannot start, or a person aborted
-    Promoting -> Healthy        every layer followed, and every gate that remained said yes
-    Promoting -> Degraded       a layer did not follow in time, a gate said no, the revision died, or a person aborted
-    Promoting -> Progressing    a new template: back to the stable revision first
-    Healthy -> Progressing      a new template
-    Healthy -> Degraded         the revision died while the previous one was whole, or a person aborted
-    Degraded -> Progressing     a new template, a retry, promote-full, or what was late made progress
-    Degraded -> Paused          what was late is available, and a gate does not answer yet
-    Degraded -> Promoting       what was late is available, and every gate said yes
+Phase transitions (one decision may make several)
+    Progressing -> Paused       a gate is pending, or spec.paused is set
+    Progressing -> Promoting    the revision is available, and every gate passed
+    Progressing -> Healthy      the declared template is the stable revision
+    Progressing -> Degraded     a gate failed, progress timed out, the revision cannot start, or an operator aborted
+    Paused -> Progressing       the template changed, or replicas are missing after the gates passed
+    Paused -> Promoting         the last gate passed
+    Paused -> Degraded          a gate failed, the revision cannot start, or an operator aborted
+    Promoting -> Healthy        every router switched, and every remaining gate passed
+    Promoting -> Degraded       a router switch timed out, a gate failed, the revision died, or an operator aborted
+    Promoting -> Progressing    the template changed (traffic returns to the stable revision first)
+    Healthy -> Progressing      the template changed
+    Healthy -> Degraded         the revision died while the previous one was fully available, or an operator aborted
+    Degraded -> Progressing     the template changed, a retry, promote-full, or a stalled revision made progress
+    Degraded -> Paused          a stalled revision became available, and a gate is pending
+    Degraded -> Promoting       a stalled revision became available, and every gate passed
 
-Where to read on: `release_lifecycle` (how a release begins and ends), `phases` and `progressing_phase` (one function a
-phase), `gates` (what has to say yes), `traffic` (which layer is pointed where), `replicas` (which revisions run, and
-when they are scaled down), `connection_draining` (how long a revision is needed by those whom it has served),
-`decision` (`Plan`: one decision in the making).
+Modules
+    release_lifecycle           how an attempt starts and ends
+    phases, progressing_phase   one function for each phase
+    gates                       evaluating gates
+    traffic                     which revision each router routes to
+    replicas                    which revisions run, and when they are scaled down
+    connection_draining         how long clients need a revision after traffic has left it
+    decision                    `Decision`, and `Plan`, which builds one
 """
 
 from __future__ import annotations
@@ -71,10 +84,10 @@ __all__ = ["Decision", "decide"]
 
 
 def decide(rollout: Rollout, record: Record | None, snapshot: Snapshot, now: datetime) -> Decision:
-    """The next safe step: what to remember, what to ask of the world, when to look again at the latest.
+    """Return the next safe step: the record to save, the actions to run, and the latest time to decide again.
 
-    `record` None means that nothing is remembered. `now` must have a time zone. Pure and total: it raises nothing, and
-    the same arguments give the same decision.
+    Pass None as `record` if none has been saved yet. `now` must have a time zone. This function never raises, and the
+    same arguments always give the same decision.
     """
     before = record if record is not None else Record.new(now)
     plan = Plan.of(rollout, clamped(before, now), snapshot, now)
@@ -82,7 +95,7 @@ def decide(rollout: Rollout, record: Record | None, snapshot: Snapshot, now: dat
     acknowledge(plan)
     if adopt(plan):
         if plan.record.current is None and plan.workloads is None:
-            plan.set_message("cannot look yet at the workloads")
+            plan.set_message("cannot observe the workloads yet")
         elif follow_template(plan):
             run_phase(plan)
         cancel_unwanted(plan)
@@ -99,13 +112,13 @@ def decide(rollout: Rollout, record: Record | None, snapshot: Snapshot, now: dat
 
 def _decision(plan: Plan, before: Record, stored: Record | None) -> Decision:
     changed = stored is None or (plan.record is not before and plan.record != before)
-    if (changed or plan.actions) and not _all_live(plan.snapshot) and not _harmless(plan, changed):
+    if (changed or plan.actions) and not _all_live(plan.snapshot) and not _is_safe_on_cached_data(plan, changed):
         return Decision(before, (), plan.now)
     if changed:
         plan.remember(saved_at=plan.now)
-    actions = plan.actions  # some hold JSON, which has no hash
-    once = tuple(action for number, action in enumerate(actions) if action not in actions[:number])
-    return Decision(plan.record if changed else before, once, plan.wake_at, tuple(plan.errors))
+    actions = plan.actions  # a set cannot remove duplicates: some actions hold JSON, which is not hashable
+    unique_actions = tuple(action for number, action in enumerate(actions) if action not in actions[:number])
+    return Decision(plan.record if changed else before, unique_actions, plan.wake_at, tuple(plan.errors))
 
 
 def _all_live(snapshot: Snapshot) -> bool:
@@ -113,6 +126,6 @@ def _all_live(snapshot: Snapshot) -> bool:
     return all(part.live for part in parts if isinstance(part, Observed))
 
 
-def _harmless(plan: Plan, changed: bool) -> bool:
-    """Nothing that a look from a cache could get wrong: no memory, no traffic, no scaling down."""
+def _is_safe_on_cached_data(plan: Plan, changed: bool) -> bool:
+    """Return True if the plan is safe on cached data: it changes no record, moves no traffic, scales nothing down."""
     return not changed and all(isinstance(action, Ensure | Measure | RunHook | Cancel) for action in plan.actions)

@@ -1,4 +1,4 @@
-"""Draining: how long those whom a revision has served still need it, once live traffic has left it."""
+"""Connection draining: how long clients still need a revision after live traffic has left it."""
 
 from __future__ import annotations
 
@@ -11,63 +11,69 @@ from bluegreen.core.snapshot import Everything, RouterState
 from bluegreen.core.spec import RevisionId
 
 UNSERVED = "unserved/"
-"""How the name begins of what is remembered of a revision that no layer has shown since it last had no replicas. Where
-nothing is remembered, the revision counts as one that has served."""
+"""Name prefix of the `LayerMemory` entries that mark a revision as unserved.
+
+A revision is unserved if no router has routed to it since it last had zero replicas. A revision without such an entry
+is assumed to have served traffic.
+"""
 
 
 def mark_unserved(plan: Plan, revision: RevisionId) -> None:
-    """Remembers that nobody can be connected to the revision, if it has no replicas yet."""
-    if plan.workloads is not None and not _runs(plan, revision) and revision not in plan.record.may_show:
+    """Record that no client can be connected to the revision, provided that it has no replicas yet."""
+    if plan.workloads is not None and not _has_replicas(plan, revision) and revision not in plan.record.may_show:
         plan.memorize(LayerMemory(f"{UNSERVED}{revision}", on=revision))
 
 
 def unmark_unserved(plan: Plan, served: Collection[RevisionId]) -> None:
-    """Forgets it of revisions that have live traffic, or may have some, and of those that are gone."""
+    """Remove the unserved mark from revisions that have or may have live traffic, and from those that are gone."""
     marks = unserved(plan)
     if not marks:
         return
-    everything = any(state is not None and isinstance(state.active, Everything) for _, state in plan.layers)
-    gone = {one.on for one in marks if plan.workloads is not None and one.on and not _runs(plan, one.on)}
-    outdated = [one for one in marks if everything or one.on in served or one.on in gone - {plan.record.current}]
+    selects_all = any(state is not None and isinstance(state.active, Everything) for _, state in plan.layers)
+    gone = {mark.on for mark in marks if plan.workloads is not None and mark.on and not _has_replicas(plan, mark.on)}
+    outdated = [mark for mark in marks if selects_all or mark.on in served or mark.on in gone - {plan.record.current}]
     if outdated:
-        plan.remember(layers=tuple(one for one in plan.record.layers if one not in outdated))
+        plan.remember(layers=tuple(memory for memory in plan.record.layers if memory not in outdated))
 
 
 def unserved(plan: Plan) -> tuple[LayerMemory, ...]:
-    """What is remembered of the revisions that have had no live traffic; `on` names them."""
-    return tuple(one for one in plan.record.layers if one.name.startswith(UNSERVED))
+    """Return the marks of the revisions that have had no live traffic. The field `on` of a mark names the revision."""
+    return tuple(memory for memory in plan.record.layers if memory.name.startswith(UNSERVED))
 
 
 def is_unserved(plan: Plan, revision: RevisionId) -> bool:
-    """The revision has had no live traffic: nobody can be connected to it."""
-    return any(one.on == revision for one in unserved(plan))
+    """Return True if the revision has had no live traffic, so no client can be connected to it."""
+    return any(memory.on == revision for memory in unserved(plan))
 
 
 def drain_seconds(plan: Plan, revision: RevisionId) -> float:
-    """How long the revision is needed after every layer has left it: not at all if it has never had live traffic.
+    """Return how many seconds a revision must keep running after every router has switched away from it.
 
-    Else new connections may still come until what stands in front of the layers has followed. A probe sees that; where
-    there is none, it is given its time. Then what is in hand has the shortest drain to end.
+    The result is 0 if the revision never had live traffic. Otherwise new connections may arrive until the change has
+    propagated to whatever is in front of the routers. A probe detects that; a router without a probe gets its settle
+    time instead. After that, requests in flight get the minimum drain time to finish.
     """
     if is_unserved(plan, revision):
         return 0
-    follows = (settle_seconds(plan, state) for _, state in plan.layers if state is not None and not state.probed)
-    return plan.rollout.policy.drain_min_seconds + max(follows, default=0)
+    settle_times = (settle_seconds(plan, state) for _, state in plan.layers if state is not None and not state.probed)
+    return plan.rollout.policy.drain_min_seconds + max(settle_times, default=0)
 
 
 def settle_seconds(plan: Plan, state: RouterState) -> float:
-    """How long a layer without a probe is given to be followed by what stands in front of it."""
+    """Return how many seconds to allow for a change to propagate from a router that has no probe."""
     return plan.rollout.policy.settle_seconds if state.settle_s is None else state.settle_s
 
 
 def left_at(plan: Plan, since: datetime) -> datetime:
-    """When live traffic had left a revision that no layer shows `since` then: earlier, if by that time every layer had
-    been on the stable revision for a while."""
+    """Return the time at which live traffic left a revision that no router has routed to since `since`.
+
+    The result is earlier than `since` if every router had already converged on the stable revision by then.
+    """
     layers = [plan.record.layer(name) for name, _ in plan.layers]
-    moved = [one.converged_at for one in layers if one.converged_at and one.on == plan.record.stable]
+    moved = [memory.converged_at for memory in layers if memory.converged_at and memory.on == plan.record.stable]
     return min(since, max(moved)) if len(moved) == len(layers) else since
 
 
-def _runs(plan: Plan, revision: RevisionId) -> bool:
+def _has_replicas(plan: Plan, revision: RevisionId) -> bool:
     state = plan.revisions.get(revision)
     return state is not None and bool(state.replicas or state.available)

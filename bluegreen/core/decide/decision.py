@@ -1,4 +1,4 @@
-"""`Decision`, the result of the rules, and `Plan`, the same while it is being made."""
+"""`Decision`, the result of `decide`, and `Plan`, the mutable object that builds it."""
 
 from __future__ import annotations
 
@@ -17,95 +17,95 @@ from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.snapshot import Key, Observed, RevisionState, RouterState, Slot, Snapshot, WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
 
-_PLACES: Final = {name: place for place, name in enumerate(one.name for one in attrs.fields(Record))}
-_values = attrgetter(*_PLACES)
+_FIELD_INDEX: Final = {name: index for index, name in enumerate(field.name for field in attrs.fields(Record))}
+_field_values = attrgetter(*_FIELD_INDEX)
 
 
 @frozen
 class Decision:
-    """What to remember, what to ask of the world, and when to look again at the latest.
+    """The result of `decide`: the record to save, the actions to run, and the latest time to decide again.
 
-    The record is saved before any action begins. `wake_at` is the next moment at which time alone changes the decision,
-    None when there is none.
+    Save the record before starting any action. `wake_at` is the next time at which the decision changes even if nothing
+    else does, or None if there is no such time.
     """
 
     record: Record
     actions: tuple[Action, ...]
     wake_at: datetime | None
     errors: tuple[tuple[str, Exception], ...] = attrs.field(default=(), eq=False, repr=False)
-    """What gates raised, which none should, each with the gate's name."""
+    """Exceptions that gates raised, each with the gate's name. A correct gate never raises."""
 
 
 @define
 class Plan:
-    """The inputs of one decision, and its growing result. Lives for one call of `decide` and never leaves it."""
+    """The inputs of one decision and its result so far. A plan exists only inside one call of `decide`."""
 
     rollout: Rollout
     record: Record
     snapshot: Snapshot
     now: datetime
     layers: tuple[tuple[str, RouterState | None], ...]
-    """Each layer's name and state, in order; None for one that could not be observed."""
+    """The name and state of each router, in promotion order. The state is None if it could not be observed."""
     workloads: WorkloadsState | None = None
     revisions: dict[RevisionId, RevisionState] = attrs.field(factory=dict[RevisionId, RevisionState])
     actions: list[Action] = attrs.field(factory=list[Action])
     wake_at: datetime | None = None
     preparing: bool = False
-    """The current revision may have replicas now (it may not while traffic is on its way back)."""
+    """Whether the current revision may have replicas. It may not while traffic is being rolled back."""
     full_size: bool = True
-    """The current revision gets all its replicas, not only previewReplicaCount."""
+    """Whether the current revision gets all its replicas, not only previewReplicaCount."""
     awaited: dict[str, tuple[Key, ...]] = attrs.field(factory=dict[str, tuple[Key, ...]])
-    """The gates that were asked, by name, and the work that each of them waits for."""
+    """For each gate evaluated in this decision, by name, the keys of the tasks that it is waiting for."""
     errors: list[tuple[str, Exception]] = attrs.field(factory=list[tuple[str, Exception]])
     expired: frozenset[RevisionId] = frozenset()
-    """Revisions whose time is up: they are scaled down, or wait for the chance to be."""
+    """Revisions whose scale-down delay has expired. They are scaled down as soon as that is safe."""
 
     @staticmethod
     def of(rollout: Rollout, record: Record, snapshot: Snapshot, now: datetime) -> Plan:
-        """A plan with nothing decided yet."""
+        """Return a plan in which nothing is decided yet."""
         layers = tuple(
-            (one.name, one.seen.value if isinstance(one.seen, Observed) else None) for one in snapshot.layers
+            (layer.name, layer.seen.value if isinstance(layer.seen, Observed) else None) for layer in snapshot.layers
         )
         seen = snapshot.workloads
         if not isinstance(seen, Observed):
             return Plan(rollout, record, snapshot, now, layers)
-        revisions = {one.id: one for one in seen.value.revisions}
+        revisions = {state.id: state for state in seen.value.revisions}
         return Plan(rollout, record, snapshot, now, layers, seen.value, revisions)
 
-    # Reading the world.
+    # Queries.
 
     def available(self, revision: RevisionId | None) -> int:
-        """How many replicas of the revision were seen available; 0 for one that was not seen."""
+        """Return the number of available replicas of the revision, or 0 if it was not observed."""
         state = self.revisions.get(revision) if revision is not None else None
         return state.available if state else 0
 
     def is_fully_available(self, revision: RevisionId | None) -> bool:
-        """The revision was seen, with all the replicas that are wanted available."""
+        """Return True if the revision was observed with all desired replicas available."""
         state = self.revisions.get(revision) if revision is not None else None
         return state is not None and state.available >= self.rollout.replicas
 
     @property
     def given_up(self) -> bool:
-        """The current revision was given up, and is only still there."""
+        """Whether the attempt of the current revision has failed for good (not frozen, and not able to recover)."""
         phase = self.record.phase
         return isinstance(phase, Degraded) and phase.reason not in RECOVERING | {Reason.FROZEN}
 
     def pending(self, kind: str, name: str) -> bool:
-        """A traffic write or scale-down of this object may still land."""
+        """Return True if a write to this object may still be applied. `kind` is "layer" or "revision"."""
         if not self.record.outstanding:
             return False
-        thing = f"{kind}:{name}"
-        return any(write.object == thing for write in self.record.outstanding)
+        object_name = f"{kind}:{name}"
+        return any(write.object == object_name for write in self.record.outstanding)
 
     def pending_layers(self) -> bool:
-        """A traffic write may still land on some layer."""
+        """Return True if a traffic write to any router may still be applied."""
         return any(write.object.startswith("layer:") for write in self.record.outstanding)
 
     def passed(self, since: datetime, seconds: float) -> bool:
-        """Whether so many seconds have passed since a stored moment; when not, the decision is due again then."""
+        """Return True if `seconds` have elapsed since `since`. Otherwise schedule a wake-up for that time."""
         try:
             due = since + timedelta(seconds=seconds)
-        except OverflowError:  # later than any clock can show: never
+        except OverflowError:  # beyond the largest datetime, so it is never due
             return False
         if self.now >= due:
             return True
@@ -113,70 +113,70 @@ class Plan:
         return False
 
     def in_time(self, since: datetime, seconds: float) -> bool:
-        """Whether a deadline still holds. Time that this process did not live through does not count against it."""
+        """Return True if a deadline has not expired. Time before this process started does not count."""
         return not self.passed(max(since, self.snapshot.running_since), seconds)
 
-    # Deciding.
+    # Changes.
 
     def wake(self, at: datetime) -> None:
-        """The decision is due again at this moment, unless it is over already."""
+        """Schedule another decision at or before `at`. A time that is not in the future is ignored."""
         if at > self.now and (self.wake_at is None or at < self.wake_at):
             self.wake_at = at
 
     def remember(self, **changes: Any) -> None:
-        """Changes fields of the record."""
-        values = list(_values(self.record))
+        """Set fields of the record."""
+        values = list(_field_values(self.record))
         for name, value in changes.items():
-            values[_PLACES[name]] = value
-        self.record = Record(*values)  # evolve takes twice as long, and each decision does this
+            values[_FIELD_INDEX[name]] = value
+        self.record = Record(*values)  # `evolve` takes twice as long, and this runs in every decision
 
     def enter(self, phase: Phase) -> None:
-        """Goes over to a phase, or corrects what the present one says of itself."""
+        """Enter a phase, or update the fields of the current one."""
         if phase != self.record.phase:
             self.remember(phase=phase)
 
     def set_message(self, message: str) -> None:
-        """Sets the phase's message."""
+        """Set the message of the current phase."""
         if self.record.phase.message != message:
             self.remember(phase=evolve(self.record.phase, message=message))
 
     def note(self, what: str, *, by: str = "", why: str = "") -> None:
-        """Adds a line to the history."""
+        """Add an entry to the history."""
         self.record = noted(self.record, what, self.now, by=by, why=why)
 
     def archive_runs(self, runs: Iterable[AnalysisRun]) -> None:
-        """Adds ended analysis runs to those of earlier attempts: the newest, as many as the rollout's limits say."""
-        every = (*self.record.runs, *runs)
+        """Add finished analysis runs to the record, keeping only the newest within the rollout's history limits."""
+        all_runs = (*self.record.runs, *runs)
         limits = (True, self.rollout.successful_run_history_limit), (False, self.rollout.unsuccessful_run_history_limit)
-        left = dict(limits)
+        remaining = dict(limits)
         kept = list[AnalysisRun]()
-        for run in reversed(every):
+        for run in reversed(all_runs):
             successful = run.phase is AnalysisPhase.SUCCESSFUL
-            if left[successful]:
-                left[successful] -= 1
+            if remaining[successful]:
+                remaining[successful] -= 1
                 kept.append(run)
         self.remember(runs=tuple(reversed(kept)))
 
     def memorize(self, memory: LayerMemory) -> None:
-        """Replaces what is remembered of one layer's slot."""
+        """Replace the stored state of one router slot."""
         if memory == self.record.layer(memory.name):
             return
-        others = (one for one in self.record.layers if one.name != memory.name)
-        self.remember(layers=tuple(sorted((*others, memory), key=lambda one: one.name)))
+        others = (layer for layer in self.record.layers if layer.name != memory.name)
+        self.remember(layers=tuple(sorted((*others, memory), key=lambda layer: layer.name)))
 
     def act(self, action: Action) -> None:
-        """Asks for an action. Traffic writes and scale-downs become outstanding in the same record."""
+        """Add an action. A traffic write or a scale-down is also recorded as a pending write."""
         self.actions.append(action)
         match action:
             case Point(layer, Slot.ACTIVE, revision, if_version):
-                self._outstanding(Write(f"layer:{layer}", if_version))
+                self._add_pending_write(Write(f"layer:{layer}", if_version))
                 if revision not in self.record.may_show:
                     self.remember(may_show=tuple(sorted((*self.record.may_show, revision))))
             case Retire(revision, if_version):
-                self._outstanding(Write(f"revision:{revision}", if_version))
+                self._add_pending_write(Write(f"revision:{revision}", if_version))
             case _:
                 pass
 
-    def _outstanding(self, write: Write) -> None:
+    def _add_pending_write(self, write: Write) -> None:
         if write not in self.record.outstanding:
             self.remember(outstanding=(*self.record.outstanding, write))

@@ -1,4 +1,4 @@
-"""The gates of a rollout: which there are, what they answer, and the measurements and hooks that they ask for."""
+"""Evaluates the gates of a rollout, and starts or cancels the measurements and hooks that they request."""
 
 from __future__ import annotations
 
@@ -34,29 +34,28 @@ from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 
 
 def gates_of(rollout: Rollout, stage: Stage) -> tuple[Gate, ...]:
-    """The gates of this stage, in the order in which they are asked.
+    """Return the gates of a stage, in evaluation order.
 
-    Before promotion: the user's own, the analysis, the pause, the hooks. The pause comes after all that could still
-    say no, as in Argo (autoPromotionSeconds counts from there), and the hooks run when traffic is about to move.
-    After it: the hooks, the user's own, the analysis.
+    Before promotion, the order is custom gates, analysis, pause, hooks. As in Argo, the pause follows the checks that
+    can fail (autoPromotionSeconds counts from then). The hooks run last, when traffic is about to move.
+    After promotion, the order is hooks, custom gates, analysis.
     """
-    own = tuple(gate for gate in rollout.gates if gate.stage == stage)
+    custom = tuple(gate for gate in rollout.gates if gate.stage == stage)
     hooks = tuple(gate for gate in map(HookGate, rollout.policy.hooks) if gate.stage is stage)
     strategy = rollout.strategy
     if stage is Stage.PRE_PROMOTION:
-        before = _analysis_gate(PRE_ANALYSIS, stage, strategy.pre_promotion_analysis)
-        return (*own, *before, *_pause_gate(rollout), *hooks)
+        analysis = _analysis_gate(PRE_ANALYSIS, stage, strategy.pre_promotion_analysis)
+        return (*custom, *analysis, *_pause_gate(rollout), *hooks)
     if stage is Stage.POST_PROMOTION:
-        return (*hooks, *own, *_analysis_gate(POST_ANALYSIS, stage, strategy.post_promotion_analysis))
-    return (*hooks, *own)
+        return (*hooks, *custom, *_analysis_gate(POST_ANALYSIS, stage, strategy.post_promotion_analysis))
+    return (*hooks, *custom)
 
 
 def _analysis_gate(name: str, stage: Stage, analysis: Analysis | None) -> tuple[Gate, ...]:
     if analysis is None:
         return ()
-    from bluegreen.core.analysis import (
-        AnalysisGate,  # it takes a third of the library's time to import; few need it at once
-    )
+    # Imported on first use: it accounts for a third of the library's import time, and few callers need it at once.
+    from bluegreen.core.analysis import AnalysisGate
 
     return (AnalysisGate(name, stage, analysis),)
 
@@ -69,58 +68,68 @@ def _pause_gate(rollout: Rollout) -> tuple[Gate, ...]:
 
 
 def acknowledge(plan: Plan) -> None:
-    """Takes the outcomes that came back into the record, and stops asking for what they answer."""
+    """Move the outcomes of finished tasks from the snapshot into the record, and stop requesting those tasks."""
     record = plan.record
-    mine = (record.current, record.attempt)
-    came = [one for one in plan.snapshot.outcomes if one.key in record.asked]
-    if not came:
+    current_attempt = (record.current, record.attempt)
+    finished = [outcome for outcome in plan.snapshot.outcomes if outcome.key in record.asked]
+    if not finished:
         return
-    keys = {one.key for one in came}
-    kept = [clamped(one, plan.now) for one in came if (one.key.revision, one.key.attempt) == mine]
+    keys = {outcome.key for outcome in finished}
+    kept = [
+        clamped(outcome, plan.now)
+        for outcome in finished
+        if (outcome.key.revision, outcome.key.attempt) == current_attempt
+    ]
     plan.remember(
         asked=tuple(key for key in record.asked if key not in keys),
-        outcomes=(*record.outcomes, *sorted(kept, key=lambda one: (one.finished_at, one.key.run, one.key.number))),
+        outcomes=(
+            *record.outcomes,
+            *sorted(kept, key=lambda outcome: (outcome.finished_at, outcome.key.run, outcome.key.number)),
+        ),
     )
 
 
 def cancel_unwanted(plan: Plan) -> None:
-    """Cancels the work that no gate waits for any more; it stays asked for until its outcome says that it ended."""
+    """Cancel the tasks that no gate is waiting for. A task stays in `Record.asked` until its outcome arrives."""
     for key in plan.record.asked:
-        if not _wanted(plan, key):
+        if not _is_awaited(plan, key):
             plan.act(Cancel(key))
 
 
-def _wanted(plan: Plan, key: Key) -> bool:
-    """Whether some gate that is being asked may still wait for this work."""
+def _is_awaited(plan: Plan, key: Key) -> bool:
+    """Return True if a gate that is being evaluated may still be waiting for this task."""
     record = plan.record
     if (key.revision, key.attempt) != (record.current, record.attempt):
         return False
     stages = _open_stages(plan)
     for stage in Stage:
         for gate in gates_of(plan.rollout, stage):
-            if _belongs(key, gate):
-                return stage in stages and _open(plan, gate) and key in plan.awaited.get(gate.name, (key,))
-    return bool(stages - {Stage.ON_ABORT})  # a gate of one's own may call its work what it likes
+            if _belongs_to(key, gate):
+                return stage in stages and _is_undecided(plan, gate) and key in plan.awaited.get(gate.name, (key,))
+    return bool(stages - {Stage.ON_ABORT})  # a custom gate may give its tasks any name
 
 
-def _belongs(key: Key, gate: Gate) -> bool:
+def _belongs_to(key: Key, gate: Gate) -> bool:
     name, _, number = key.run.rpartition(".")
     return key.run == gate.name or (name == gate.name and number.isdecimal())
 
 
 def _open_stages(plan: Plan) -> set[Stage]:
-    """The stages whose gates may be asked in this phase."""
+    """Return the stages whose gates may be evaluated in the current phase."""
     record = plan.record
     phase = plan.record.phase
     if isinstance(phase, Degraded) and phase.reason not in RECOVERING:
         return set() if phase.reason is Reason.FROZEN else {Stage.ON_ABORT}
     if isinstance(phase, Healthy) or record.current == record.stable:
         return set()
-    return {stage for stage in Stage if stage is not Stage.ON_ABORT and _waived(plan, stage) is None}
+    return {stage for stage in Stage if stage is not Stage.ON_ABORT and _waiver_for(plan, stage) is None}
 
 
-def _waived(plan: Plan, stage: Stage) -> Waiver | None:
-    """Why no gate of this stage is asked in this attempt. What a first deployment needs done before, it needs too."""
+def _waiver_for(plan: Plan, stage: Stage) -> Waiver | None:
+    """Return the waiver that skips this stage in the current attempt, if any.
+
+    The on-abort stage is never skipped. A first deployment does not skip the pre-preview stage.
+    """
     waiver = plan.record.waived()
     needed = stage is Stage.ON_ABORT or (
         stage is Stage.PRE_PREVIEW and waiver and waiver.why == stored_text.FIRST_DEPLOYMENT
@@ -129,29 +138,35 @@ def _waived(plan: Plan, stage: Stage) -> Waiver | None:
 
 
 def gates_asked(plan: Plan) -> bool:
-    """Some gate before the promotion has been asked in this attempt."""
+    """Return True if any pre-promotion gate has been evaluated in the current attempt."""
     names = {gate.name for gate in gates_of(plan.rollout, Stage.PRE_PROMOTION)}
-    return any(_mine(plan, memory) and memory.gate in names for memory in plan.record.gates)
+    return any(_is_current(plan, memory) and memory.gate in names for memory in plan.record.gates)
 
 
 def checks_due(plan: Plan) -> bool:
-    """Some gate is about to be asked for the first time in this attempt, or a person who has not said yes yet."""
+    """Return True if pre-promotion gates are about to be evaluated for the first time in this attempt.
+
+    A promotion gate that an operator has already approved does not count.
+    """
     gates = gates_of(plan.rollout, Stage.PRE_PROMOTION)
     due = any(gate.name != PROMOTION or not plan.record.approved(PROMOTION) for gate in gates)
-    return due and not gates_asked(plan) and _waived(plan, Stage.PRE_PROMOTION) is None
+    return due and not gates_asked(plan) and _waiver_for(plan, Stage.PRE_PROMOTION) is None
 
 
 def ask(plan: Plan, stage: Stage) -> tuple[Gate, No | WaitUntil | CannotSay] | None:
-    """The first gate of this stage that has not said yes, with its answer; None when all have, or are waived."""
-    if _waived(plan, stage):
+    """Evaluate the gates of a stage in order, and return the first that has not passed, with its answer.
+
+    Return None if all gates have passed or are waived.
+    """
+    if _waiver_for(plan, stage):
         return None
     for gate in gates_of(plan.rollout, stage):
-        memory = _memory(plan, gate)
+        memory = _ensure_memory(plan, gate)
         if memory.answer == "yes" and not (stage is Stage.PRE_PROMOTION and getattr(gate, "must_hold", False)):
             continue
         if memory.answer == "no":
             return gate, No(memory.why)
-        answer = _asked(plan, gate, memory)
+        answer = _evaluate(plan, gate, memory)
         if not isinstance(answer, Yes):
             return gate, answer
         if memory.answer == "yes" or getattr(gate, "must_hold", False):
@@ -159,96 +174,108 @@ def ask(plan: Plan, stage: Stage) -> tuple[Gate, No | WaitUntil | CannotSay] | N
     return None
 
 
+def failure_message(gate: Gate, reason: str) -> str:
+    """Return the phase message for a gate that failed."""
+    return f"gate {gate.name} failed: {reason}"
+
+
+def waiting_message(gate: Gate, reason: str) -> str:
+    """Return the reason of a pending gate, prefixed with the gate's name. A hook's reason already contains it."""
+    return reason if isinstance(gate, HookGate) else f"{gate.name}: {reason}"
+
+
 def ask_after_abort(plan: Plan) -> str:
-    """Asks every gate that follows an abort, whatever the others say. What is still under way, in words; else empty."""
+    """Evaluate every on-abort gate, independently of the others. Return a description of those still pending, or ""."""
     waits: list[str] = []
     for gate in gates_of(plan.rollout, Stage.ON_ABORT):
-        memory = _memory(plan, gate)
+        memory = _ensure_memory(plan, gate)
         if memory.answer:
             continue
-        answer = _asked(plan, gate, memory)
+        answer = _evaluate(plan, gate, memory)
         if isinstance(answer, No):
             plan.note(stored_text.GATE_PREFIX + gate.name + stored_text.GATE_FAILED_SUFFIX, why=answer.reason)
         elif not isinstance(answer, Yes):
-            waits.append(f"{gate.name} {answer.reason}")
+            waits.append(waiting_message(gate, answer.reason))
     return "; ".join(waits)
 
 
 def after_abort_pending(plan: Plan) -> bool:
-    """Something that follows an abort has not ended."""
-    return any(_open(plan, gate) for gate in gates_of(plan.rollout, Stage.ON_ABORT))
+    """Return True if any on-abort gate has neither passed nor failed yet."""
+    return any(_is_undecided(plan, gate) for gate in gates_of(plan.rollout, Stage.ON_ABORT))
 
 
-def _asked(plan: Plan, gate: Gate, memory: GateMemory) -> Answer:
-    """One gate's answer, taken down, with the work that it asks for begun."""
-    answer = _by_deadline(plan, gate, memory, _answer(plan, gate, memory))
+def _evaluate(plan: Plan, gate: Gate, memory: GateMemory) -> Answer:
+    """Evaluate one gate, store its answer in the record, and start the tasks that it requests."""
+    answer = _apply_deadline(plan, gate, memory, _answer(plan, gate, memory))
     if answer.run is not None:
-        _take_run(plan, gate, memory, answer.run)
+        _store_run(plan, gate, memory, answer.run)
         memory = evolve(memory, run=answer.run)
-    if memory.answer == "yes" and not isinstance(answer, Yes):  # it said so before, and that has to hold
+    if memory.answer == "yes" and not isinstance(answer, Yes):  # a `must_hold` gate that has stopped passing
         memory = evolve(memory, answer="", why="")
-        _remember(plan, memory)
+        _store_memory(plan, memory)
     tasks: tuple[Task, ...] = ()
     match answer:
         case Yes(reason) if memory.answer != "yes":
-            _remember(plan, evolve(memory, answer="yes", why=reason))
+            _store_memory(plan, evolve(memory, answer="yes", why=reason))
             plan.note(stored_text.GATE_PREFIX + gate.name + stored_text.GATE_PASSED_SUFFIX, why=reason)
-        case Yes():  # it holds
+        case Yes():  # it passed before, and still does
             pass
         case No(reason):
-            _remember(plan, evolve(memory, answer="no", why=reason))
+            _store_memory(plan, evolve(memory, answer="no", why=reason))
         case WaitUntil(when, _, tasks):
             plan.wake(when)
-            _start(plan, tasks)
+            _start_tasks(plan, tasks)
         case CannotSay(_, tasks):
-            _start(plan, tasks)
+            _start_tasks(plan, tasks)
         case _:
             assert_never(answer)
     plan.awaited[gate.name] = tuple(task.key for task in tasks)
     return answer
 
 
-def _take_run(plan: Plan, gate: Gate, memory: GateMemory, run: AnalysisRun) -> None:
-    """Keeps what a gate has come to, in place of the outcomes that went into it."""
+def _store_run(plan: Plan, gate: Gate, memory: GateMemory, run: AnalysisRun) -> None:
+    """Store a gate's analysis run, and drop the outcomes that the run already includes."""
     if memory.run is not None and memory.run.id != run.id:
-        plan.archive_runs([memory.run.ended(plan.now, "it began anew")])
+        plan.archive_runs([memory.run.ended(plan.now, "the analysis was restarted")])
     if memory.run != run:
-        _remember(plan, evolve(memory, run=run))
-    if any(_belongs(one.key, gate) for one in plan.record.outcomes):
-        plan.remember(outcomes=tuple(one for one in plan.record.outcomes if not _belongs(one.key, gate)))
+        _store_memory(plan, evolve(memory, run=run))
+    if any(_belongs_to(outcome.key, gate) for outcome in plan.record.outcomes):
+        plan.remember(outcomes=tuple(outcome for outcome in plan.record.outcomes if not _belongs_to(outcome.key, gate)))
 
 
 def reason_of(plan: Plan, gate: Gate) -> Reason:
-    """Why a rollout is Degraded whose gate said no."""
-    memory = _memory(plan, gate)
+    """Return the `Degraded` reason for a gate that failed."""
+    memory = _ensure_memory(plan, gate)
     late = gate.deadline_seconds is not None and plan.passed(memory.asked_at, gate.deadline_seconds)
     return Reason.GATE_DEADLINE if late and memory.why.startswith(stored_text.NO_ANSWER) else Reason.GATE_FAILED
 
 
-def _mine(plan: Plan, memory: GateMemory) -> bool:
+def _is_current(plan: Plan, memory: GateMemory) -> bool:
     return (memory.revision, memory.attempt) == (plan.record.current, plan.record.attempt)
 
 
-def _known(plan: Plan, gate: Gate) -> GateMemory | None:
-    return next((one for one in plan.record.gates if one.gate == gate.name and _mine(plan, one)), None)
+def _find_memory(plan: Plan, gate: Gate) -> GateMemory | None:
+    return next(
+        (memory for memory in plan.record.gates if memory.gate == gate.name and _is_current(plan, memory)), None
+    )
 
 
-def _open(plan: Plan, gate: Gate) -> bool:
-    memory = _known(plan, gate)
+def _is_undecided(plan: Plan, gate: Gate) -> bool:
+    memory = _find_memory(plan, gate)
     return memory is None or not memory.answer
 
 
-def _memory(plan: Plan, gate: Gate) -> GateMemory:
-    if memory := _known(plan, gate):
+def _ensure_memory(plan: Plan, gate: Gate) -> GateMemory:
+    if memory := _find_memory(plan, gate):
         return memory
-    assert plan.record.current is not None  # nothing is asked before there is something to ask about
+    assert plan.record.current is not None  # gates are evaluated only during an attempt
     memory = GateMemory(gate.name, plan.record.current, plan.record.attempt, plan.now)
-    _remember(plan, memory)
+    _store_memory(plan, memory)
     return memory
 
 
-def _remember(plan: Plan, memory: GateMemory) -> None:
-    others = tuple(one for one in plan.record.gates if one.gate != memory.gate and _mine(plan, one))
+def _store_memory(plan: Plan, memory: GateMemory) -> None:
+    others = tuple(other for other in plan.record.gates if other.gate != memory.gate and _is_current(plan, other))
     plan.remember(gates=(*others, memory))
 
 
@@ -268,15 +295,15 @@ def _answer(plan: Plan, gate: Gate, memory: GateMemory) -> Answer:
     )
     try:
         answer = gate.answer(release, plan.now)
-    except Exception as error:  # somebody else's code: its fault must not take aborts and scaling down with it
+    except Exception as error:  # third-party code: a bug in it must not block aborts and scale-downs
         plan.errors.append((f"gate {gate.name}", error))
-        return CannotSay(f"the gate itself failed: {type(error).__name__}: {error}", run=memory.run)
-    if release.approval and not isinstance(answer, Yes):  # a person's yes opens any gate, whatever it thinks of it
+        return CannotSay(f"the gate raised an exception: {type(error).__name__}: {error}", run=memory.run)
+    if release.approval and not isinstance(answer, Yes):  # an operator's approval overrides any gate's answer
         return Yes(f"approved by {release.approval.by}", answer.run)
     return answer
 
 
-def _by_deadline(plan: Plan, gate: Gate, memory: GateMemory, answer: Answer) -> Answer:
+def _apply_deadline(plan: Plan, gate: Gate, memory: GateMemory, answer: Answer) -> Answer:
     if gate.deadline_seconds is None or isinstance(answer, Yes | No):
         return answer
     if not plan.passed(memory.asked_at, gate.deadline_seconds):
@@ -287,17 +314,17 @@ def _by_deadline(plan: Plan, gate: Gate, memory: GateMemory, answer: Answer) -> 
         case OnDeadline.ABORT:
             return No(late, run.ended(plan.now, late) if run else None)
         case OnDeadline.CONTINUE:
-            return Yes(f"{late}; it is declared to continue then", run.ended(plan.now, late) if run else None)
+            return Yes(f"{late}; continuing as configured", run.ended(plan.now, late) if run else None)
         case OnDeadline.HOLD:
-            return CannotSay(f"{late}; held", answer.tasks, run=run)
+            return CannotSay(f"{late}; still waiting", answer.tasks, run=run)
         case _:
             assert_never(gate.on_deadline)
 
 
-def _start(plan: Plan, tasks: tuple[Task, ...]) -> None:
-    known = {one.key for one in plan.record.outcomes}
+def _start_tasks(plan: Plan, tasks: tuple[Task, ...]) -> None:
+    finished = {outcome.key for outcome in plan.record.outcomes}
     for task in tasks:
-        if task.key in known:
+        if task.key in finished:
             continue
         if task.key not in plan.record.asked:
             plan.remember(asked=(*plan.record.asked, task.key))

@@ -1,4 +1,4 @@
-"""Stored moments: what has happened has not happened later than now, whatever a clock once said."""
+"""Clamps stored timestamps, so that no past event appears to be in the future after a clock jump."""
 
 from __future__ import annotations
 
@@ -11,68 +11,72 @@ from typing import Any, TypeAlias, get_args, get_origin
 import attrs
 from attrs import evolve
 
-_Ahead: TypeAlias = Callable[[Any, datetime], bool]
-"""Whether something in a value has happened later than a moment."""
+_FutureCheck: TypeAlias = Callable[[Any, datetime], bool]
+"""A function that returns True if a value contains a timestamp later than the given time."""
 
 
 def clamped(value: Any, now: datetime) -> Any:
-    """The same value, in which nothing has happened later than now: a stored time in the future counts as now.
+    """Return the value with every timestamp that is later than `now` replaced by `now`.
 
-    When something is due later (`until`) is said anew in each decision, and counts from what has happened.
+    Fields named `until` are left alone. They hold due times, which each decision recomputes from past events.
     """
     if isinstance(value, datetime):
         return min(value, now)
     if isinstance(value, tuple):
-        inner = tuple([clamped(one, now) for one in value])
+        inner = tuple([clamped(item, now) for item in value])
         return value if all(map(is_, inner, value)) else inner
-    if not _is_ahead(value, now):  # nearly always, and asked in each decision
+    if not _has_future_time(value, now):  # the usual case, and this runs in every decision
         return value
     changes = dict[str, Any]()
-    for name, _ in _fields_with_moments(value.__class__):
+    for name, _ in _timestamp_fields(value.__class__):
         if old := getattr(value, name):
             changes[name] = clamped(old, now)
     return evolve(value, **changes)
 
 
-def _is_ahead(value: Any, now: datetime) -> bool:
-    for get, is_ahead in _checks(value.__class__):
+def _has_future_time(value: Any, now: datetime) -> bool:
+    for get, check in _checks(value.__class__):
         part = get(value)
-        if part and is_ahead(part, now):
+        if part and check(part, now):
             return True
     return False
 
 
 @cache
-def _checks(kind: Hashable) -> tuple[tuple[attrgetter[Any], _Ahead], ...]:
-    return tuple((attrgetter(name), _check(hint)) for name, hint in _fields_with_moments(kind))
+def _checks(kind: Hashable) -> tuple[tuple[attrgetter[Any], _FutureCheck], ...]:
+    return tuple((attrgetter(name), _check_for(hint)) for name, hint in _timestamp_fields(kind))
 
 
-def _check(hint: Any) -> _Ahead:
-    """The quickest check for a field of this type: a record may hold hundreds of moments."""
+def _check_for(hint: Any) -> _FutureCheck:
+    """Return the fastest check for a field of this type. A record may hold hundreds of timestamps."""
     if datetime in (hint, *get_args(hint)):
         return gt
     if get_origin(hint) is not tuple:
-        return _is_ahead
-    fields = _fields_with_moments(get_args(hint)[0])
-    if [one for _, one in fields] == [datetime]:
+        return _has_future_time
+    fields = _timestamp_fields(get_args(hint)[0])
+    if [field_type for _, field_type in fields] == [datetime]:
         moment = attrgetter(fields[0][0])
         return lambda values, now: max(map(moment, values)) > now
-    return lambda values, now: any(_is_ahead(one, now) for one in values)
+    return lambda values, now: any(_has_future_time(item, now) for item in values)
 
 
 @cache
-def _fields_with_moments(kind: Hashable) -> tuple[tuple[str, Any], ...]:
-    """The fields in which a moment that has passed may be found, at any depth, and their types."""
+def _timestamp_fields(kind: Hashable) -> tuple[tuple[str, Any], ...]:
+    """Return the name and type of each field that can hold a past timestamp, at any depth."""
     if not isinstance(kind, type) or not attrs.has(kind):
         return ()
     attrs.resolve_types(kind)
-    return tuple((one.name, one.type) for one in attrs.fields(kind) if one.name != "until" and _has_moments(one.type))
+    return tuple(
+        (field.name, field.type)
+        for field in attrs.fields(kind)
+        if field.name != "until" and _has_timestamps(field.type)
+    )
 
 
-def _has_moments(hint: Any) -> bool:
+def _has_timestamps(hint: Any) -> bool:
     inner = get_args(hint)
     return (
         hint is datetime
-        or any(map(_has_moments, inner))
-        or (isinstance(hint, type) and bool(_fields_with_moments(hint)))
+        or any(map(_has_timestamps, inner))
+        or (isinstance(hint, type) and bool(_timestamp_fields(hint)))
     )

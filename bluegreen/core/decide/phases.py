@@ -1,26 +1,40 @@
-"""One function a phase. Each updates the phase's message, or enters another phase."""
+"""One function for each phase. Each updates the phase's message or enters another phase."""
 
 from __future__ import annotations
 
 from typing import assert_never
 
 from bluegreen.core import stored_text
+from bluegreen.core.actions import router_label
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.decide.gates import ask, ask_after_abort, gates_of, reason_of
+from bluegreen.core.decide.gates import ask, ask_after_abort, failure_message, gates_of, reason_of, waiting_message
 from bluegreen.core.decide.progressing_phase import DEAD_AFTER_S, progressing
 from bluegreen.core.decide.release_lifecycle import complete, fail
-from bluegreen.core.decide.traffic import bring_back, end_pending, followed, hold, point, settled, stranded, track
+from bluegreen.core.decide.traffic import (
+    bring_back,
+    end_pending,
+    followed,
+    hold,
+    point,
+    router_names,
+    settled,
+    stranded,
+    track,
+)
 from bluegreen.core.gates import No, Stage, WaitUntil
 from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, Progressing, Promoting, Reason
 from bluegreen.core.snapshot import ActionFailure, RouterState, Unobserved
 from bluegreen.core.spec import RevisionId
 
+_RETRY_ADVICE = "Use retry to start a new attempt, or apply another template"
+_FROZEN_ADVICE = "frozen with both revisions kept. Use abort to roll back, or promote --full to accept the new revision"
+
 
 def run_phase(plan: Plan) -> None:
-    """Runs the present phase's function, and those of the phases that it leads to in this very look."""
-    seen: list[type] = []
-    while type(plan.record.phase) not in seen:
-        seen.append(type(plan.record.phase))
+    """Run the function of the current phase, then that of each phase entered during the same decision."""
+    visited: list[type] = []
+    while type(plan.record.phase) not in visited:
+        visited.append(type(plan.record.phase))
         match plan.record.phase:
             case Progressing() | Paused():
                 progressing(plan)
@@ -35,10 +49,10 @@ def run_phase(plan: Plan) -> None:
 
 
 def promoting(plan: Plan) -> None:
-    """Moves the layers one after the other, each seen to follow before the next; then asks the gates that remain."""
+    """Switch the routers one at a time, waiting for each to converge. Then evaluate the post-promotion gates."""
     current = plan.record.current
     stable = plan.record.stable
-    assert current is not None  # an attempt is always about a revision
+    assert current is not None  # every attempt has a revision
     plan.preparing = True
     track(plan, current, in_turn=True)
     moved = any(state is not None and state.active == current for _, state in plan.layers)
@@ -48,96 +62,107 @@ def promoting(plan: Plan) -> None:
         )
         return
     for name, state in plan.layers:
-        if _arrived(plan, name, state, current):
+        if _has_switched(plan, name, state, current):
             continue
         off_since = plan.record.layer(name).off_since or plan.now
-        refused = _refused(plan, name)
+        refused = _permanent_failure(plan, name)
         if refused or not plan.in_time(off_since, plan.rollout.policy.layer_deadline_seconds):
-            fail(plan, Reason.LAYER_DEADLINE, refused or _why_not_followed(plan, name))
+            fail(plan, Reason.LAYER_DEADLINE, refused or _router_timeout_message(plan, name))
             return
-        moves = f"layer {name} is moving to {current}" if state else f"layer {name} cannot be looked at"
-        plan.enter(Promoting(current, plan.record.phase.since, moves))
+        message = f"switching router {name} to revision {current}" if state else f"cannot observe router {name}"
+        plan.enter(Promoting(current, plan.record.phase.since, message))
         if state is not None and state.active != current and plan.available(current) >= max(plan.rollout.replicas, 1):
             point(plan, name, state, current, wholly=True)
         elif state is not None:
             end_pending(plan, name, state)
         if stable is not None:
-            bring_back(plan, stable, empty_only=True, but=name)  # whose turn has not come serves meanwhile
+            bring_back(plan, stable, empty_only=True, but=name)  # the other routers must serve until their turn
         return
     _ask_after_promotion(plan, current)
 
 
-def _arrived(plan: Plan, name: str, state: RouterState | None, current: RevisionId) -> bool:
-    """Nothing has to wait for this layer any more. The next layer waits until it has settled, and so do the gates after
-    the promotion, which would judge the revision before; Healthy does not: nothing is retired then that is needed."""
-    asked = gates_of(plan.rollout, Stage.POST_PROMOTION) and not plan.record.waived()
-    alone = name == plan.layers[-1][0] and not asked
-    return followed(plan, name, state, current) if alone else settled(plan, name, state, current)
+def _has_switched(plan: Plan, name: str, state: RouterState | None, current: RevisionId) -> bool:
+    """Return True if the promotion can continue past this router.
+
+    The next router waits until this one has settled. So do the post-promotion gates, which would otherwise measure the
+    old revision. Entering Healthy does not wait for that, because no revision that is still needed is scaled down then.
+    """
+    has_post_gates = gates_of(plan.rollout, Stage.POST_PROMOTION) and not plan.record.waived()
+    nothing_follows = name == plan.layers[-1][0] and not has_post_gates
+    return followed(plan, name, state, current) if nothing_follows else settled(plan, name, state, current)
 
 
-def _refused(plan: Plan, name: str) -> str:
-    """Why this layer will not follow until a person acts; empty while it may."""
-    for trouble in plan.snapshot.troubles:
-        if trouble.permanent and _about(trouble, name):
-            return f"layer {name} cannot follow: {trouble.error}"
+def _permanent_failure(plan: Plan, name: str) -> str:
+    """Return the permanent error that prevents this router from switching, or "" if there is none."""
+    for failure in plan.snapshot.troubles:
+        if failure.permanent and _concerns_router(failure, name):
+            return f"router {name} cannot be switched: {failure.error}"
     return ""
 
 
-def _about(trouble: ActionFailure, name: str) -> bool:
-    return f" layer {name} " in f" {trouble.what} "
+def _concerns_router(failure: ActionFailure, name: str) -> bool:
+    return f" {router_label(name)} " in f" {failure.what} "
 
 
-def _why_not_followed(plan: Plan, name: str) -> str:
+def _router_timeout_message(plan: Plan, name: str) -> str:
     seen = next(layer.seen for layer in plan.snapshot.layers if layer.name == name)
-    errors = [one.error for one in plan.snapshot.troubles if _about(one, name)]
-    last = seen.error if isinstance(seen, Unobserved) else "; ".join(errors) or seen.value.note
-    why = "could not be looked at" if isinstance(seen, Unobserved) else "was not seen to follow"
-    words = f"layer {name} {why} within {plan.rollout.policy.layer_deadline_seconds} s"
-    return f"{words} ({last})" if last else words
+    errors = [failure.error for failure in plan.snapshot.troubles if _concerns_router(failure, name)]
+    detail = seen.error if isinstance(seen, Unobserved) else "; ".join(errors) or seen.value.note
+    problem = "could not be observed" if isinstance(seen, Unobserved) else "did not confirm the switch"
+    message = f"router {name} {problem} within {plan.rollout.policy.layer_deadline_seconds} s"
+    return f"{message} ({detail})" if detail else message
 
 
 def _ask_after_promotion(plan: Plan, current: RevisionId) -> None:
-    """It stays Promoting while a gate has not answered: Paused means before the promotion, and this one has traffic."""
+    """Evaluate the post-promotion gates, and complete or fail the attempt.
+
+    The phase stays Promoting while a gate is pending. Paused is used only before traffic has moved.
+    """
     if (waiting := ask(plan, Stage.POST_PROMOTION)) is None:
         complete(plan)
         return
     gate, answer = waiting
     if isinstance(answer, No):
-        fail(plan, reason_of(plan, gate), f"gate {gate.name} said no: {answer.reason}", may_freeze=True)
+        fail(plan, reason_of(plan, gate), failure_message(gate, answer.reason), may_freeze=True)
         return
-    message = f"all traffic is on {current}; {gate.name}: {answer.reason}"
+    message = f"all traffic is on revision {current}; {waiting_message(gate, answer.reason)}"
     until = answer.when if isinstance(answer, WaitUntil) else None
     plan.enter(Promoting(current, plan.record.phase.since, message, answer.pause, gate.name, until))
 
 
 def healthy(plan: Plan) -> None:
-    """Keeps every layer at the stable revision, and watches the current one while the previous can still take over."""
+    """Keep every router on the stable revision, and monitor that revision while the previous one can take over."""
     stable = plan.record.stable
-    assert stable is not None  # Healthy is entered with one only
+    assert stable is not None  # Healthy always has a stable revision
     plan.preparing = True
     track(plan, stable)
     bring_back(plan, stable)
-    blind = [name for name, state in plan.layers if state is None]
-    blind += ["the workloads"] if plan.workloads is None else []
-    troubles = [f"cannot look at {', '.join(blind)}: nothing is retired before it can be"] if blind else []
-    plan.set_message("; ".join([*troubles, *filter(None, [stranded(plan, stable)])]))
-    _watch_the_window(plan, stable)
+    unobserved = [f"router {name}" for name, state in plan.layers if state is None]
+    unobserved += ["the workloads"] if plan.workloads is None else []
+    problems = [f"cannot observe {', '.join(unobserved)}, so scale-downs are on hold"] if unobserved else []
+    plan.set_message("; ".join([*problems, *filter(None, [stranded(plan, stable)])]))
+    _watch_rollback_window(plan, stable)
 
 
 def report_outage(plan: Plan) -> None:
-    """Says so when live traffic has nothing behind it: no phase may keep that to itself. Degraded says it anyway."""
+    """Extend the phase's message if live traffic is routed to a revision with no available replicas.
+
+    Degraded is skipped, because its message already reports this.
+    """
     phase = plan.record.phase
     if plan.workloads is None or plan.rollout.replicas == 0 or isinstance(phase, Degraded):
         return
     shown = [(name, state.active) for name, state in plan.layers if state and isinstance(state.active, str)]
-    dark = [f"{one}, which {name} shows," for name, one in shown if not plan.available(one)]
-    if dark:
-        what = f"revision {' and '.join(dark)} {stored_text.NOTHING_AVAILABLE}"
+    down = [
+        f"revision {revision} (active on router {name})" for name, revision in shown if not plan.available(revision)
+    ]
+    if down:
+        what = f"{' and '.join(down)} {stored_text.NOTHING_AVAILABLE}"
         plan.set_message(f"{phase.message}; {what}" if phase.message else what)
 
 
 def report_fast_track(plan: Plan) -> None:
-    """Says so while a release goes on without its gates and hooks since it goes back to what has served."""
+    """Extend the phase's message while a fast-track rollback is skipping gates and hooks."""
     phase = plan.record.phase
     waiver = plan.record.waived()
     if (
@@ -145,31 +170,31 @@ def report_fast_track(plan: Plan) -> None:
         and waiver.why.startswith(stored_text.FAST_TRACK)
         and not isinstance(phase, Healthy | Degraded)
     ):
-        _say_too(plan, waiver.why)
+        _append_message(plan, waiver.why)
 
 
 def report_mistakes(plan: Plan) -> None:
-    """Says what an adapter let through that none should: its author looks at the message first."""
+    """Add unexpected adapter exceptions to the phase's message, where the adapter's author will see them first."""
     seen = plan.snapshot.workloads
-    found = list[str]()
+    errors = list[str]()
     if isinstance(seen, Unobserved) and seen.unexpected:
-        found.append(f"the workloads: {seen.error}")
+        errors.append(f"the workloads: {seen.error}")
     for layer in plan.snapshot.layers:
         if isinstance(layer.seen, Unobserved) and layer.seen.unexpected:
-            found.append(f"layer {layer.name}: {layer.seen.error}")
-    found += [f"{one.what}: {one.error}" for one in plan.snapshot.troubles if one.unexpected]
-    for what in found:
-        _say_too(plan, what)
+            errors.append(f"router {layer.name}: {layer.seen.error}")
+    errors += [f"{failure.what}: {failure.error}" for failure in plan.snapshot.troubles if failure.unexpected]
+    for error in errors:
+        _append_message(plan, error)
 
 
-def _say_too(plan: Plan, what: str) -> None:
-    """Adds this to the phase's message, unless it is there."""
+def _append_message(plan: Plan, text: str) -> None:
+    """Append text to the phase's message, unless the message already contains it."""
     message = plan.record.phase.message
-    if what not in message:
-        plan.set_message(f"{message}; {what}" if message else what)
+    if text not in message:
+        plan.set_message(f"{message}; {text}" if message else text)
 
 
-def _watch_the_window(plan: Plan, stable: RevisionId) -> None:
+def _watch_rollback_window(plan: Plan, stable: RevisionId) -> None:
     previous = plan.record.previous
     gone = plan.workloads is not None and plan.available(stable) == 0 and plan.rollout.replicas > 0
     if not (gone and previous and plan.is_fully_available(previous) and not plan.pending("revision", previous)):
@@ -180,54 +205,56 @@ def _watch_the_window(plan: Plan, stable: RevisionId) -> None:
         plan.remember(dead_since=plan.now)
     since = plan.record.dead_since or plan.now
     if plan.passed(since, DEAD_AFTER_S):
-        why = f"revision {stable} had nothing available for {DEAD_AFTER_S} s while {previous} was whole"
+        why = (
+            f"revision {stable} had no available replicas for {DEAD_AFTER_S} s "
+            f"while revision {previous} was fully available"
+        )
         fail(plan, Reason.DIED, why, may_freeze=True)
 
 
 def degraded(plan: Plan) -> None:
-    """Takes traffic back by rule 1, or holds; a deadline that only slipped goes on as before."""
+    """Roll traffic back under rule 1, or hold it if the release is frozen. A recoverable attempt keeps progressing."""
     phase = plan.record.phase
-    assert isinstance(phase, Degraded)  # run_phase asks for nothing else
+    assert isinstance(phase, Degraded)  # `run_phase` calls this for Degraded only
     if phase.reason in RECOVERING:
         progressing(plan)
         return
     if phase.reason is Reason.FROZEN:
         plan.preparing = True
-        assert plan.record.current is not None  # an attempt is always about a revision
+        assert plan.record.current is not None  # every attempt has a revision
         hold(plan, plan.record.current)
-        plan.set_message(f"{phase.why}; frozen, with both revisions kept. abort goes back, promote --full accepts")
+        plan.set_message(f"{phase.why}; {_FROZEN_ADVICE}")
         return
     stable = plan.record.stable
-    follows = ask_after_abort(plan)
-    also = f"; {follows}" if follows else ""
+    pending_gates = ask_after_abort(plan)
+    suffix = f"; {pending_gates}" if pending_gates else ""
     if stable is None:
-        plan.set_message(
-            f"{phase.why}; there is no stable revision to go back to. retry, or apply another template{also}"
-        )
+        plan.set_message(f"{phase.why}; there is no stable revision to roll back to. {_RETRY_ADVICE}{suffix}")
         return
     track(plan, stable)
     bring_back(plan, stable)
-    plan.set_message(f"{phase.why}; {_whereabouts(plan, stable)}{also}")
+    plan.set_message(f"{phase.why}; {_whereabouts(plan, stable)}{suffix}")
 
 
 def _whereabouts(plan: Plan, stable: RevisionId) -> str:
-    """Where traffic is, and what to do next."""
+    """Describe where traffic is after an abort, and what the operator can do next."""
     off = [(name, state) for name, state in plan.layers if state is None or state.active != stable]
     if not off:
-        return f"all traffic is on {stable}. retry starts a new attempt, or apply another template"
-    names = ", ".join(name for name, _ in off)
+        return f"all traffic is on revision {stable}. {_RETRY_ADVICE}"
+    routers = router_names(name for name, _ in off)
     if plan.workloads is None:
-        return f"cannot look at the workloads; {names} not known to be back on {stable}"
+        return f"cannot observe the workloads; the rollback to revision {stable} is not confirmed on {routers}"
     if plan.available(stable):
-        return f"traffic is going back to {stable} ({names} not there yet)"
+        return f"rolling traffic back to revision {stable} (waiting for {routers})"
     others = [state.active for _, state in off if state and isinstance(state.active, str)]
-    if any(plan.available(one) for one in others):
-        running = ", ".join(sorted(one for one in set(others) if plan.available(one)))
+    if any(plan.available(revision) for revision in others):
+        running = ", ".join(sorted(f"revision {revision}" for revision in set(others) if plan.available(revision)))
         return (
-            f"{stable} {stored_text.NOTHING_AVAILABLE} while {running} still runs and keeps {names}. "
-            f"promote --full takes {plan.record.current} live everywhere"
+            f"revision {stable} {stored_text.NOTHING_AVAILABLE}, so traffic on {routers} stays on {running}. "
+            f"Use promote --full to send all traffic to revision {plan.record.current}"
         )
     current = plan.record.current
+    outage = f"neither revision {stable} nor the target of {routers} has available replicas"
     if plan.available(current):
-        return f"neither {stable} nor what {names} shows has anything available. promote --full takes {current} live"
-    return f"neither {stable} nor what {names} shows has anything available: holding still, both are kept"
+        return f"{outage}. Use promote --full to send traffic to revision {current}"
+    return f"{outage}; holding still and keeping both"

@@ -1,4 +1,4 @@
-"""Attempts: how the release of a revision begins and ends, and what is adopted when there is no record yet."""
+"""Starts and ends attempts to release a revision, and adopts a running deployment when there is no record yet."""
 
 from __future__ import annotations
 
@@ -26,39 +26,41 @@ from bluegreen.core.spec import OnFailure, RevisionId
 
 
 def adopt(plan: Plan) -> bool:
-    """With nothing remembered, what live traffic shows is stable. Needs one look at everything; says whether it had it.
+    """If the record is new, adopt the revision that has live traffic as the stable one.
 
-    Where a layer selects everything, the only revision that has anything available is the stable one. Where layers
-    differ, the declared revision is the one that is being released, unless nothing else serves.
+    This needs one complete observation. Return False until there has been one.
+
+    If a router selects all revisions, the only revision with available replicas is stable. If the routers disagree, the
+    declared revision is treated as the one being released, unless no other revision is serving.
     """
     if plan.record.adopted:
         return True
-    unseen = [name for name, state in plan.layers if state is None]
+    unseen = [f"router {name}" for name, state in plan.layers if state is None]
     if plan.workloads is None or unseen:
         plan.set_message(
-            "cannot look yet at " + ", ".join((["the workloads"] if plan.workloads is None else []) + unseen)
+            f"cannot observe {', '.join((['the workloads'] if plan.workloads is None else []) + unseen)} yet"
         )
         return False
     shown = [state.active for _, state in plan.layers if state]
-    pointed = [one for one in shown if isinstance(one, str) and one in plan.revisions]
-    serving = [one.id for one in plan.revisions.values() if one.available]
-    if not pointed and len(serving) == 1 and any(isinstance(one, Everything) for one in shown):
+    pointed = [target for target in shown if isinstance(target, str) and target in plan.revisions]
+    serving = [state.id for state in plan.revisions.values() if state.available]
+    if not pointed and len(serving) == 1 and any(isinstance(target, Everything) for target in shown):
         pointed = serving
-    # Where layers differ, nobody knows whether the declared one has passed its gates.
-    older = [one for one in pointed if one != plan.workloads.template and plan.available(one)]
+    # If the routers disagree, it is unknown whether the declared revision passed its gates.
+    older = [revision for revision in pointed if revision != plan.workloads.template and plan.available(revision)]
     stable = next(iter(older or pointed), None)
     plan.remember(adopted=True, stable=stable)
     if stable:
         plan.note(
-            stored_text.ADOPTED, why=f"{stored_text.adopted_revision(stable)}had the traffic, and is taken as stable"
+            stored_text.ADOPTED, why=f"{stored_text.adopted_revision(stable)}had the traffic and was adopted as stable"
         )
     return True
 
 
 def follow_template(plan: Plan) -> bool:
-    """Starts a new attempt when the template changed, or when a person asked for one; says whether phases may go on.
+    """Start a new attempt if the template changed or an operator requested one. Return True if the phases may run.
 
-    No attempt starts while a traffic write of the last one may still land: those are ended first, on the way back.
+    No attempt starts while a traffic write of the last attempt is pending. The rollback invalidates those writes first.
     """
     record = plan.record
     template = plan.workloads.template if plan.workloads else record.current
@@ -68,11 +70,11 @@ def follow_template(plan: Plan) -> bool:
         request = None
     if template is None or (template == record.current and request is None):
         return True
-    over = isinstance(record.phase, Degraded) and record.phase.reason not in RECOVERING | {Reason.FROZEN}
-    if over and after_abort_pending(plan) and not (request and request.what == stored_text.PROMOTE_FULL):
-        return True  # what follows an abort ends before the next attempt begins; traffic goes back meanwhile
+    aborted = isinstance(record.phase, Degraded) and record.phase.reason not in RECOVERING | {Reason.FROZEN}
+    if aborted and after_abort_pending(plan) and not (request and request.what == stored_text.PROMOTE_FULL):
+        return True  # on-abort gates finish before the next attempt starts; traffic is rolled back meanwhile
     if record.stable is not None and plan.pending_layers():
-        _close(plan, template)
+        _close_attempt(plan, template)
         return False
     waiver = None
     if template == record.current and request and request.what == stored_text.PROMOTE_FULL:
@@ -81,10 +83,10 @@ def follow_template(plan: Plan) -> bool:
     return True
 
 
-def _close(plan: Plan, template: RevisionId) -> None:
+def _close_attempt(plan: Plan, template: RevisionId) -> None:
     phase = plan.record.phase
     stable = plan.record.stable
-    assert stable is not None  # without a stable revision attempts are not closed, only superseded
+    assert stable is not None  # without a stable revision, an attempt is superseded and never closed
     if isinstance(phase, Degraded) and phase.reason is Reason.FROZEN:
         for name, state in plan.layers:
             if state:
@@ -93,29 +95,27 @@ def _close(plan: Plan, template: RevisionId) -> None:
     if isinstance(phase, Promoting | Healthy | Paused):
         plan.enter(Progressing(template, plan.now))
     if isinstance(plan.record.phase, Progressing):
-        plan.set_message(f"traffic goes back to {stable} before revision {template} is prepared")
+        plan.set_message(f"rolling traffic back to revision {stable} before starting revision {template}")
     else:
-        plan.set_message(
-            f"the next attempt, of revision {template}, starts when no write of the last one can land any more"
-        )
+        plan.set_message(f"invalidating pending writes of the last attempt before starting revision {template}")
     bring_back(plan, stable)
 
 
 def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None) -> None:
-    """A new attempt: earlier answers, approvals and outcomes are worth nothing in it."""
+    """Start a new attempt. Gate answers, approvals and outcomes of earlier attempts are discarded."""
     _accept_frozen(plan, revision)
-    if runs := [memory.run.ended(plan.now, "its attempt ended") for memory in plan.record.gates if memory.run]:
+    if runs := [memory.run.ended(plan.now, "the attempt ended") for memory in plan.record.gates if memory.run]:
         plan.archive_runs(runs)
     record = plan.record
     attempt = record.attempt + 1
     stable = record.stable
-    if waiver is None and stable is None and not _somebody_serves(plan, revision):
+    if waiver is None and stable is None and not _other_target_serves(plan, revision):
         waiver = Waiver(revision, attempt, stored_text.FIRST_DEPLOYMENT, "", plan.now)
     elif waiver is None and revision != stable and (why := fast_track(plan, revision)):
         waiver = Waiver(revision, attempt, why, "", plan.now)
     proven = record.proven
     if stable and revision != stable and _ordinal(plan, revision) < _ordinal(plan, stable):
-        proven = tuple(one for one in proven if one != stable)  # it is being undone
+        proven = tuple(other for other in proven if other != stable)  # the stable revision is being undone
     plan.remember(
         phase=Progressing(revision, plan.now),
         current=revision,
@@ -136,70 +136,77 @@ def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None) -> Non
         if waiver is None
         else waiver.why
         if waiver.why.startswith(stored_text.FAST_TRACK)
-        else f"no gates: {waiver.why}"
+        else f"gates skipped: {waiver.why}"
     )
     plan.note(stored_text.STARTED, by=waiver.by if waiver else "", why=why)
 
 
-def _somebody_serves(plan: Plan, revision: RevisionId) -> bool:
-    """Live traffic reaches, or may reach, something other than this revision."""
+def _other_target_serves(plan: Plan, revision: RevisionId) -> bool:
+    """Return True if live traffic reaches, or may reach, anything other than this revision."""
     for _, state in plan.layers:
         if state and isinstance(state.active, Foreign):
             return True
         if state and isinstance(state.active, Everything):
-            return any(one.available for one in plan.revisions.values() if one.id != revision)
-    return any(one != revision for one in plan.record.may_show)
+            return any(other.available for other in plan.revisions.values() if other.id != revision)
+    return any(other != revision for other in plan.record.may_show)
 
 
 def _accept_frozen(plan: Plan, revision: RevisionId) -> None:
-    """Whoever froze a release must not be taken back: a newer revision starts from the frozen one."""
+    """Make a frozen revision stable when a newer one supersedes it, because freezing forbids an automatic rollback."""
     record = plan.record
     frozen = isinstance(record.phase, Degraded) and record.phase.reason is Reason.FROZEN
     if frozen and revision not in (record.current, record.stable) and record.current:
         plan.remember(stable=record.current, previous=record.stable)
-        plan.note(stored_text.ACCEPTED, why=f"frozen with live traffic, and superseded by {revision}")
+        plan.note(stored_text.ACCEPTED, why=f"frozen with live traffic, and superseded by revision {revision}")
 
 
 _SKIPPED = "gates and hooks are skipped"
 
 
 def fast_track(plan: Plan, revision: RevisionId) -> str:
-    """Why this revision needs no gates and no hooks: it was stable before, never taken back, and is near. Empty when it
-    does. On the way forward, hooks are run: what they did is of another time."""
+    """Return why this revision can skip gates and hooks, or "" if it cannot.
+
+    The revision must have been stable before and never rolled back. It must also be still running, or within the
+    rollback window. A revision newer than the stable one gets no fast track if there are hooks, because the effects of
+    their earlier run may be out of date.
+    """
     record = plan.record
     state = plan.revisions.get(revision)
     if revision not in record.proven or state is None or record.stable is None:
         return ""
     window = plan.rollout.rollback_window_revisions
-    mine = state.ordinal
-    stable = _ordinal(plan, record.stable)
-    if mine > stable and plan.rollout.policy.hooks:
+    ordinal = state.ordinal
+    stable_ordinal = _ordinal(plan, record.stable)
+    if ordinal > stable_ordinal and plan.rollout.policy.hooks:
         return ""
-    kept = next((one for one in record.retained if one.revision == revision), None)
-    if state.replicas and kept is not None and (mine < stable or _in_its_window(plan, kept)):
-        return f"{stored_text.FAST_TRACK}: it served before and still runs; {_SKIPPED}"
-    between = sum(mine < one.ordinal < stable for one in plan.revisions.values())
-    if window is not None and mine < stable and between < window:
-        return f"{stored_text.FAST_TRACK}: it served before, within the rollback window of {window}; {_SKIPPED}"
+    kept = next((entry for entry in record.retained if entry.revision == revision), None)
+    if state.replicas and kept is not None and (ordinal < stable_ordinal or _within_delay(plan, kept)):
+        return f"{stored_text.FAST_TRACK}: the revision served before and is still running; {_SKIPPED}"
+    between = sum(ordinal < other.ordinal < stable_ordinal for other in plan.revisions.values())
+    if window is not None and ordinal < stable_ordinal and between < window:
+        return f"{stored_text.FAST_TRACK}: the revision is within the rollback window of {window}; {_SKIPPED}"
     return ""
 
 
-def _in_its_window(plan: Plan, kept: Retained) -> bool:
-    """It is kept for a while, which is not over. One that nobody was there to scale down is as good as gone."""
+def _within_delay(plan: Plan, kept: Retained) -> bool:
+    """Return True if the revision's scale-down delay has started and not expired.
+
+    A revision that is still running only because no engine was there to scale it down counts as gone.
+    """
     return kept.since is not None and (kept.delay_s is None or not plan.passed(kept.since, kept.delay_s))
 
 
 def _ordinal(plan: Plan, revision: RevisionId) -> int:
-    """A revision that does not exist yet is younger than all that do."""
+    """Return the revision's ordinal. A revision that does not exist yet is newer than all existing ones."""
     if revision in plan.revisions:
         return plan.revisions[revision].ordinal
-    return 1 + max((one.ordinal for one in plan.revisions.values()), default=0)
+    return 1 + max((state.ordinal for state in plan.revisions.values()), default=0)
 
 
 def fail(plan: Plan, reason: Reason, why: str, *, may_freeze: bool = False) -> None:
-    """Ends the attempt: traffic goes back; or stays, where the policy says so for a revision that has traffic."""
+    """End the attempt and roll traffic back. With `may_freeze`, freeze instead if the policy's `onFailure` says so."""
     if may_freeze and plan.rollout.policy.on_failure is OnFailure.FREEZE:
-        if isinstance(plan.record.phase, Healthy):  # an abort must know where to go back to
+        if isinstance(plan.record.phase, Healthy):  # a later abort needs a revision to roll back to
             plan.remember(stable=plan.record.previous, previous=None)
         plan.record = plan.record.ended_runs(plan.now, why)
         plan.enter(Degraded(plan.record.current, plan.now, Reason.FROZEN, why))
@@ -210,11 +217,15 @@ def fail(plan: Plan, reason: Reason, why: str, *, may_freeze: bool = False) -> N
 
 
 def complete(plan: Plan) -> None:
-    """The current revision is the stable one, and the last stable one is what an abort goes back to."""
+    """Make the current revision stable. The old stable revision becomes the target of a later abort."""
     record = plan.record
-    assert record.current is not None  # only what is current can be promoted
+    assert record.current is not None  # only the current revision can be promoted
     previous = record.stable if record.stable != record.current else record.previous
-    known = {one for one in (*record.proven, record.current) if one in plan.revisions or one == record.current}
+    known = {
+        revision
+        for revision in (*record.proven, record.current)
+        if revision in plan.revisions or revision == record.current
+    }
     plan.remember(
         phase=Healthy(record.current, plan.now),
         stable=record.current,
@@ -222,5 +233,5 @@ def complete(plan: Plan) -> None:
         proven=tuple(sorted(known)),
         dead_since=None,
     )
-    plan.record = plan.record.ended_runs(plan.now, "its attempt was completed")
+    plan.record = plan.record.ended_runs(plan.now, "the attempt completed")
     plan.note(stored_text.COMPLETED)

@@ -1,6 +1,8 @@
-"""Traffic: which layer may be pointed where, and when it has followed."""
+"""Decides which revision each router may route to, and tracks when the change has propagated."""
 
 from __future__ import annotations
+
+from collections.abc import Iterable
 
 from attrs import evolve
 
@@ -13,39 +15,45 @@ from bluegreen.core.snapshot import NOTHING, Everything, Nothing, Observed, Revi
 from bluegreen.core.spec import RevisionId
 
 BACK_AT_ONCE = 0.75
-"""The stable revision may have live traffic back at once with this share of what is wanted."""
+"""Fraction of the desired replicas that the stable revision needs available for an immediate rollback."""
 BACK_AFTER_S = 30
-"""After so long it may have traffic back with a single replica."""
+"""Seconds after which a rollback proceeds with as little as one available replica."""
 NO_REVISION = RevisionId("")
-"""What is remembered of a preview slot that shows nothing."""
+"""The value stored for a preview slot that routes to nothing."""
 HEAL_LIMIT_S = 60
-"""Undoing an outsider's repeated edits never waits longer than this."""
+"""Maximum backoff, in seconds, before reverting repeated external edits of a router."""
+
+
+def router_names(names: Iterable[str]) -> str:
+    """Format router names for a message: "router edge" or "routers edge, service"."""
+    listed = list(names)
+    return f"{'router' if len(listed) == 1 else 'routers'} {', '.join(listed)}"
 
 
 def settle_writes(plan: Plan) -> None:
-    """Ends each outstanding write whose object was seen, live, with another token: it can never land any more."""
+    """Drop each pending write whose object has a different version in an uncached read. It can never be applied."""
     record = plan.record
     if record.outstanding:
-        tokens: dict[str, str | None] = {}  # None: not seen, so nothing is known
+        versions: dict[str, str | None] = {}  # None: not observed, so the version is unknown
         for layer in plan.snapshot.layers:
             seen = layer.seen
-            tokens[f"layer:{layer.name}"] = seen.value.version if isinstance(seen, Observed) and seen.live else None
-        blind = plan.workloads is None or not _live(plan)
+            versions[f"layer:{layer.name}"] = seen.value.version if isinstance(seen, Observed) and seen.live else None
+        unobserved = plan.workloads is None or not _workloads_are_live(plan)
         for revision, state in plan.revisions.items():
-            tokens[f"revision:{revision}"] = None if blind else state.version
+            versions[f"revision:{revision}"] = None if unobserved else state.version
 
-        def may_land(thing: str, token: str) -> bool:
-            if thing not in tokens:  # a layer that is no longer declared, or a revision that is gone
-                return blind and thing.startswith("revision:")
-            return tokens[thing] in (None, token)
+        def may_land(object_name: str, version: str) -> bool:
+            if object_name not in versions:  # a router that is no longer declared, or a revision that is gone
+                return unobserved and object_name.startswith("revision:")
+            return versions[object_name] in (None, version)
 
-        left = tuple(write for write in record.outstanding if may_land(write.object, write.token))
-        if left != record.outstanding:
-            plan.remember(outstanding=left)
+        pending = tuple(write for write in record.outstanding if may_land(write.object, write.token))
+        if pending != record.outstanding:
+            plan.remember(outstanding=pending)
     _update_may_show(plan)
 
 
-def _live(plan: Plan) -> bool:
+def _workloads_are_live(plan: Plan) -> bool:
     seen = plan.snapshot.workloads
     return isinstance(seen, Observed) and seen.live
 
@@ -57,15 +65,15 @@ def _update_may_show(plan: Plan) -> None:
     complete = all(state for _, state in states) and not plan.pending_layers()
     if not complete:
         shown |= set(plan.record.may_show)
-    if (now := tuple(sorted(shown))) != before:
-        plan.remember(may_show=now)
-    unmark_unserved(plan, {*before, *now})
+    if (after := tuple(sorted(shown))) != before:
+        plan.remember(may_show=after)
+    unmark_unserved(plan, {*before, *after})
 
 
 def track(plan: Plan, target: RevisionId, *, in_turn: bool = False) -> None:
-    """Remembers of each layer since when it has followed to the target, or has been other than wanted.
+    """Record for each router since when it has been converged on the target, or since when it has been off target.
 
-    `in_turn`: a layer is not late before those ahead of it have settled.
+    With `in_turn`, a router does not count as off target until the routers before it have settled.
     """
     waiting = False
     for name, state in plan.layers:
@@ -73,7 +81,7 @@ def track(plan: Plan, target: RevisionId, *, in_turn: bool = False) -> None:
         if state is None:
             plan.memorize(evolve(memory, off_since=memory.off_since or plan.now))
         elif state.active != target or not state.converged or plan.pending("layer", name):
-            plan.memorize(_off(plan, memory, drifted=memory.on == target and state.active != target))
+            plan.memorize(_mark_off_target(plan, memory, drifted=memory.on == target and state.active != target))
         elif memory.on != target or memory.converged_at is None:
             plan.memorize(evolve(memory, on=target, converged_at=plan.now))
         arrived = settled if in_turn else followed
@@ -82,7 +90,7 @@ def track(plan: Plan, target: RevisionId, *, in_turn: bool = False) -> None:
         waiting = in_turn and (waiting or not settled(plan, name, state, target))
 
 
-def _off(plan: Plan, memory: LayerMemory, *, drifted: bool) -> LayerMemory:
+def _mark_off_target(plan: Plan, memory: LayerMemory, *, drifted: bool) -> LayerMemory:
     heals = memory.heals
     if drifted:
         held = elapsed(memory.converged_at, plan.now).total_seconds() if memory.converged_at else 0.0
@@ -91,13 +99,13 @@ def _off(plan: Plan, memory: LayerMemory, *, drifted: bool) -> LayerMemory:
 
 
 def followed(plan: Plan, name: str, state: RouterState | None, target: RevisionId) -> bool:
-    """The layer shows the target, and says that it is in force: where there is a probe, it was seen to be."""
+    """Return True if the router routes to the target and has converged, as confirmed by its probe if it has one."""
     memory = plan.record.layer(name)
     return state is not None and state.active == target == memory.on and memory.converged_at is not None
 
 
 def settled(plan: Plan, name: str, state: RouterState | None, target: RevisionId) -> bool:
-    """The layer has followed, and whatever stands in front of it was seen (or given the time) to follow, too."""
+    """Return True if the router has converged on the target, and a probe confirms it or its settle time has elapsed."""
     since = plan.record.layer(name).converged_at
     if state is None or since is None or not followed(plan, name, state, target):
         return False
@@ -105,48 +113,49 @@ def settled(plan: Plan, name: str, state: RouterState | None, target: RevisionId
 
 
 def in_use(plan: Plan, revision: RevisionId) -> bool:
-    """Somebody is still connected to the revision, as far as the layers can tell."""
+    """Return True if any router reports that clients may still be connected to the revision."""
     return any(state is not None and state.busy(revision) for _, state in plan.layers)
 
 
 def all_followed(plan: Plan, target: RevisionId) -> bool:
-    """Every layer was seen to have followed to the target."""
+    """Return True if every router was observed to have converged on the target."""
     return all(followed(plan, name, state, target) for name, state in plan.layers)
 
 
 def stranded(plan: Plan, stable: RevisionId) -> str:
-    """Why traffic that should go back cannot: the stable revision has nothing available. Empty when it can."""
+    """Return a message if a rollback is blocked because the stable revision has no available replicas, otherwise ""."""
     off = [name for name, state in plan.layers if state is not None and state.active != stable]
     if not off or plan.workloads is None or plan.available(stable):
         return ""
-    return f"{stable} {stored_text.NOTHING_AVAILABLE}, so {', '.join(off)} cannot go back to it"
+    return f"revision {stable} {stored_text.NOTHING_AVAILABLE}, so {router_names(off)} cannot be rolled back to it"
 
 
 def bring_back(plan: Plan, target: RevisionId, *, empty_only: bool = False, but: str = "") -> None:
-    """Points every layer within reach that shows something else at the target, as soon as rule 1 allows it.
+    """Route every observed router to the target, as soon as rule 1 allows it.
 
-    In reverse order of promotion. A write that may still land is ended by writing the object anew. `empty_only`: a
-    layer behind which something else serves is left alone; and so is the layer `but`.
+    Routers are handled in reverse promotion order. A pending write is invalidated by rewriting the router. With
+    `empty_only`, routers that are serving from another revision are skipped. The router named `but` is always skipped.
     """
     for name, state in reversed(plan.layers):
-        if state is None or name == but or (empty_only and _serving(plan, state.active, target)):
+        if state is None or name == but or (empty_only and _serving_replicas(plan, state.active, target)):
             continue
         if state.active == target or not (_may_go_back(plan, name, state, target) and point(plan, name, state, target)):
             end_pending(plan, name, state)
 
 
 def hold(plan: Plan, frozen: RevisionId) -> None:
-    """Leaves every layer where it is, but for those that an outsider left with nothing behind them.
+    """Leave every router as it is, except those that an external edit left with no replicas to route to.
 
-    These show the frozen revision again if it is whole, since that is a move forward; else the stable one serves.
+    These are routed to the frozen revision if it is fully available, as rule 1 requires for a move forward. Otherwise
+    they are routed to the stable revision.
     """
     stable = plan.record.stable
-    whole = plan.available(frozen) >= max(plan.rollout.replicas, 1)
+    fully_available = plan.available(frozen) >= max(plan.rollout.replicas, 1)
     for name, state in reversed(plan.layers):
         if state is None:
             continue
-        empty = state.active != frozen and not _serving(plan, state.active, frozen)
-        if empty and whole and point(plan, name, state, frozen):
+        empty = state.active != frozen and not _serving_replicas(plan, state.active, frozen)
+        if empty and fully_available and point(plan, name, state, frozen):
             continue
         if empty and stable is not None and point(plan, name, state, stable):
             continue
@@ -154,15 +163,15 @@ def hold(plan: Plan, frozen: RevisionId) -> None:
 
 
 def end_pending(plan: Plan, name: str, state: RouterState) -> None:
-    """Ends a write that may still land on the layer, by writing what the layer shows already: same value, new token."""
+    """Invalidate a pending write to the router by rewriting its current value, which changes its version."""
     if plan.pending("layer", name) and isinstance(state.active, str):
         plan.act(Point(name, Slot.ACTIVE, state.active, state.version))
 
 
 def point(plan: Plan, name: str, state: RouterState, revision: RevisionId, *, wholly: bool = False) -> bool:
-    """Decides the write, if the revision can carry traffic on this layer here and now; says whether it did.
+    """Add an action that routes live traffic to the revision, if it can serve on this router now. Return True if so.
 
-    `wholly`: only if the layer has been prepared for every replica that is available, not only for some.
+    With `wholly`, the router must be prepared for every available replica, not only for some.
     """
     if plan.available(revision) < 1 or plan.pending("revision", revision):
         return False
@@ -173,51 +182,54 @@ def point(plan: Plan, name: str, state: RouterState, revision: RevisionId, *, wh
 
 
 def addressable(plan: Plan, state: RouterState, revision: RevisionId, *, wholly: bool = False) -> bool:
-    """The layer has been prepared for the revision (for replicas that are still there), or needs no preparing."""
+    """Return True if the router is prepared for replicas of the revision that still exist, or needs no preparing."""
     if state.prepared is None:
         return True
-    there = set(plan.revisions[revision].addresses)
-    prepared = [set(one.addresses) for one in state.prepared if one.revision == revision]
-    if not there or not prepared:  # a revision without addresses of its own is reached by its name
+    addresses = set(plan.revisions[revision].addresses)
+    prepared = [set(target.addresses) for target in state.prepared if target.revision == revision]
+    if not addresses or not prepared:  # a revision without addresses is reached by its name
         return bool(prepared)
-    return there <= prepared[0] if wholly else bool(there & prepared[0])
+    return addresses <= prepared[0] if wholly else bool(addresses & prepared[0])
 
 
 def point_preview(plan: Plan) -> None:
-    """The preview slots show the revision that is being released, from its first available replica on; before that,
-    once it is given up, and between releases, the stable one. What has no replicas left is not shown."""
+    """Route the preview slots to the revision being released, once it has an available replica.
+
+    Before that, after an abort and between releases, they route to the stable revision. A slot does not keep routing
+    to a revision that has no replicas left.
+    """
     if not plan.rollout.strategy.preview_service or plan.workloads is None:
         return
     moved = {action.layer for action in plan.actions if isinstance(action, Point)}
     for name, state in plan.layers:
         if state is None or state.preview is None or name in moved:
             continue
-        target = _previewed(plan, state.preview)
+        target = _preview_target(plan, state.preview)
         if target is None:
             continue
         memory = plan.record.layer(f"{name}/preview")
-        wanted = target if isinstance(target, str) else NO_REVISION
+        desired = target if isinstance(target, str) else NO_REVISION
         if state.preview == target:
-            if memory.on != wanted:
-                plan.memorize(evolve(memory, on=wanted, converged_at=plan.now, off_since=None))
+            if memory.on != desired:
+                plan.memorize(evolve(memory, on=desired, converged_at=plan.now, off_since=None))
             continue
         if memory.on is not None or memory.off_since is None:
-            plan.memorize(_off(plan, memory, drifted=memory.on == wanted))
+            plan.memorize(_mark_off_target(plan, memory, drifted=memory.on == desired))
         if isinstance(target, str) and not addressable(plan, state, target):
             continue
-        if _patient(plan, plan.record.layer(memory.name)):
+        if _backoff_expired(plan, plan.record.layer(memory.name)):
             plan.act(Point(name, Slot.PREVIEW, target, state.token(Slot.PREVIEW)))
 
 
-def _previewed(plan: Plan, shown: Shown) -> RevisionId | Nothing | None:
-    """What a preview slot should show that shows this now; None: it is left alone."""
+def _preview_target(plan: Plan, shown: Shown) -> RevisionId | Nothing | None:
+    """Return the target for a preview slot that currently routes to `shown`, or None to leave the slot as it is."""
     current = plan.record.current
     stable = plan.record.stable
     if current is not None and not plan.given_up:
         if plan.available(current):
             return current
         if shown == current and _has_replicas(plan, current):
-            return None  # a gate would judge the other one
+            return None  # otherwise a gate would measure the stable revision
     if stable is not None and plan.available(stable):
         return stable
     if isinstance(shown, Nothing):
@@ -226,7 +238,7 @@ def _previewed(plan: Plan, shown: Shown) -> RevisionId | Nothing | None:
 
 
 def _has_replicas(plan: Plan, revision: RevisionId) -> bool:
-    """It has some, or is about to get them back."""
+    """Return True if the revision has replicas, or is about to be scaled up again."""
     state = plan.revisions.get(revision)
     if state is not None and (state.replicas or state.available):
         return True
@@ -236,8 +248,11 @@ def _has_replicas(plan: Plan, revision: RevisionId) -> bool:
 
 
 def preview_behind(plan: Plan, revision: RevisionId) -> list[str]:
-    """The layers whose preview slot was not seen to show the revision, in force, or for as long as it is given to
-    settle: whoever asks there is answered by another one, and a gate would judge that."""
+    """Return the names of the routers whose preview slot is not yet confirmed to route to the revision.
+
+    A slot is confirmed when the router reports that the change has propagated, or when its settle time has elapsed.
+    Until then another revision may answer preview requests, and a gate would measure that one.
+    """
     return [
         name
         for name, state in plan.layers
@@ -256,29 +271,29 @@ def _preview_settled(plan: Plan, name: str, state: RouterState, revision: Revisi
 
 def _may_go_back(plan: Plan, name: str, state: RouterState, target: RevisionId) -> bool:
     memory = plan.record.layer(name)
-    serving = _serving(plan, state.active, target)
-    if serving and not isinstance(state.active, Everything) and not _patient(plan, memory):
+    serving = _serving_replicas(plan, state.active, target)
+    if serving and not isinstance(state.active, Everything) and not _backoff_expired(plan, memory):
         return False
-    there = plan.available(target)
-    wanted = max(plan.rollout.replicas, 1)
-    if there >= BACK_AT_ONCE * wanted or not serving:
-        return there > 0
-    return there > 0 and plan.passed(memory.off_since or plan.now, BACK_AFTER_S)
+    available = plan.available(target)
+    desired = max(plan.rollout.replicas, 1)
+    if available >= BACK_AT_ONCE * desired or not serving:
+        return available > 0
+    return available > 0 and plan.passed(memory.off_since or plan.now, BACK_AFTER_S)
 
 
-def _serving(plan: Plan, shown: Shown, target: RevisionId) -> int:
-    """How many replicas stand behind what a slot shows, other than the target's."""
+def _serving_replicas(plan: Plan, shown: Shown, target: RevisionId) -> int:
+    """Return the number of available replicas behind a slot. If it selects all revisions, exclude the target's."""
 
     def others() -> list[RevisionState]:
-        return [one for one in plan.revisions.values() if one.id != target]
+        return [state for state in plan.revisions.values() if state.id != target]
 
     if isinstance(shown, Everything):
-        return sum(one.available for one in others())
+        return sum(state.available for state in others())
     return plan.available(shown) if isinstance(shown, str) else 0
 
 
-def _patient(plan: Plan, memory: LayerMemory) -> bool:
-    """Enough time has passed since an outsider's last edit: none at first, then twice as long each time."""
+def _backoff_expired(plan: Plan, memory: LayerMemory) -> bool:
+    """Return True if an external edit may be reverted: the first at once, repeated ones with exponential backoff."""
     if memory.heals < 2 or memory.off_since is None:
         return True
     return plan.passed(memory.off_since, min(2 ** (memory.heals - 2), HEAL_LIMIT_S))

@@ -200,17 +200,17 @@ ORDER = search(several(), st.integers(0, 2))(
 RESTART = search(several())(lambda some: properties.a_restart_makes_no_difference(*some))
 
 PLANTS: list[tuple[str, Callable[..., Any], Callable[..., None]]] = [
-    ("measurement._not_finite", nan_is_a_value, TWIN),
-    ("measurement._several", lambda *_: False, TWIN),
-    ("measurement._empty", lambda *_: False, TWIN),
-    ("measurement._nothing", lambda *_: Judged(AnalysisPhase.SUCCESSFUL, ResultKind.NO_DATA, ""), TWIN),
+    ("measurement._judge_not_finite", nan_is_a_value, TWIN),
+    ("measurement._has_several_series", lambda *_: False, TWIN),
+    ("measurement._is_empty", lambda *_: False, TWIN),
+    ("measurement._judge_no_data", lambda *_: Judged(AnalysisPhase.SUCCESSFUL, ResultKind.NO_DATA, ""), TWIN),
     ("verdict.settled", wider(failure_limit=1), TWIN),
     ("verdict.settled", wider(inconclusive_limit=1), TWIN),
     ("verdict.settled", wider(consecutive_error_limit=1), TWIN),
     ("verdict.settled", wider(consecutive_success_limit=1), TWIN),
     ("verdict.settled", misread(min_samples=0), TWIN),
     ("verdict.settled", misread(error_total_seconds=1e9), TWIN),
-    ("verdict._proven", lambda *_: True, TWIN),
+    ("verdict._has_enough_evidence", lambda *_: True, TWIN),
     ("verdict.settled", only_the_last_matters, TWIN),
     ("verdict.settled", at_the_end, TWIN),
     ("verdict.settled", by_majority, TWIN),
