@@ -67,5 +67,5 @@ def test_whoever_has_to_act_can_catch_it_by_its_branch(specific: type, general: 
 )
 def test_a_second_driver_is_told_who_the_first_one_is(driver: int | str | None, words: str) -> None:
     busy = errors.DriverBusy("shop", driver, "namespace shops")
-    assert str(busy).startswith(f"rollout shop is driven by {words} (namespace shops); ")
+    assert str(busy).startswith(f"rollout shop is already managed by {words} (namespace shops); ")
     assert busy.driver == driver

@@ -60,7 +60,7 @@ def test_a_gate_of_a_plugin_is_asked_and_outlives_the_process(installed):
     stored = codec.dump_rollout(rollout)
     assert codec.load_rollout(stored) == rollout
     installed.clear()
-    with pytest.raises(RecordDamaged, match="no gate is called officeHours"):
+    with pytest.raises(RecordDamaged, match="no gate plugin named officeHours"):
         codec.load_rollout(stored)
 
 
@@ -69,7 +69,7 @@ def test_a_gate_of_a_plugin_is_asked_and_outlives_the_process(installed):
     [
         ("officeHours: {from: 9}", "'to' is missing"),
         ("officeHours: {from: nine, to: 17}", "invalid literal for int"),
-        ("hours: {from: 9}", "no gate is called hours"),
+        ("hours: {from: 9}", "no gate plugin named hours"),
         ("{officeHours: {}, others: {}}", "a gate is one plugin, and this names officeHours, others"),
     ],
 )

@@ -274,13 +274,9 @@ class Record:
 
     def approved(self, gate: str) -> Approval | None:
         """Return the approval of this gate for the current revision and attempt, or None."""
-        for approval in self.approvals:
-            if (approval.gate, approval.revision, approval.attempt) == (
-                gate,
-                self.current,
-                self.attempt,
-            ) and not approval.again:
-                return approval
+        for entry in self.approvals:
+            if (entry.gate, entry.revision, entry.attempt) == (gate, self.current, self.attempt) and not entry.again:
+                return entry
         return None
 
     def ended_runs(self, now: datetime, why: str) -> Record:

@@ -120,10 +120,8 @@ class Actor:
     def _back_off(self, what: str, action: Action, error: Exception, before: _Backoff | None) -> None:
         self._unexpected.log(what, error)
         times = before.times + 1 if before else 1
-        retry_after_s = error.retry_after_s if isinstance(error, BackendError) else None
-        wait_s = (
-            retry_after_s if retry_after_s is not None else min(FIRST_RETRY_S * 2 ** min(times - 1, 10), LAST_RETRY_S)
-        )
+        hint_s = error.retry_after_s if isinstance(error, BackendError) else None
+        wait_s = hint_s if hint_s is not None else min(FIRST_RETRY_S * 2 ** min(times - 1, 10), LAST_RETRY_S)
         since: datetime = before.failure.since if before else self._clock.now()
         message = error_text(error, _timeout_s(action))
         unexpected = is_unexpected(error)

@@ -128,14 +128,14 @@ def test_asking_twice_is_asking_once(state: str, name: str) -> None:
 @pytest.mark.parametrize("name", COMMANDS)
 def test_a_command_for_another_revision_is_stale_and_names_the_one_in_progress(name: str) -> None:
     play = paused()
-    with pytest.raises(StaleCommand, match=f"revision {V2} is in progress") as caught:
+    with pytest.raises(StaleCommand, match=f"the current one is revision {V2}") as caught:
         play.command(COMMANDS[name], V1)
     assert isinstance(caught.value, CommandError)
 
 
 @pytest.mark.parametrize("name", COMMANDS)
 def test_a_command_before_anything_has_begun_is_stale(name: str) -> None:
-    with pytest.raises(StaleCommand, match="nothing is yet in progress"):
+    with pytest.raises(StaleCommand, match="no release has started yet"):
         COMMANDS[name](Record.new(START), V1, "ann", START)
 
 
@@ -162,13 +162,13 @@ def test_after_the_window_undo_is_the_way_back_and_abort_says_so() -> None:
 
 
 def test_what_is_refused_says_what_would_help() -> None:
-    with pytest.raises(IllegalCommand, match="retry starts a new attempt"):
+    with pytest.raises(IllegalCommand, match="use retry to start a new attempt"):
         aborted().command(commands.promote)
     with pytest.raises(IllegalCommand, match="nothing left to approve"):
         released().command(commands.promote)
-    with pytest.raises(IllegalCommand, match="abort takes traffic back, promote --full accepts it"):
+    with pytest.raises(IllegalCommand, match="use abort to roll back, or promote --full to accept it"):
         frozen().command(commands.retry)
-    with pytest.raises(IllegalCommand, match="only what is Degraded is tried again"):
+    with pytest.raises(IllegalCommand, match="only a Degraded rollout can be retried"):
         paused().command(commands.retry)
 
 
@@ -257,8 +257,8 @@ def test_undo_prefers_what_served_over_newer_ones_that_failed_and_says_why() -> 
     assert (chosen.revision.id, chosen.why) == (V2, "it is the stable revision")
     without = evolve(workloads, revisions=tuple(one for one in workloads.revisions if one.id != V2))
     chosen = commands.choose_undo(play.memory, without)
-    assert (chosen.revision.id, chosen.why) == (V1, "it is the newest that served and was never taken back")
-    assert commands.choose_undo(play.memory, workloads, V3).why == "it was asked for"
+    assert (chosen.revision.id, chosen.why) == (V1, "it is the newest revision that served and was never rolled back")
+    assert commands.choose_undo(play.memory, workloads, V3).why == "it was requested"
 
 
 def test_undo_goes_to_one_that_failed_only_where_there_is_no_other() -> None:
@@ -272,7 +272,7 @@ def test_undo_goes_to_one_that_failed_only_where_there_is_no_other() -> None:
     )
     bad = evolve(workloads, revisions=tuple(one for one in workloads.revisions if one.id not in (V1, V2)))
     chosen = commands.choose_undo(unproven, bad)
-    assert (chosen.revision.id, chosen.why) == (V3, "there is no other, although this one failed")
+    assert (chosen.revision.id, chosen.why) == (V3, "it is the only choice left, although it failed")
 
 
 def test_undo_to_a_revision_takes_its_number_or_its_name() -> None:
@@ -291,7 +291,7 @@ def test_undo_to_a_revision_that_is_not_there_names_those_that_are(to_revision: 
 
 
 def test_undo_with_nothing_to_go_back_to_says_so() -> None:
-    with pytest.raises(IllegalCommand, match="known are: 1"):
+    with pytest.raises(IllegalCommand, match="known revisions: 1"):
         undone(healthy())
 
 
@@ -299,10 +299,10 @@ def test_undo_to_a_revision_whose_template_is_lost_is_refused() -> None:
     play = released()
     workloads = at_once(play.backend.workloads.observe(play.rollout))
     bare = evolve(workloads, revisions=tuple(evolve(one, template=None) for one in workloads.revisions))
-    with pytest.raises(IllegalCommand, match="its pod template is not"):
+    with pytest.raises(IllegalCommand, match=r"the pod template of revision .* is no longer stored"):
         commands.undo(play.rollout, play.memory, bare)
 
 
 def test_half_a_character_is_no_name_of_an_image():
-    with pytest.raises(SpecError, match="no name of an image"):
+    with pytest.raises(SpecError, match="not a valid image name"):
         commands.set_image(rollout(), "shop:\ud800")

@@ -23,6 +23,7 @@ def test_a_declaration_has_who_and_what() -> None:
     assert declared(None, old) == [("Declared", "ann", "image v1")]
     assert declared(old, old.with_image("v2")) == [("Declared", "ann", "image v2")]
     assert declared(old, evolve(old, replicas=5)) == [("Declared", "ann", "5 replicas instead of 2")]
+    assert declared(old, evolve(old, replicas=1)) == [("Declared", "ann", "1 replica instead of 2")]
     moved = evolve(old, policy=evolve(old.policy, local=LocalSpec(folder="/srv")), min_ready_seconds=5)
     assert declared(old, moved) == [("Declared", "ann", "policy, other settings")]
     labelled = evolve(old, template={**old.template, "metadata": {"labels": {"app": "shop"}}})
@@ -33,7 +34,7 @@ def test_a_declaration_has_who_and_what() -> None:
 def test_a_pause_and_its_end_have_a_line_each() -> None:
     old = rollout("v1")
     by_hand = commands.pause(old)
-    assert declared(old, by_hand) == [("Paused", "ann", "by hand: it stays so until somebody resumes it")]
+    assert declared(old, by_hand) == [("Paused", "ann", "manually, until an operator resumes it")]
     assert declared(by_hand, old) == [("Resumed", "ann", "")]
     assert declared(old, evolve(old, paused=True)) == [("Paused", "ann", "as declared")]
     assert [one[0] for one in declared(old, by_hand.with_image("v2"))] == ["Paused", "Declared"]

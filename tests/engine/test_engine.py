@@ -4,11 +4,11 @@ import asyncio
 
 import pytest
 from attrs import evolve
-from bluegreen.engine.rest import rest
 
 from bluegreen import Degraded, Healthy, Paused
 from bluegreen.backends.memory import World
 from bluegreen.core import commands
+from bluegreen.engine.waiting import wait_for_change
 from bluegreen.errors import IllegalCommand, RolloutDegraded, SpecError, StaleCommand, WaitTimedOut
 from tests.support.engines import driving, engine_on, virtual
 from tests.support.worlds import V1, V2, V3, Says, changed, rollout
@@ -85,7 +85,7 @@ async def test_a_change_that_meets_a_save_of_the_drivers_is_still_included_at_on
 async def test_a_rollout_of_another_name_is_refused() -> None:
     async with driving() as (engine, world):
         before = world.stored
-        with pytest.raises(SpecError, match="drives 'shop', not 'other'"):
+        with pytest.raises(SpecError, match="manages 'shop', not 'other'"):
             await engine.apply(rollout(name="other"))
         assert world.stored is before
 
@@ -118,7 +118,7 @@ async def test_every_command_can_be_given_to_the_engine() -> None:
         await engine.wait_for(Paused)
         with pytest.raises(IllegalCommand, match="no gate 'promotoin'; did you mean promotion"):
             await engine.approve(revision, gate="promotoin", by="ann")
-        with pytest.raises(IllegalCommand, match="no gate 'other'; there are: promotion"):
+        with pytest.raises(IllegalCommand, match="no gate 'other'; available gates: promotion"):
             await engine.approve(revision, gate="other", by="ann")
         await engine.approve(revision, gate="promotion", by="ann")
         await engine.abort(revision, by="ann", why="not today")
@@ -184,7 +184,7 @@ async def test_a_command_that_meets_somebody_elses_save_is_not_lost() -> None:
 async def test_what_wakes_the_engine_while_it_does_not_rest_ends_the_next_rest() -> None:
     wake = asyncio.Event()
     wake.set()
-    await rest(None, wake, 100)
+    await wait_for_change(None, wake, 100)
     assert seconds() == 0
 
 
@@ -242,7 +242,7 @@ async def test_a_driver_notices_within_a_second_what_somebody_else_stored() -> N
 
 @virtual
 async def test_a_command_before_anything_is_recorded_says_so() -> None:
-    with pytest.raises(IllegalCommand, match="nothing is recorded of 'shop' yet"):
+    with pytest.raises(IllegalCommand, match="rollout 'shop' has no record yet"):
         await engine_on(World(rollout()), rollout()).promote(V1, by="ann")
 
 
@@ -279,7 +279,7 @@ async def test_who_waits_while_the_engine_is_stopped_is_not_left_waiting_for_eve
         waiting = asyncio.ensure_future(engine.wait_for(Paused, timeout_s=50))
         await asyncio.sleep(1)
         engine.stop()
-        with pytest.raises(WaitTimedOut, match="it is Healthy"):
+        with pytest.raises(WaitTimedOut, match="the rollout is Healthy"):
             await waiting
 
 

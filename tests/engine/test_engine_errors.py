@@ -102,7 +102,7 @@ async def test_while_it_waits_a_failed_action_is_not_begun() -> None:
         await asyncio.sleep(10)
         world.scale_elsewhere(V1, 5)
         await asyncio.sleep(1)
-        assert [one.why for one in told.of(Dropped)] == ["it failed: down"] * len(told.of(Dropped))
+        assert [one.why for one in told.of(Dropped)] == ["backing off after a failure: down"] * len(told.of(Dropped))
         assert told.of(Dropped)
         assert waits(told) == [30]
         assert world.revisions[V2].wanted == 2, "all else goes on"
@@ -132,7 +132,7 @@ async def test_a_layer_that_refuses_for_good_takes_the_promotion_back_at_once() 
         world.before = failing("layer inner point", error)
         began = asyncio.get_running_loop().time()
         await engine.apply(rollout("v2", layers=("outer", "inner")))
-        with pytest.raises(RolloutDegraded, match=r"layer inner cannot follow: forbidden \(grant it\)"):
+        with pytest.raises(RolloutDegraded, match=r"router inner cannot be switched: forbidden \(grant it\)"):
             await engine.wait_for(Healthy)
         assert asyncio.get_running_loop().time() - began < 5
         assert world.live() == {"outer": V1, "inner": V1}

@@ -29,9 +29,9 @@ class Slip:
 
 
 SLIPS = {
-    "a RouterState is due, and a dict came": lambda state: {"active": state.active},
-    "a RouterState is due, and a NoneType came": lambda _state: None,
-    "RouterState.version has to be a str, and is 7": lambda state: evolve(state, version=7),
+    "expected a RouterState, got dict": lambda state: {"active": state.active},
+    "expected a RouterState, got NoneType": lambda _state: None,
+    "RouterState.version must be of type str, got 7": lambda state: evolve(state, version=7),
 }
 
 
@@ -44,8 +44,10 @@ def test_an_answer_of_a_wrong_type_is_refused_before_anything_is_saved_of_it(wor
         async with Engine(rollout(), evolve(backend, routers=(slip,))) as engine:
             report = await release(engine, rollout(), timeout_s=30)
         assert (report.result, report.revision) == (ReleaseResult.LATE, V1)
-        assert report.why.startswith("not released within 30 s; it is Progressing: cannot look yet at edge; ")
-        assert report.why.endswith(f"layer edge: TypeError: {words}")
+        assert report.why.startswith(
+            "not released within 30 s; the rollout is Progressing: cannot observe router edge yet; "
+        )
+        assert report.why.endswith(f"router edge: TypeError: {words}")
 
     main()
 
@@ -151,9 +153,9 @@ async def test_an_approval_opens_a_gate_that_asks_for_none():
 
 
 def test_what_is_no_backend_or_no_loop_is_said_so():
-    with pytest.raises(TypeError, match="an engine needs a Backend, and this is a str"):
+    with pytest.raises(TypeError, match="an engine needs a Backend, got str"):
         Engine(rollout(), "memory")
     with pytest.raises(TypeError, match=r"write \(router,\)"):
         Backend(None, [], None)
-    with pytest.raises(RuntimeError, match="make engines inside of a coroutine"):
+    with pytest.raises(RuntimeError, match="create the engine inside a coroutine"):
         Engine(rollout(), backend_for(World(rollout(), clock=lambda: 0.0)))

@@ -103,7 +103,7 @@ MEASURE = Measure(KEY, "echo", {"header": "Bearer {{args.token}}"}, 10, TOKEN)
 def test_a_result_with_a_secret_in_it_is_neither_judged_nor_kept(how: str) -> None:
     """With the secret taken out of it, a condition might hold that does not."""
     outcome = outcome_of(MEASURE, Echo(how), safe=Safe())
-    assert "has a secret of the query in it" in outcome.error
+    assert "contains a secret used in the query" in outcome.error
     assert (outcome.value, outcome.no_data) == (None, False)
     assert "hunter2" not in repr(outcome)
 
@@ -158,13 +158,13 @@ def test_a_secret_that_is_not_there_is_an_error_before_anything_is_asked() -> No
 
 def test_without_a_place_for_secrets_it_says_which_one_is_needed() -> None:
     outcome = outcome_of(MEASURE, Echo())
-    assert "the secrets prometheus/token are needed" in outcome.error
+    assert "cannot read prometheus/token: no source of secrets" in outcome.error
     assert "--secrets" in outcome.error
 
 
 def test_what_is_no_json_is_an_error_and_not_a_value() -> None:
     outcome = outcome_of(MEASURE, Echo("set"), safe=Safe())
-    assert "which is no JSON" in outcome.error
+    assert "which is not a JSON type" in outcome.error
 
 
 def test_a_hook_that_takes_too_long_is_stopped_and_not_begun_again() -> None:
@@ -286,7 +286,7 @@ def test_what_still_has_something_to_fill_in_is_not_asked(query: dict[str, Any])
     """An argument's place may be gone from the pod template; a selector without it would match everything."""
     echo = Echo()
     outcome = outcome_of(evolve(MEASURE, query=query), echo, safe=Safe())
-    assert "{{args.image}} has no value now" in outcome.error
+    assert "{{args.image}} has no value" in outcome.error
     assert not echo.asked
 
 

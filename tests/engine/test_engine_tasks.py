@@ -203,7 +203,10 @@ async def test_a_hook_that_takes_too_long_is_an_error() -> None:
 
 @pytest.mark.parametrize(
     ("declared", "words"),
-    [(CHECKED, "no metric provider named 'numbers'; there are: none"), (MIGRATED, "this backend runs no hooks")],
+    [
+        (CHECKED, "no metric provider named 'numbers'; available providers: none"),
+        (MIGRATED, "this backend does not support hooks"),
+    ],
 )
 def test_work_for_which_there_is_nobody_is_an_error_that_says_so(declared: Rollout, words: str) -> None:
     @virtual

@@ -113,14 +113,16 @@ async def test_a_phase_that_passes_at_once_is_not_missed_by_who_waits_for_it_rig
 async def test_waiting_too_long_says_what_phase_it_is_in() -> None:
     async with driving(WAITING) as (engine, _):
         await engine.apply(WAITING.with_image("v2"))
-        with pytest.raises(WaitTimedOut, match="not Healthy within 60 s; it is Paused: waits for a person") as caught:
+        with pytest.raises(
+            WaitTimedOut, match="not Healthy within 60 s; the rollout is Paused: waiting for an operator"
+        ) as caught:
             await engine.wait_for(Healthy, timeout_s=60)
         assert isinstance(caught.value, TimeoutError)
 
 
 @virtual
 async def test_waiting_for_what_was_never_recorded_says_so() -> None:
-    with pytest.raises(WaitTimedOut, match="not recorded yet"):
+    with pytest.raises(WaitTimedOut, match="has no record yet"):
         await engine_on(World(rollout()), rollout()).wait_for(Healthy, timeout_s=5)
 
 

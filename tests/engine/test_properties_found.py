@@ -132,7 +132,8 @@ def test_a_pause_does_not_hide_that_traffic_cannot_go_back() -> None:
     record = trace.moments[-1].truth.record
     assert record is not None
     assert isinstance(record.phase, Paused)
-    assert f"{V1} has nothing available, so mesh cannot go back to it: promote --full" in record.phase.message
+    said = f"revision {V1} has nothing available, so router mesh cannot be rolled back to it. Use promote --full"
+    assert said in record.phase.message
 
 
 def test_promote_full_does_not_hold_a_split_that_spec_paused_keeps_from_ending() -> None:

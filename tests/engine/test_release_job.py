@@ -38,7 +38,7 @@ async def test_a_check_that_says_no_ends_the_release_with_live_traffic_where_it_
 
         report = await release(engine, WAITING.with_image("v2"), check=check)
         assert (report.result, world.live()) == (ReleaseResult.REFUSED, {"edge": V1})
-        assert "its check said no" in report.why
+        assert "the preview check failed" in report.why
 
 
 @virtual
@@ -50,7 +50,7 @@ async def test_a_check_that_raises_aborts_and_is_seen():
 
         with pytest.raises(KeyError, match="a typing error"):
             await release(engine, WAITING.with_image("v2"), check=check)
-        with pytest.raises(RolloutDegraded, match="its check raised KeyError"):
+        with pytest.raises(RolloutDegraded, match="the preview check raised KeyError"):
             await engine.wait_for(Healthy)
         assert world.live() == {"edge": V1}
 
@@ -59,7 +59,7 @@ async def test_a_check_that_raises_aborts_and_is_seen():
 async def test_without_a_check_it_ends_where_a_person_has_to_promote():
     async with driving(WAITING) as (engine, world):
         report = await release(engine, WAITING.with_image("v2"))
-        assert (report.result, report.why) == (ReleaseResult.WAITING, "waits for a person to promote it")
+        assert (report.result, report.why) == (ReleaseResult.WAITING, "waiting for an operator to promote")
         assert world.live() == {"edge": V1}
         again = await release(engine, WAITING.with_image("v2"))
         assert again.result is ReleaseResult.WAITING
@@ -80,7 +80,7 @@ async def test_a_deadline_before_the_first_look_does_not_tell_the_phase_of_the_r
         world.blind("workloads")
         late = await release(engine, rollout("v2"), timeout_s=5)
         assert (late.result, late.revision) == (ReleaseResult.LATE, None)
-        assert late.why.startswith("not released within 5 s; no look has shown it yet, but it may be declared")
+        assert late.why.startswith("not released within 5 s; the rollout may have been applied")
 
 
 @virtual
@@ -131,7 +131,7 @@ async def test_an_engine_drives_each_time_it_is_entered_and_only_once_at_a_time(
     engine: Engine = engine_on(world, rollout())
     async with engine:
         await engine.wait_for(Healthy)
-        with pytest.raises(RuntimeError, match="drives already"):
+        with pytest.raises(RuntimeError, match="is already running"):
             async with engine:
                 pass
     async with engine:

@@ -124,7 +124,7 @@ def test_nothing_of_it_comes_back() -> None:
     found = outcomes(Context("shop"), Safe(), *({"key": REF, "how": how} for how in ("error", "label", "value")))
     assert "first-token" not in repr(found)
     assert [found[0].error, found[1].labels] == ["the key *** is refused", [{"asked with": "***"}]]
-    assert "has a secret of the query in it" in found[2].error
+    assert "contains a secret used in the query" in found[2].error
 
 
 def test_one_that_the_provider_kept_is_masked_when_it_has_changed_since() -> None:
@@ -134,7 +134,7 @@ def test_one_that_the_provider_kept_is_masked_when_it_has_changed_since() -> Non
 
 def test_what_the_metric_does_not_name_is_refused() -> None:
     (outcome,) = outcomes(Context("shop"), Safe(), {"key": REF, "how": "well", "read": "other"})
-    assert outcome.error.startswith("the metric does not name the secret orders/other (write secretKeyRef")
+    assert outcome.error.startswith("the metric does not reference the secret orders/other (add secretKeyRef")
     assert not outcome.retry
 
 
@@ -146,10 +146,11 @@ def test_a_program_may_give_a_reader_of_its_own_whose_secrets_are_masked_too() -
 
 def test_with_nowhere_to_read_the_error_says_what_to_do() -> None:
     (outcome,) = outcomes(Context("shop"), None, {"key": REF, "how": "well"})
-    assert "needs the secret orders/token, and there is nowhere to read it (give --secrets DIRECTORY" in outcome.error
+    said = "needs the secret orders/token, but no source of secrets is configured (pass --secrets DIRECTORY"
+    assert said in outcome.error
 
 
 async def test_outside_of_an_engine_only_a_reader_of_its_own_is_asked() -> None:
     assert await Orders(Context("shop", secrets=Safe())).measure({"how": "well"}) == len("first-token")
-    with pytest.raises(PermanentBackendError, match="nowhere to read it"):
+    with pytest.raises(PermanentBackendError, match="no source of secrets is configured"):
         await Orders(Context("shop")).measure({"how": "well"})

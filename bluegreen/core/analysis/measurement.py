@@ -18,7 +18,7 @@ _SIDES = ("preview", "active")
 SERIES_MAX = 100
 """Maximum number of series that a condition on the first series is evaluated for. More are inconclusive."""
 _COMPARISON = re.compile(r"(\S+) (?:[<>]=?|[=!]=) (\S+)")
-"""Matches a condition's explanation if it is a single comparison, such as `0 < 0.99`."""
+"""Matches a single comparison, such as the condition `result >= 0.99` or its explanation `0 < 0.99`."""
 
 
 @frozen
@@ -136,9 +136,9 @@ def _describe(program: Program, variables: Mapping[str, JSON], *, passed: bool, 
     explanation = program.explain(variables)
     if passed:
         return f"{explanation} ({program.source})"
-    comparison = _COMPARISON.fullmatch(explanation)
-    repeats_threshold = comparison and program.source.endswith(f" {comparison[2]}")
-    actual = comparison[1] if comparison and repeats_threshold else explanation
+    declared = _COMPARISON.fullmatch(program.source)
+    evaluated = _COMPARISON.fullmatch(explanation)
+    actual = evaluated[1] if declared and evaluated and declared[2] == evaluated[2] else explanation
     return f"expected `{program.source}`{'' if expected else ' to be false'}, got {actual}"
 
 

@@ -102,7 +102,7 @@ def settled(metric: Metric, result: MetricResult) -> MetricResult:
         times = _ordinal(result.consecutive_no_data)
         return _finished(result, AnalysisPhase.INCONCLUSIVE, f"metric {metric.name}: no data ({times} time in a row)")
     if result.inconclusive > metric.inconclusive_limit:
-        tally = f"{result.inconclusive} inconclusive, limit {metric.inconclusive_limit}"
+        tally = f"{_ordinal(result.inconclusive)} inconclusive measurement, limit {metric.inconclusive_limit}"
         return _finished(result, AnalysisPhase.INCONCLUSIVE, f"{why} ({tally})")
     if 0 <= metric.failure_limit < result.failed:
         failures = f"{result.failed} failure{'s' * (result.failed > 1)}, limit {metric.failure_limit}"

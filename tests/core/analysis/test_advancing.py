@@ -90,10 +90,10 @@ def test_a_metric_that_has_its_verdict_is_not_measured_again() -> None:
 def test_the_message_of_a_run_is_that_of_what_decided_it() -> None:
     both = Analysis((metric("a", count=2), metric("b")))
     run = ended(both, {"a": [S, S], "b": [F]})
-    assert run.message == "b: 0 <= 0.1 (result[0] <= 0.1), 1 failure, failureLimit is 0"
-    assert run.metric("a").message == "a: stopped, since the run is Failed"
+    assert run.message == "metric b expected `result[0] <= 0.1` to be false, got 0 (1 failure, limit 0)"
+    assert run.metric("a").message == "metric a: stopped because the run is Failed"
     assert ended(both, {"a": [S, S], "b": [S]}).message == (
-        "a: 2 of 2 measurements successful; b: 1 of 1 measurements successful"
+        "metric a: 2 of 2 measurements successful; metric b: 1 of 1 measurement successful"
     )
 
 
@@ -102,9 +102,9 @@ def test_dry_runs_are_measured_to_their_end_and_decide_nothing() -> None:
     steps = list(measured(wanted, {"dry": [S, F], "real": [S]}))
     assert [one.run.phase for one in steps] == [AnalysisPhase.RUNNING, AnalysisPhase.SUCCESSFUL]
     assert steps[-1].run.metric("dry").phase is AnalysisPhase.FAILED
-    assert steps[-1].run.message == "real: 1 of 1 measurements successful"
+    assert steps[-1].run.message == "metric real: 1 of 1 measurement successful"
     alone = Analysis((metric("dry", dry_run=True),))
-    assert ended(alone, {"dry": [F]}).message == "only dry runs, which decide nothing"
+    assert ended(alone, {"dry": [F]}).message == "all metrics are dry runs, which do not affect the verdict"
 
 
 @pytest.mark.parametrize(

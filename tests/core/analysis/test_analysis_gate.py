@@ -64,7 +64,7 @@ def test_it_waits_between_measurements() -> None:
 def test_it_says_what_is_not_well_so_far() -> None:
     answer = asked(gate(), RELEASE, E)
     assert isinstance(answer, WaitUntil)
-    assert answer.reason == "analysis running, 0 of 2 measurements (success-rate: HTTP 503)"
+    assert answer.reason == "analysis running, 0 of 2 measurements (metric success-rate: HTTP 503)"
 
 
 def test_its_answer_is_the_verdict() -> None:
@@ -75,16 +75,18 @@ def test_its_answer_is_the_verdict() -> None:
         asked(gate(), RELEASE, I),
     )
     assert isinstance(good, Yes)
-    assert good.reason == "success-rate: 2 of 2 measurements successful"
+    assert good.reason == "metric success-rate: 2 of 2 measurements successful"
     assert isinstance(bad, No)
-    assert bad.reason.endswith("1 failure, failureLimit is 0")
+    assert bad.reason.endswith("(1 failure, limit 0)")
     assert isinstance(error, No)
-    assert error.reason == "it could not be measured: success-rate: HTTP 503, 1st error in a row"
+    assert error.reason == "measurement error: metric success-rate: HTTP 503 (1st error in a row)"
     assert isinstance(unclear, CannotSay)
     assert unclear.pause is PauseReason.INCONCLUSIVE
     assert unclear.tasks == ()
-    assert unclear.reason.startswith("came to no verdict: success-rate: [0.5]: neither ")
-    assert unclear.reason.endswith("promote measures once more, approve --gate pre goes on, abort gives up")
+    assert unclear.reason.startswith("analysis inconclusive: metric success-rate: [0.5]: neither ")
+    assert unclear.reason.endswith(
+        "Use promote to measure again, approve --gate pre to continue, or abort to roll back"
+    )
 
 
 def test_a_yes_of_a_person_stands_in_place_of_a_verdict() -> None:
@@ -100,7 +102,7 @@ def test_a_yes_of_a_person_leaves_the_verdict_as_it_was() -> None:
     unclear = asked(gate(), RELEASE, I)
     answer = gate().answer(evolve(RELEASE, run=unclear.run, approval=ANN), at(3))
     assert isinstance(answer, Yes)
-    assert answer.reason == "approved by ann (the analysis said Inconclusive)"
+    assert answer.reason == "approved by ann (the analysis was Inconclusive)"
     assert answer.run == unclear.run
 
 

@@ -158,7 +158,7 @@ def test_a_side_without_values_has_no_verdict(preview: list[float], active: list
 def test_samples_that_are_too_few_have_no_verdict_even_if_they_are_the_same(value: float) -> None:
     said = compare([value] * 4, [1.0] * 4, Comparison())
     assert said.phase is INCONCLUSIVE
-    assert said.why == ("4 values of preview and 4 of active are too few to be 98% sure: 5 of each are needed")
+    assert said.why == "too few values for 98% confidence: preview has 4 and active has 4, but each needs 5"
     assert compare([value] * 5, [1.0] * 5, Comparison()).phase is (SUCCESSFUL if value == 1 else FAILED)
 
 

@@ -45,7 +45,7 @@ def test_a_condition_that_cannot_be_used_is_an_error(side: str) -> None:
     """It was checked when it was loaded; a record from elsewhere may hold what was not."""
     said = of([1.0], metric(**{side: "result[0] >="}))
     assert (said.phase, said.came, said.sample) == (ERROR, ResultKind.ERROR, False)
-    assert said.why.startswith("a condition cannot be used: ")
+    assert said.why.startswith("invalid condition: ")
 
 
 def test_a_value_that_the_condition_cannot_be_asked_about_is_an_error_and_no_sample() -> None:
@@ -110,10 +110,19 @@ def test_one_that_fits_is_enough(condition: str, value: object, phase: AnalysisP
     assert of(value, metric(success_condition=condition, failure_condition="")).phase is phase
 
 
+@pytest.mark.parametrize(
+    ("condition", "shown"),
+    [("0.9 <= result[0]", "0.9 > 0"), ("1 <= result[0] && result[0] >= 0", "1 > 0")],
+)
+def test_a_threshold_is_never_reported_as_the_measured_value(condition: str, shown: str) -> None:
+    wanted = metric(success_condition=condition, failure_condition="")
+    assert of([0.0], wanted).why == f"expected `{condition}`, got {shown}"
+
+
 def test_its_reason_names_the_condition() -> None:
-    assert of([0.5]).why.endswith("(result[0] >= 0.9)")
+    assert of([0.5]).why == "expected `result[0] >= 0.9`, got 0.5"
     assert of([1.0]).why.endswith("(result[0] >= 0.9)")
-    assert of([0.0], metric()).why.endswith("(result[0] <= 0.1)")
+    assert of([0.0], metric()).why == "expected `result[0] <= 0.1` to be false, got 0"
     assert of([0.5], metric(success_condition="")).why.endswith("(result[0] <= 0.1)")
     assert of([0.5], metric()).why == "[0.5]: neither result[0] >= 0.9 nor result[0] <= 0.1"
     assert of({"ok": True}, metric(success_condition="", failure_condition="")).why == '{"ok": true}'
@@ -123,9 +132,9 @@ def test_its_reason_names_the_condition() -> None:
 @pytest.mark.parametrize(
     ("declared", "phase", "skipped", "why"),
     [
-        (OnNoData.PASS, SUCCESSFUL, False, "no data, which is declared to pass"),
-        (OnNoData.FAIL, FAILED, False, "no data, which is declared to fail"),
-        (OnNoData.SKIP, INCONCLUSIVE, True, "no data, which is declared to be skipped"),
+        (OnNoData.PASS, SUCCESSFUL, False, "no data, which is configured to pass"),
+        (OnNoData.FAIL, FAILED, False, "no data, which is configured to fail"),
+        (OnNoData.SKIP, INCONCLUSIVE, True, "no data, which is configured to be skipped"),
         (OnNoData.INCONCLUSIVE, INCONCLUSIVE, False, "no data"),
     ],
 )
@@ -170,7 +179,7 @@ def test_what_is_not_finite_does_not_succeed_by_accident(number: float, word: st
     for value in (number, [number], {"rate": [number]}):
         said = of(value, metric(success_condition="", failure_condition=""))
         assert (said.phase, said.came, said.sample) == (INCONCLUSIVE, ResultKind.NOT_FINITE, False)
-        assert said.why.startswith(f"{word} came, and that is no value: ")
+        assert said.why.startswith(f"got {word}, not a finite number: ")
 
 
 def test_what_is_not_finite_may_fail() -> None:
@@ -211,13 +220,13 @@ def test_who_asks_for_one_of_nan_and_infinity_has_not_asked_for_the_other(
 
 def test_several_series_have_to_agree() -> None:
     assert of([1.0, 0.95]) == Judged(SUCCESSFUL, ResultKind.SEVERAL, of([1.0, 0.95]).why, sample=True)
-    assert of([1.0, 0.95]).why.startswith("2 series came, and for each of them ")
+    assert of([1.0, 0.95]).why.startswith("got 2 series with the same verdict: ")
     assert of([0.5, 0.0]).phase is FAILED
     mixed = of([1.0, 0.95, 0.5])
     assert (mixed.phase, mixed.came, mixed.sample) == (INCONCLUSIVE, ResultKind.SEVERAL, True)
     assert mixed.why == (
-        "3 series came, and the condition looks at the first one only: 1 Failed, 2 Successful. "
-        "Aggregate them, or ask about all of them"
+        "got 3 series, but the condition reads only the first: 1 Failed, 2 Successful. "
+        "Aggregate them, or test all in the condition"
     )
 
 
@@ -246,7 +255,7 @@ def test_too_many_series_are_not_asked_about_one_by_one() -> None:
     assert of([1.0] * SERIES_MAX).phase is SUCCESSFUL
     said = of([1.0] * (SERIES_MAX + 1))
     assert (said.phase, said.came) == (INCONCLUSIVE, ResultKind.SEVERAL)
-    assert "101 series came" in said.why
+    assert "got 101 series" in said.why
 
 
 def test_several_series_that_cannot_be_asked_about_are_an_error_and_no_sample() -> None:

@@ -24,14 +24,18 @@ def test_placeholders_are_found_with_their_places() -> None:
 @pytest.mark.parametrize(
     ("text", "index", "message"),
     [
-        ("up {{args.one", 3, "{{ begins a placeholder, and nothing ends it"),
-        ("{{}}", 0, "{{}} is no placeholder: {{args.NAME}} and {{revision}} are"),
-        ("{{args}}", 0, "{{args}} is no placeholder: {{args.NAME}} and {{revision}} are"),
-        ("{{args.}}", 0, "{{args.}} is no placeholder: {{args.NAME}} and {{revision}} are"),
-        ("{{args.a-}}", 0, "{{args.a-}} is no placeholder: {{args.NAME}} and {{revision}} are"),
-        ("{{args.ä}}", 0, "{{args.ä}} is no placeholder: {{args.NAME}} and {{revision}} are"),
-        ("{{revision}} {{steps.x}}", 13, "{{steps.x}} is no placeholder: {{args.NAME}} and {{revision}} are"),
-        ("{{" + "a" * 60 + "}}", 0, "{{" + "a" * 40 + "…}} is no placeholder: {{args.NAME}} and {{revision}} are"),
+        ("up {{args.one", 3, "{{ starts a placeholder that is never closed"),
+        ("{{}}", 0, "{{}} is not a valid placeholder: use {{args.NAME}} or {{revision}}"),
+        ("{{args}}", 0, "{{args}} is not a valid placeholder: use {{args.NAME}} or {{revision}}"),
+        ("{{args.}}", 0, "{{args.}} is not a valid placeholder: use {{args.NAME}} or {{revision}}"),
+        ("{{args.a-}}", 0, "{{args.a-}} is not a valid placeholder: use {{args.NAME}} or {{revision}}"),
+        ("{{args.ä}}", 0, "{{args.ä}} is not a valid placeholder: use {{args.NAME}} or {{revision}}"),
+        ("{{revision}} {{steps.x}}", 13, "{{steps.x}} is not a valid placeholder: use {{args.NAME}} or {{revision}}"),
+        (
+            "{{" + "a" * 60 + "}}",
+            0,
+            "{{" + "a" * 40 + "…}} is not a valid placeholder: use {{args.NAME}} or {{revision}}",
+        ),
     ],
 )
 def test_what_begins_no_placeholder_is_refused_at_its_place(text: str, index: int, message: str) -> None:

@@ -55,7 +55,7 @@ def test_no_data_that_is_declared_to_fail_fails() -> None:
     failing = metric(count=2, on_no_data=OnNoData.FAIL)
     result = result_of(failing, N)
     assert result.phase is FAILED
-    assert result.message == "success-rate: no data, which is declared to fail, 1 failure, failureLimit is 0"
+    assert result.message == "metric success-rate: no data, which is configured to fail (1 failure, limit 0)"
 
 
 GUARDED: dict[str, Any] = {"success_condition": "len(result) == 0 || result[0] >= 0.9", "failure_condition": ""}
@@ -70,7 +70,7 @@ def test_data_that_is_waited_for_counts_as_nothing() -> None:
 def test_data_is_waited_for_as_often_in_a_row_as_errors_are() -> None:
     patient = metric(count=9, consecutive_error_limit=2)
     result = result_of(patient, N, N, N)
-    assert (result.phase, result.message) == (INCONCLUSIVE, "success-rate: no data, 3rd time in a row")
+    assert (result.phase, result.message) == (INCONCLUSIVE, "metric success-rate: no data (3rd time in a row)")
     assert phase_of(patient, N, N, S, N, N) is RUNNING
     assert phase_of(patient, N, N, S, N, N, N) is INCONCLUSIVE
 
@@ -90,13 +90,13 @@ def test_a_verdict_needs_as_many_real_values_as_declared() -> None:
     assert phase_of(thorough, N, S, S) is SUCCESSFUL
     result = result_of(thorough, N, S, N)
     assert result.phase is INCONCLUSIVE
-    assert result.message.endswith("; 1 real samples, and 2 are needed for a verdict")
+    assert result.message.endswith("; too few real samples for a verdict (1 of 2)")
 
 
 def test_a_failure_beside_measurements_of_nothing_is_no_success() -> None:
     result = result_of(metric(count=2, failure_limit=1, **GUARDED), F, N)
     assert result.phase is INCONCLUSIVE
-    assert result.message.endswith("; only those succeeded that had no value to judge")
+    assert result.message.endswith("; only measurements without a real value succeeded")
     assert phase_of(metric(count=2, failure_limit=1, min_samples=0, **GUARDED), F, N) is SUCCESSFUL
 
 
@@ -119,23 +119,23 @@ def test_an_error_does_not_interrupt_successes_in_a_row_nor_does_what_is_skipped
 @pytest.mark.parametrize(
     ("came", "fields", "message"),
     [
-        ([F, F], {"failure_limit": 1}, "2 failures, failureLimit is 1"),
-        ([I], {}, "1st inconclusive measurement of 0 allowed"),
-        ([E, E, E], {"consecutive_error_limit": 2}, "HTTP 503, 3rd error in a row"),
+        ([F, F], {"failure_limit": 1}, "to be false, got 0 (2 failures, limit 1)"),
+        ([I], {}, "(1st inconclusive measurement, limit 0)"),
+        ([E, E, E], {"consecutive_error_limit": 2}, "HTTP 503 (3rd error in a row)"),
         ([F, F, F], {"failure_limit": 3}, "none of 3 measurements succeeded"),
         ([I, I, I], {"inconclusive_limit": 3}, "none of 3 measurements succeeded"),
         ([S, S, S], {}, "success-rate: 3 of 3 measurements successful"),
         (
             [S, F, S],
             {"failure_limit": 1, "consecutive_success_limit": 2},
-            "2 successes in a row were wanted, and there were 1",
+            "needed 2 successes in a row, got 1",
         ),
     ],
 )
 def test_the_verdict_says_why_in_words(came: list[Seen], fields: dict[str, Any], message: str) -> None:
     result = result_of(metric(count=3, **fields), *came)
     assert result.phase.is_terminal
-    assert result.message.startswith("success-rate: ")
+    assert result.message.startswith(("metric success-rate: ", "metric success-rate expected "))
     assert result.message.endswith(message)
 
 
@@ -145,14 +145,14 @@ def test_the_verdict_says_why_in_words(came: list[Seen], fields: dict[str, Any],
 def test_measurements_are_numbered_as_people_do(number: int, word: str) -> None:
     limit = number - 1
     result = result_of(metric(count=number, inconclusive_limit=limit), *[I] * number)
-    assert f", {word} inconclusive measurement of {limit} allowed" in result.message
+    assert f" ({word} inconclusive measurement, limit {limit})" in result.message
 
 
 def test_errors_have_a_time_of_their_own() -> None:
     patient = metric(consecutive_error_limit=99, error_backoff_seconds=10, error_total_seconds=25)
     result = result_of(patient, *[E] * 9)
     assert (result.phase, result.taken) == (ERROR, 3)
-    assert result.message == "success-rate: HTTP 503, nothing but errors for 30 s"
+    assert result.message == "metric success-rate: HTTP 503 (only errors for 30 s)"
     assert result.error_since == at(0)
 
 
@@ -191,7 +191,7 @@ def test_a_comparison_decides_when_all_is_measured() -> None:
     worse, fine = ended(wanted, both(150.0, 100.0, 5)), ended(wanted, both([110.0], [100.0], 5))
     assert (worse.phase, fine.phase) == (FAILED, SUCCESSFUL)
     assert worse.metrics[0].message == (
-        "success-rate: preview 50% higher than active (median shift +50, 98% sure of at least +50; 25% allowed)"
+        "metric success-rate: preview 50% higher than active (median shift +50, 98% sure of at least +50; 25% allowed)"
     )
     assert ended(wanted, both(150.0, 100.0, 4)).phase is RUNNING
 
@@ -206,7 +206,7 @@ def test_a_comparison_of_what_is_no_number_has_no_verdict() -> None:
     wanted = Analysis((metric(**COMPARED),))
     run = ended(wanted, both({"rate": 1.0}, 100.0, 5))
     assert run.phase is INCONCLUSIVE
-    assert run.message == "success-rate: nothing to compare: preview and active have no values"
+    assert run.message == "metric success-rate: nothing to compare: preview and active have no values"
     assert ended(wanted, both(100.0, "up", 5)).phase is INCONCLUSIVE
 
 

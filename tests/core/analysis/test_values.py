@@ -42,10 +42,10 @@ def test_what_only_looks_like_a_word_stays_as_it_is(other: JSON) -> None:
 @pytest.mark.parametrize(
     ("value", "why"),
     [
-        ({1, 2}, "the value holds a set, which is no JSON"),
-        ({"a": [object()]}, "the value holds a object, which is no JSON"),
-        ({1: "a"}, "the value has a key that is no text"),
-        ("x" * VALUE_MAX, f"the value has {VALUE_MAX + 2} characters as JSON, and the most is {VALUE_MAX}"),
+        ({1, 2}, "the value contains a set, which is not a JSON type"),
+        ({"a": [object()]}, "the value contains a object, which is not a JSON type"),
+        ({1: "a"}, "the value has a key that is not a string"),
+        ("x" * VALUE_MAX, f"the value has {VALUE_MAX + 2} characters as JSON; the limit is {VALUE_MAX}"),
     ],
 )
 def test_what_cannot_be_kept_is_refused_in_words(value: object, why: str) -> None:

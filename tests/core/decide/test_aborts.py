@@ -163,7 +163,7 @@ def test_while_traffic_is_going_back_the_message_says_which_layers_are_not_there
     play.world.fail(V1, 2)
     play.command(commands.abort)
     play.go(1)
-    assert "edge not there yet" in play.phase(Degraded).message
+    assert "(waiting for router edge)" in play.phase(Degraded).message
 
 
 def test_an_abort_after_a_saved_scale_down_restores_the_replicas_first() -> None:

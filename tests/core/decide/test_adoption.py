@@ -143,4 +143,4 @@ def test_a_record_that_names_no_revision_waits_for_a_look_at_the_workloads() -> 
     snapshot = evolve(play.look(), workloads=Unobserved(START, "refused"))
     decision = decide(play.rollout, record, snapshot, START)
     assert decision.actions == ()
-    assert decision.record.phase.message == "cannot look yet at the workloads"
+    assert decision.record.phase.message == "cannot observe the workloads yet"

@@ -26,7 +26,7 @@ def test_no_traffic_moves_before_the_analysis_has_succeeded() -> None:
     answer(play, 0.995)
     assert play.live() == {"edge": V2}
     assert run_of(play).phase is AnalysisPhase.SUCCESSFUL
-    assert run_of(play).message == "success-rate: 3 of 3 measurements successful"
+    assert run_of(play).message == "metric success-rate: 3 of 3 measurements successful"
 
 
 def test_auto_promotion_seconds_count_from_when_the_analysis_has_succeeded() -> None:
@@ -44,7 +44,7 @@ def test_a_failure_aborts_as_soon_as_it_is_certain_and_says_in_words_why() -> No
     assert isinstance(play.memory.phase, Paused)
     answer(play, 0.95)
     assert play.reason is Reason.GATE_FAILED
-    assert "2 failures, failureLimit is 1" in play.phase(Degraded).message
+    assert "expected `result[0] >= 0.99`, got 0.95 (2 failures, limit 1)" in play.phase(Degraded).message
     assert play.live() == {"edge": V1}
     assert not play.running
 
@@ -57,7 +57,7 @@ def test_errors_are_tried_again_and_then_abort() -> None:
     play.go(10)
     fault(play, "connection refused")
     assert play.reason is Reason.GATE_FAILED
-    assert "it could not be measured" in play.phase(Degraded).message
+    assert "measurement error" in play.phase(Degraded).message
 
 
 def test_without_a_verdict_a_person_has_to_look_and_may_say_yes() -> None:
@@ -90,7 +90,7 @@ def test_data_that_comes_late_is_waited_for_and_held_when_it_never_comes() -> No
         never.finish(next(iter(never.running)), [])
         never.go(10)
     assert never.phase(Paused).reason is PauseReason.INCONCLUSIVE
-    assert "no data, 5th time in a row" in never.phase(Paused).message
+    assert "no data (5th time in a row)" in never.phase(Paused).message
 
 
 def test_promote_measures_once_more_and_opens_no_pause() -> None:
@@ -125,7 +125,7 @@ def test_another_declaration_is_measured_from_the_beginning() -> None:
     play.go(5)
     assert Key(V2, 2, f"{PRE}.1", "success-rate", 0) in play.running
     assert run_of(play).metric("success-rate").count == 0
-    assert "began anew" in play.memory.runs[0].message
+    assert "was restarted" in play.memory.runs[0].message
 
 
 def test_a_run_that_was_ended_is_no_success() -> None:
@@ -181,7 +181,7 @@ def test_a_run_that_is_terminated_is_no_success_and_a_person_has_to_look(begin: 
 
 def test_there_is_nothing_to_terminate_where_nothing_was_measured() -> None:
     play = before()
-    with pytest.raises(IllegalCommand, match="there is no analysis run to end"):
+    with pytest.raises(IllegalCommand, match="has no analysis run for revision"):
         play.command(commands.terminate, gate=POST)
 
 
@@ -193,7 +193,10 @@ def test_the_first_metric_to_fail_stops_the_others() -> None:
     assert not play.running
     assert play.reason is Reason.GATE_FAILED
     stopped = run_of(play).metric("a")
-    assert (stopped.phase, stopped.message) == (AnalysisPhase.INCONCLUSIVE, "a: stopped, since the run is Failed")
+    assert (stopped.phase, stopped.message) == (
+        AnalysisPhase.INCONCLUSIVE,
+        "metric a: stopped because the run is Failed",
+    )
 
 
 def test_a_dry_run_decides_nothing() -> None:

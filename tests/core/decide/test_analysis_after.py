@@ -179,7 +179,7 @@ def test_a_condition_that_cannot_be_used_is_an_error_and_no_crash() -> None:
     play = before(metric(success_condition="result[", consecutive_error_limit=0))
     answer(play, 1.0)
     assert play.reason is Reason.GATE_FAILED
-    assert "a condition cannot be used" in play.phase(Degraded).message
+    assert "invalid condition" in play.phase(Degraded).message
 
 
 def test_an_analysis_that_could_not_work_is_refused() -> None:

@@ -307,7 +307,7 @@ def test_where_traffic_is_unknown_the_message_says_so() -> None:
     play.command(commands.abort)
     play.go(5)
     message = play.phase(Degraded).message
-    assert "cannot look at the workloads" in message
+    assert "cannot observe the workloads" in message
     assert "inner" in message
 
 
@@ -341,7 +341,7 @@ def test_where_only_the_aborted_revision_is_left_the_way_out_is_named() -> None:
     play.world.point_elsewhere("edge", NOTHING)
     play.world.delete_elsewhere(V1)
     play.go(5)
-    assert f"promote --full takes {V2} live" in play.phase(Degraded).message
+    assert f"promote --full to send traffic to revision {V2}" in play.phase(Degraded).message
     play.command(commands.promote_full)
     play.go(10)
     assert play.live() == {"edge": V2}

@@ -34,7 +34,10 @@ def test_traffic_is_not_brought_back_to_a_revision_with_nothing_available() -> N
     play.world.point_elsewhere("edge", V1)
     play.go(20)
     assert play.live() == {"edge": V1}
-    assert play.phase(Healthy).message == f"{V2} has nothing available, so edge cannot go back to it"
+    assert (
+        play.phase(Healthy).message
+        == f"revision {V2} has nothing available, so router edge cannot be rolled back to it"
+    )
     play.world.recover(V2)
     play.go()
     assert play.live() == {"edge": V2}
@@ -192,7 +195,7 @@ def test_drift_is_not_healed_while_the_layer_cannot_be_observed() -> None:
     play.world.point_elsewhere("edge", V1)
     play.world.blind("layer edge")
     play.go(100)
-    assert "cannot look at edge" in play.phase(Healthy).message
+    assert "cannot observe router edge" in play.phase(Healthy).message
     play.world.see("layer edge")
     play.go()
     assert play.live() == {"edge": V2}

@@ -41,7 +41,9 @@ def test_it_passes_no_gate_and_that_is_recorded() -> None:
     play = Play(auto_promotion_enabled=False, gates=(Says("never"),))
     play.go()
     play.phase(Healthy)
-    assert [entry.why for entry in play.memory.history if entry.what == "Started"] == ["no gates: first deployment"]
+    assert [entry.why for entry in play.memory.history if entry.what == "Started"] == [
+        "gates skipped: first deployment"
+    ]
 
 
 def test_a_build_that_never_starts_is_degraded_and_has_no_traffic() -> None:

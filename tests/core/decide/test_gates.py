@@ -171,7 +171,7 @@ def test_at_its_deadline_a_gate_does_what_it_declares(
         assert play.reason is Reason.GATE_DEADLINE
         assert "no answer within 100 s" in play.phase(Degraded).why
     if phase is None:
-        assert "held" in play.memory.phase.message
+        assert "still waiting" in play.memory.phase.message
         now_with(play, Says("slow", Yes("after all"), stage, deadline_seconds=100))
         play.phase(Healthy)
 
@@ -210,7 +210,7 @@ def test_a_gate_that_raises_holds_the_release_and_nothing_else() -> None:
 def test_a_post_promotion_gate_that_waits_says_where_traffic_is() -> None:
     when = START.replace(year=2027)
     play = releasing(Says("soak", WaitUntil(when, "soaks"), AFTER))
-    assert play.phase(Promoting).message == f"all traffic is on {V2}; soak: soaks"
+    assert play.phase(Promoting).message == f"all traffic is on revision {V2}; soak: soaks"
     assert play.decide().wake_at == when
 
 

@@ -66,4 +66,4 @@ def test_a_mistake_in_an_adapter_is_named_once():
     play.step()
     message = play.memory.phase.message
     assert message.count("the workloads: TypeError: no such thing") == 1
-    assert message.count("layer edge: TypeError: no such thing") == 1
+    assert message.count("router edge: TypeError: no such thing") == 1

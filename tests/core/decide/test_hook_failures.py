@@ -37,7 +37,7 @@ def test_a_notification_that_fails_takes_no_release_back() -> None:
     fail(play)
     play.phase(Healthy)
     assert play.live() == {"edge": V2}
-    assert told(play) == "it failed, and the release goes on: 404 Not Found"
+    assert told(play) == "hook failed, but the release continues: 404 Not Found"
 
 
 @pytest.mark.parametrize("point", [HookPoint.BEFORE_PREVIEW, HookPoint.BEFORE_PROMOTION])

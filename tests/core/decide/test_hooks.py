@@ -149,7 +149,7 @@ def test_on_an_abort_traffic_goes_back_at_once_and_the_hook_runs_beside() -> Non
     play.go(5)
     assert play.running == {key(ON_ABORT)}
     assert play.live() == {"edge": V1}
-    assert "onAbort/step runs" in play.phase(Degraded).message
+    assert "running hook onAbort/step" in play.phase(Degraded).message
     play.finish(key(ON_ABORT))
     play.go(5)
     assert "onAbort" not in play.phase(Degraded).message

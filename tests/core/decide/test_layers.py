@@ -210,7 +210,7 @@ def test_a_layer_that_refuses_for_good_is_not_waited_for() -> None:
     play.alter = refused("point active of layer outer at revision 1")
     play.go()
     assert play.reason is Reason.LAYER_DEADLINE
-    assert "layer outer cannot follow: forbidden (grant it)" in play.phase(Degraded).why
+    assert "router outer cannot be switched: forbidden (grant it)" in play.phase(Degraded).why
 
 
 def test_a_layer_is_not_blamed_for_another_whose_name_begins_like_its_own() -> None:
@@ -229,7 +229,7 @@ def test_a_layer_that_did_not_follow_is_reported_with_what_it_said_last() -> Non
 
     play.alter = noting
     play.go(30)
-    assert "layer outer was not seen to follow within 20 s (503 from the pool)" in play.phase(Degraded).why
+    assert "router outer did not confirm the switch within 20 s (503 from the pool)" in play.phase(Degraded).why
 
 
 def test_traffic_goes_forward_only_where_every_available_replica_is_addressable() -> None:

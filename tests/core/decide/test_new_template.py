@@ -91,7 +91,7 @@ def test_the_stable_template_again_in_mid_promotion_takes_traffic_back() -> None
     play.apply("v1")
     play.go(1)
     assert play.live() == {"outer": V1, "inner": V1}
-    assert f"traffic goes back to {V1}" in play.phase(Progressing).message
+    assert f"rolling traffic back to revision {V1}" in play.phase(Progressing).message
     play.go(60)
     play.phase(Healthy)
 
@@ -116,7 +116,10 @@ def test_the_stable_template_again_is_degraded_once_it_takes_too_long_and_goes_o
     assert f"{V1} has nothing available" in play.phase(Progressing).message
     play.go(2)
     assert play.reason is Reason.PROGRESS_DEADLINE
-    said = f"after 60 s {V1} has nothing available, so outer cannot go back to it; it goes on by itself when it can"
+    said = (
+        f"after 60 s, revision {V1} has nothing available, so router outer cannot be rolled back to it; "
+        "the rollout continues automatically if it recovers"
+    )
     assert play.phase(Degraded).message == said
     play.world.recover(V1)
     play.go(60)
@@ -131,7 +134,7 @@ def test_the_stable_template_again_is_degraded_while_it_lacks_replicas_for_too_l
     play.world.fail(V1, 1)
     play.apply("v1")
     play.go(61)
-    said = f"after 60 s traffic is not settled on {V1} with all replicas of it available"
+    said = f"after 60 s, revision {V1} is not yet fully available with all traffic on it"
     assert play.phase(Degraded).message.startswith(said)
     play.world.recover(V1)
     play.go(1)

@@ -9,7 +9,7 @@ from bluegreen.core.snapshot import NOTHING, Foreign, Shown
 from bluegreen.core.spec import OnFailure
 from tests.support.worlds import V1, V2, healthy
 
-DARK = f"revision {V1}, which edge shows, has nothing available"
+DARK = f"revision {V1} (active on router edge) has nothing available"
 
 
 def test_a_healthy_rollout_whose_replicas_are_all_gone_says_so_until_they_are_back() -> None:
@@ -28,9 +28,9 @@ def test_a_release_that_waits_says_that_what_is_live_has_died() -> None:
     play.apply("v2")
     play.world.fail(V1)
     play.go(5)
-    assert play.phase(Progressing).message == f"revision {V2} is becoming available; {DARK}"
+    assert play.phase(Progressing).message == f"waiting for revision {V2} to become available; {DARK}"
     play.go(10)
-    assert play.phase(Paused).message == f"waits for a person to promote it; {DARK}"
+    assert play.phase(Paused).message == f"waiting for an operator to promote; {DARK}"
     said = play.record
     play.go(5)
     assert play.record == said, "saying it once is enough"

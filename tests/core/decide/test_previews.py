@@ -226,7 +226,7 @@ def test_a_gate_is_not_asked_before_the_preview_has_shown_the_revision_for_a_whi
     assert play.world.layers["edge"].preview == V2
     play.go(2)
     assert [one.gate for one in play.memory.gates if one.revision == V2] == []
-    assert "gates wait for the preview to show" in play.memory.phase.message
+    assert "waiting for the preview route of router" in play.memory.phase.message
     play.go(1)
     assert [one.gate for one in play.memory.gates if one.revision == V2] == ["check"]
 
@@ -236,7 +236,7 @@ def test_a_preview_that_is_probed_is_measured_once_it_was_seen_to_follow_and_not
     play.world.layers["edge"].preview_followed = False
     play.apply("v2")
     play.go(20)
-    assert "gates wait for the preview to show" in play.memory.phase.message
+    assert "waiting for the preview route of router" in play.memory.phase.message
     play.world.layers["edge"].preview_followed = True
     play.go()
     assert [one.gate for one in play.memory.gates if one.revision == V2] == ["check"]

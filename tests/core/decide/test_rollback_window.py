@@ -177,7 +177,7 @@ def test_the_way_back_skips_hooks_and_gates_and_says_so() -> None:
     play.world.layers["edge"].converge_after_s = 20
     play.apply("v1", hooks=(migrate,), auto_promotion_enabled=False)
     play.go(1)
-    said = "fast track: it served before and still runs; gates and hooks are skipped"
+    said = "fast track: the revision served before and is still running; gates and hooks are skipped"
     assert play.phase(Promoting).message.endswith(f"; {said}")
     assert [one.why for one in play.memory.history if one.what == "Started"][-1] == said
     assert play.running == set()

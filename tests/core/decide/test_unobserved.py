@@ -36,7 +36,7 @@ def test_paused_with_a_layer_out_of_sight_takes_the_promotion_and_waits_for_the_
     play.world.blind("layer edge")
     play.command(commands.promote)
     play.go(1000)
-    assert "cannot look at edge" in play.phase(Progressing).message
+    assert "cannot observe router edge" in play.phase(Progressing).message
     play.world.see("layer edge")
     play.go()
     play.phase(Healthy)
@@ -63,7 +63,7 @@ def test_healthy_with_a_layer_out_of_sight_says_so_and_retires_nothing() -> None
     play = released()
     play.world.blind("layer edge")
     play.go(1000)
-    assert play.phase(Healthy).message == "cannot look at edge: nothing is retired before it can be"
+    assert play.phase(Healthy).message == "cannot observe router edge, so scale-downs are on hold"
     assert play.wanted() == {V1: 2, V2: 2}
 
 
