@@ -238,7 +238,7 @@ def _rank_for_undo(record: Record, state: RevisionState) -> tuple[int, UndoChoic
     elif state.id in record.proven:
         rank = 2
         why = "it is the newest revision that served and was never rolled back"
-    elif ended[-1:] != ["Aborted"]:
+    elif ended[-1:] != [stored_text.ABORTED]:
         rank = 3
         why = "no revision that served before is left, and this one has not failed"
     else:

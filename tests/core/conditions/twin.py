@@ -18,7 +18,7 @@ ORDER: dict[str, Callable[[Any, Any], bool]] = {
 }
 
 
-class ActionFailure(Exception):
+class Trouble(Exception):
     """It has no value."""
 
 
@@ -64,7 +64,7 @@ class Twin:
         """Whether the condition holds; None where it has no answer."""
         try:
             value = self.value(tree)
-        except ActionFailure:
+        except Trouble:
             return None
         return value if isinstance(value, bool) else None
 
@@ -109,7 +109,7 @@ class Twin:
                 return self.operator(op, *values)
 
     def fail(self) -> Any:
-        raise ActionFailure
+        raise Trouble
 
     def boolean(self, tree: Tree) -> bool:
         value = self.value(tree)
@@ -122,7 +122,7 @@ class Twin:
             try:
                 if holds(part) is until:
                     return until
-            except ActionFailure:
+            except Trouble:
                 if not self.cel:
                     raise
                 troubled = True  # CEL: an error does not count if another part decides
