@@ -1,15 +1,14 @@
-"""What is legal, and well known to go wrong: a table of rules.
+"""Lint rules that warn about configurations that are valid but known to cause problems.
 
     objects = ObjectIndex(everything, KINDS).around(rollout)
     warnings_of(Surroundings(rollout, objects)) -> [Finding(problem, owner)]
 
-`lint`, `run` and the controller say the same, from here. The rollout has been checked; the objects beside it have not:
-they are read leniently, and whatever shape they have, no rule fails.
+The `lint` and `run` commands and the controller all use these rules. The rollout is already validated, but the other
+objects are not. They are read leniently, so a malformed object never makes a rule raise an error.
 
-To read: `table`, with a row for each rule, then `rule`; `part` reads any JSON, `surroundings` finds what belongs to the
-rollout, and `ways` how requests get to a Service. The functions of the rules are in `pods`, `traffic`,
-`load_balancers`, `workloads` and `analyses`.
-`allowances` reads the annotation by which people allow what a rule warns of.
+Start with `table`, which lists the rules, and `rule`. The checks are in `pods`, `traffic`, `load_balancers`,
+`workloads` and `analyses`. Helpers: `part` reads arbitrary JSON, `surroundings` finds the objects related to a rollout,
+`ingress_paths` finds how requests reach a Service, and `allowances` reads the annotation that suppresses a warning.
 """
 
 from __future__ import annotations
@@ -18,8 +17,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from bluegreen.errors import Problem
-from bluegreen.lint import ingress_paths as ways
-from bluegreen.lint import load_balancers, workloads
+from bluegreen.lint import ingress_paths, load_balancers, workloads
 from bluegreen.lint.allowances import ALLOW, Allowance, allowances_of, allowed_rules
 from bluegreen.lint.part import Part
 from bluegreen.lint.rule import Finding, Hit, Rule
@@ -42,12 +40,12 @@ __all__ = [
     "warnings_of",
 ]
 
-KINDS: Final = frozenset((*ways.KINDS, *workloads.KINDS, "DestinationRule", load_balancers.BINDING))
-"""The kinds of objects that some rule reads."""
+KINDS: Final = frozenset((*ingress_paths.KINDS, *workloads.KINDS, "DestinationRule", load_balancers.BINDING))
+"""The Kubernetes object kinds that at least one lint rule reads."""
 
 
 def warnings_of(around: Surroundings) -> Iterator[Finding]:
-    """All that the rules find. Paths are those of the object that a finding is about."""
+    """Run all lint rules and yield their findings. Each path is relative to the object that the finding is about."""
     for rule in RULES:
         if rule.check is not None and (around.cluster or rule.everywhere):
             for hit in rule.check(around):
@@ -55,6 +53,6 @@ def warnings_of(around: Surroundings) -> Iterator[Finding]:
 
 
 def _finding(rule: Rule, hit: Hit) -> Finding:
-    message = rule.message.format_map(hit.words)
-    remedy = rule.remedy.format_map(hit.words)
+    message = rule.message.format_map(hit.values)
+    remedy = rule.remedy.format_map(hit.values)
     return Finding(Problem(hit.at.path, message, remedy, rule.name), hit.at.owner)

@@ -1,4 +1,4 @@
-"""The annotation by which people allow what a rule warns of: `bluegreen.dev/allow: "no-prestop: the proxy retries"`."""
+"""Parse the annotation that suppresses a lint warning: `bluegreen.dev/allow: "no-prestop: the proxy retries"`."""
 
 from __future__ import annotations
 
@@ -11,17 +11,20 @@ from bluegreen.core.spec import JSON
 from bluegreen.lint.part import Part
 
 ALLOW: Final = "bluegreen.dev/allow"
-"""A line for each rule: its name, a colon, and the reason, without which it does not count."""
+"""The annotation that suppresses lint warnings. Each line is `RULE: REASON`; a line without a reason has no effect."""
 
 
 def allowed_rules(*objects: JSON) -> set[str]:
-    """The rules that any of these objects allows, with a reason."""
-    return {one.rule for each in objects for one in allowances_of(Part(each)) if one.reason}
+    """Return the names of the lint rules that any of these objects suppresses with a reason."""
+    return {allowance.rule for obj in objects for allowance in allowances_of(Part(obj)) if allowance.reason}
 
 
 @define(eq=False)
 class Allowance:
-    """One line of the annotation. `index`: where it begins in the text. `used`: it has allowed something."""
+    """One line of the `bluegreen.dev/allow` annotation, which suppresses one lint rule.
+
+    `index` is its offset in the annotation's value. `used` is set once it has suppressed a warning.
+    """
 
     rule: str
     reason: str
@@ -30,7 +33,7 @@ class Allowance:
 
 
 def allowances_of(one: Part) -> Iterator[Allowance]:
-    """The allowances on an object."""
+    """Yield an `Allowance` for each line of an object's `bluegreen.dev/allow` annotation."""
     index = 0
     for line in one.at("metadata", "annotations", ALLOW).text.splitlines(keepends=True):
         rule, _, reason = line.partition(":")

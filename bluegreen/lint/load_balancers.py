@@ -1,4 +1,4 @@
-"""The rule about load balancers that send requests to the pods' own addresses."""
+"""The lint rule for load balancers that send requests directly to pod IPs."""
 
 from __future__ import annotations
 
@@ -16,52 +16,57 @@ _ALB_TYPE: Final = "alb.ingress.kubernetes.io/target-type"
 _NLB: Final = "service.beta.kubernetes.io/aws-load-balancer-"
 _NEG: Final = "cloud.google.com/neg"
 
-_BOUND: Final = "switch the load balancer itself: write the layer alb in place of service into the policy's routers"
-_INSTANCES: Final = f"write {_NLB}nlb-target-type: instance, which follows the Service as kube-proxy does"
-_MANAGED: Final = "switch the load balancer itself: write the layer gatewayApi, with pools, in place of service"
-"""For load balancers whose controller takes back what others write there."""
+_BINDING_REMEDY: Final = "switch traffic at the load balancer: in the policy's routers, replace service with alb"
+_NLB_REMEDY: Final = f"set {_NLB}nlb-target-type: instance, so that traffic follows the Service through kube-proxy"
+_MANAGED_REMEDY: Final = (
+    "switch traffic at the load balancer: use the gatewayApi router, with pools, instead of service"
+)
+"""The remedy for load balancers whose controller reverts changes made by others."""
 
 
-def ip_targets(around: Surroundings) -> Iterator[Hit]:
-    """What takes the old pods out before the new ones are healthy, once the active Service selects others."""
-    active = around.rollout.strategy.active_service
-    if not any(router.kind == "service" for router in around.rollout.policy.routers):
+def ip_targets(context: Surroundings) -> Iterator[Hit]:
+    """Find load balancers that remove the old pods before the new ones are healthy when the Service is switched."""
+    active = context.rollout.strategy.active_service
+    if not any(router.kind == "service" for router in context.rollout.policy.routers):
         return
-    services = [one for one in around.beside("Service") if name_of(one) == active]
-    types = [one.at("metadata", "annotations", _ALB_TYPE) for one in services]
+    services = [service for service in context.beside("Service") if name_of(service) == active]
+    types = [service.at("metadata", "annotations", _ALB_TYPE) for service in services]
     for at, remedy in (
-        *((at, _MANAGED) for at in _of_ingresses(around, active, any(one.text == "ip" for one in types))),
-        *((at, _BOUND) for at in _of_bindings(around, active)),
-        *((at, _INSTANCES) for one in services for at in _of_nlb(one)),
-        *((at, _MANAGED) for one in services for at in _of_google(one)),
+        *(
+            (at, _MANAGED_REMEDY)
+            for at in _ingress_targets(context, active, any(service.text == "ip" for service in types))
+        ),
+        *((at, _BINDING_REMEDY) for at in _binding_targets(context, active)),
+        *((at, _NLB_REMEDY) for service in services for at in _nlb_targets(service)),
+        *((at, _MANAGED_REMEDY) for service in services for at in _neg_targets(service)),
     ):
         owner = Part(at.owner)
-        yield Hit(at, {"who": f"{owner.at('kind').text} {name_of(owner)}", "layer": remedy})
+        yield Hit(at, {"object": f"{owner.at('kind').text} {name_of(owner)}", "remedy": remedy})
 
 
-def _of_ingresses(around: Surroundings, active: str, by_service: bool) -> Iterator[Part]:
-    """Ingresses of the AWS Load Balancer Controller; whether the pods are its targets may be said by the Service."""
-    leading = {id(way.at.owner): Part(way.at.owner, (), way.at.owner) for way in paths_to(around, active)}
-    for one in leading.values():
-        annotations = one.at("metadata", "annotations")
-        kind = one.at("kind").text
-        said = annotations.at(_ALB_TYPE)
-        classes = one.at("spec", "ingressClassName").text, annotations.at("kubernetes.io/ingress.class").text
-        if kind == "Ingress" and said.text == "ip":
-            yield said
-        elif kind == "Ingress" and not said.text and by_service and "alb" in classes:
-            yield one.at("spec")
+def _ingress_targets(context: Surroundings, active: str, by_service: bool) -> Iterator[Part]:
+    """Yield the ALB Ingresses that target pod IPs. `by_service` is true if the Service sets that target type."""
+    owners = {id(path.at.owner): Part(path.at.owner, (), path.at.owner) for path in paths_to(context, active)}
+    for owner in owners.values():
+        annotations = owner.at("metadata", "annotations")
+        kind = owner.at("kind").text
+        annotation = annotations.at(_ALB_TYPE)
+        classes = owner.at("spec", "ingressClassName").text, annotations.at("kubernetes.io/ingress.class").text
+        if kind == "Ingress" and annotation.text == "ip":
+            yield annotation
+        elif kind == "Ingress" and not annotation.text and by_service and "alb" in classes:
+            yield owner.at("spec")
 
 
-def _of_bindings(around: Surroundings, active: str) -> Iterator[Part]:
-    """Target groups that the same controller fills. Without a type, the target group has the say."""
-    for one in around.beside(BINDING):
-        reference = one.at("spec", "serviceRef", "name")
-        if reference.text == active and one.at("spec", "targetType").text != "instance":
+def _binding_targets(context: Surroundings, active: str) -> Iterator[Part]:
+    """Yield the TargetGroupBindings that may target pod IPs. Without a targetType, the target group decides."""
+    for binding in context.beside(BINDING):
+        reference = binding.at("spec", "serviceRef", "name")
+        if reference.text == active and binding.at("spec", "targetType").text != "instance":
             yield reference
 
 
-def _of_nlb(service: Part) -> Iterator[Part]:
+def _nlb_targets(service: Part) -> Iterator[Part]:
     annotations = service.at("metadata", "annotations")
     kind = annotations.at(f"{_NLB}type")
     targets = annotations.at(f"{_NLB}nlb-target-type")
@@ -72,12 +77,12 @@ def _of_nlb(service: Part) -> Iterator[Part]:
             yield targets
 
 
-def _of_google(service: Part) -> Iterator[Part]:
-    """GKE's network endpoint groups, for an Ingress or of their own."""
-    said = service.at("metadata", "annotations", _NEG)
+def _neg_targets(service: Part) -> Iterator[Part]:
+    """Yield the annotation that enables GKE network endpoint groups, for an Ingress or standalone."""
+    annotation = service.at("metadata", "annotations", _NEG)
     try:
-        wanted = Part(json.loads(said.text or "null"))
+        config = Part(json.loads(annotation.text or "null"))
     except ValueError:
         return
-    if wanted.at("ingress").value is True or wanted.at("exposed_ports").value:
-        yield said
+    if config.at("ingress").value is True or config.at("exposed_ports").value:
+        yield annotation

@@ -1,4 +1,4 @@
-"""Any JSON, read leniently, with its place."""
+"""Lenient access to arbitrary JSON that tracks the path of each value."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from bluegreen.core.spec import JSON
 
 @frozen(eq=False)
 class Part:
-    """A value inside an object. What is missing, or of another shape than asked for, is empty: never an error.
+    """A value inside a Kubernetes object. A missing value, or one of the wrong type, reads as empty and never raises.
 
-    `path` is its place in the object, `owner` that object as it was given; None is the rollout itself.
+    `path` is the value's location in the object. `owner` is the original object, or None for the rollout itself.
     """
 
     value: JSON
@@ -21,20 +21,20 @@ class Part:
     owner: Mapping[str, JSON] | None = None
 
     def at(self, *keys: str) -> Part:
-        """The field at these keys, one below the other."""
+        """Return the nested field at this sequence of keys."""
         value = self.value
         for key in keys:
             value = value.get(key) if isinstance(value, dict | Mapping) else None
         return Part(value, (*self.path, *keys), self.owner)
 
     def items(self) -> Iterator[Part]:
-        """The items of a list."""
+        """Yield the items of a list, or nothing if the value is not a list."""
         if isinstance(self.value, list | tuple):
             for index, value in enumerate(self.value):
                 yield Part(value, (*self.path, index), self.owner)
 
     def fields(self) -> Iterator[tuple[str, Part]]:
-        """The fields of a mapping, by their names."""
+        """Yield the name and value of each field, or nothing if the value is not a mapping."""
         if isinstance(self.value, Mapping):
             for key in self.value:
                 if isinstance(key, str):
@@ -42,11 +42,11 @@ class Part:
 
     @property
     def text(self) -> str:
-        """The value, if it is a text."""
+        """The value if it is a string, otherwise ""."""
         return self.value if isinstance(self.value, str) else ""
 
     @property
     def number(self) -> float | None:
-        """The value, if it is a number."""
+        """The value if it is a number, otherwise None."""
         value = self.value
         return value if isinstance(value, int | float) and not isinstance(value, bool) else None

@@ -1,4 +1,4 @@
-"""Rules about the pod template."""
+"""Lint rules for the pod template."""
 
 from __future__ import annotations
 
@@ -11,126 +11,133 @@ from bluegreen.lint.rule import Hit
 from bluegreen.lint.surroundings import Surroundings
 
 GRACE_S: Final = 30
-"""What a pod has when it names no terminationGracePeriodSeconds."""
-LEAST_LEFT_S: Final = 5
-"""A program that has less than this between SIGTERM and SIGKILL can hardly finish a request."""
+"""The default terminationGracePeriodSeconds of a pod."""
+MIN_SHUTDOWN_S: Final = 5
+"""Minimum seconds between SIGTERM and SIGKILL that an application realistically needs to finish a request."""
 _SLEEP: Final = re.compile(r"sleep\s+(\d{1,6})(?:\.\d*)?s?")
 _WORDS: Final = re.compile(r"[^\s;&|()'\"`]+")
 
 MIGRATIONS: Final = (
-    *({one} for one in ("migrate", "--migrate", "db:migrate", "db:prepare", "migrate:latest", "migrate:up")),
-    *({one} for one in ("migration:run", "migrations:migrate")),
-    *({one, "up"} for one in ("dbmate", "goose")),
+    *({word} for word in ("migrate", "--migrate", "db:migrate", "db:prepare", "migrate:latest", "migrate:up")),
+    *({word} for word in ("migration:run", "migrations:migrate")),
+    *({word, "up"} for word in ("dbmate", "goose")),
     {"alembic", "upgrade"},
     {"flask", "db", "upgrade"},
     {"liquibase", "update"},
     {"ef", "database", "update"},
     {"prisma", "db", "push"},
 )
-"""The words of a command that migrates a database."""
-_ONLY_LOOKS: Final = re.compile(r"jobs?(/.*)?|--(check|plan|dry-run|help)|(.*:)?status")
-"""Words of a command that looks at migrations, or waits for them."""
+"""Sets of words that identify a database migration command. A command must contain all words of one set."""
+_READ_ONLY_WORDS: Final = re.compile(r"jobs?(/.*)?|--(check|plan|dry-run|help)|(.*:)?status")
+"""Matches words that mark a command as only inspecting migrations or waiting for them."""
 WORKERS: Final = (
-    *({"celery", one} for one in ("worker", "beat")),
-    *({one} for one in ("sidekiq", "rqworker", "resque:work", "dramatiq", "crond", "supercronic", "solid_queue:start")),
-    *({one} for one in ("queue:work", "queue:listen", "schedule:work", "jobs:work", "good_job")),
+    *({"celery", word} for word in ("worker", "beat")),
+    *(
+        {word}
+        for word in ("sidekiq", "rqworker", "resque:work", "dramatiq", "crond", "supercronic", "solid_queue:start")
+    ),
+    *({word} for word in ("queue:work", "queue:listen", "schedule:work", "jobs:work", "good_job")),
     {"rq", "worker"},
     {"cron", "-f"},
 )
-"""The words of a command that takes jobs from a queue, or starts them by the clock."""
+"""Sets of words that identify a queue worker or a job scheduler. A command must contain all words of one set."""
 
 
-def no_prestop(around: Surroundings) -> Iterator[Hit]:
-    """Pods that are told to end while they may still get connections."""
-    containers = around.containers()
-    if containers and not any(one.at("lifecycle", "preStop").value for one in containers):
-        yield Hit(around.pod.at("spec", "containers"))
+def no_prestop(context: Surroundings) -> Iterator[Hit]:
+    """Find pods without a preStop hook, which get SIGTERM while they may still receive new connections."""
+    containers = context.containers()
+    if containers and not any(container.at("lifecycle", "preStop").value for container in containers):
+        yield Hit(context.pod.at("spec", "containers"))
 
 
-def no_time_to_finish(around: Surroundings) -> Iterator[Hit]:
-    """A preStop that uses up the time in which the program could finish its requests."""
-    given = around.pod.at("spec", "terminationGracePeriodSeconds").number
-    grace = GRACE_S if given is None else int(given)
-    for one in around.containers():
-        hook = one.at("lifecycle", "preStop")
+def no_time_to_finish(context: Surroundings) -> Iterator[Hit]:
+    """Find preStop hooks that leave too little of the termination grace period to finish requests."""
+    configured = context.pod.at("spec", "terminationGracePeriodSeconds").number
+    grace = GRACE_S if configured is None else int(configured)
+    for container in context.containers():
+        hook = container.at("lifecycle", "preStop")
         sleep = _sleep_s(hook)
-        if sleep and sleep + LEAST_LEFT_S > grace:
+        if sleep and sleep + MIN_SHUTDOWN_S > grace:
             left = grace - sleep
-            rest = f"{left} s are left to finish requests" if left > 0 else "requests under way are cut off"
-            yield Hit(hook, {"sleep": sleep, "grace": grace, "rest": rest, "enough": sleep + GRACE_S})
+            effect = f"only {left} s remain to finish requests" if left > 0 else "in-flight requests are cut off"
+            yield Hit(hook, {"sleep": sleep, "grace": grace, "effect": effect, "enough": sleep + GRACE_S})
 
 
 def _sleep_s(hook: Part) -> int:
-    """For how long a preStop waits, as far as that can be read; 0 if it cannot."""
+    """Return the number of seconds that a preStop hook sleeps, or 0 if this cannot be determined."""
     if (seconds := hook.at("sleep", "seconds").number) is not None:
         return int(seconds)
-    return sum(int(one) for one in _SLEEP.findall(" ".join(word.text for word in hook.at("exec", "command").items())))
+    return sum(
+        int(duration) for duration in _SLEEP.findall(" ".join(word.text for word in hook.at("exec", "command").items()))
+    )
 
 
-def no_readiness(around: Surroundings) -> Iterator[Hit]:
-    """A container that serves, and counts as ready without having been asked."""
-    serving = _serving(around)
-    if serving and not around.rollout.min_ready_seconds and not around.pod.at("spec", "readinessGates").value:
-        probes = [one.at(name).value for one in serving for name in ("readinessProbe", "startupProbe")]
+def no_readiness(context: Surroundings) -> Iterator[Hit]:
+    """Find serving containers that count as ready without any probe."""
+    serving = _serving_containers(context)
+    if serving and not context.rollout.min_ready_seconds and not context.pod.at("spec", "readinessGates").value:
+        probes = [container.at(name).value for container in serving for name in ("readinessProbe", "startupProbe")]
         if not any(probes):
             yield Hit(serving[0])
 
 
-def _serving(around: Surroundings) -> list[Part]:
-    """The containers that the rollout's Services lead to; all that have ports where that is not known."""
-    containers = [one for one in around.containers() if next(one.at("ports").items(), None)]
-    targets = {port.target_port for service in around.rollout.services for port in service.ports}
-    led_to = [
-        one for one in containers if targets & {value for port in one.at("ports").items() for value in _names(port)}
+def _serving_containers(context: Surroundings) -> list[Part]:
+    """Return the containers that the rollout's Services target. If unknown, return all containers that have ports."""
+    containers = [container for container in context.containers() if next(container.at("ports").items(), None)]
+    targets = {port.target_port for service in context.rollout.services for port in service.ports}
+    targeted = [
+        container
+        for container in containers
+        if targets & {value for port in container.at("ports").items() for value in _port_identifiers(port)}
     ]
-    return led_to or containers
+    return targeted or containers
 
 
-def _names(port: Part) -> Iterator[int | str]:
+def _port_identifiers(port: Part) -> Iterator[int | str]:
     if port.at("name").text:
         yield port.at("name").text
     if (number := port.at("containerPort").number) is not None:
         yield int(number)
 
 
-def migrates_at_start(around: Surroundings) -> Iterator[Hit]:
-    """A migration in an init container, or before the program of a container."""
-    for one in (*around.pod.at("spec", "initContainers").items(), *around.containers()):
-        words = _command(one)
-        if not any(map(_ONLY_LOOKS.fullmatch, words)) and _has_all(words, MIGRATIONS):
-            yield Hit(one, {"container": one.at("name").text or "a container"})
+def migrates_at_start(context: Surroundings) -> Iterator[Hit]:
+    """Find containers and init containers that run a database migration at startup."""
+    for container in (*context.pod.at("spec", "initContainers").items(), *context.containers()):
+        command = _command_words(container)
+        if not any(map(_READ_ONLY_WORDS.fullmatch, command)) and _matches_command(command, MIGRATIONS):
+            yield Hit(container, {"container": container.at("name").text or "a container"})
 
 
-def works_in_both(around: Surroundings) -> Iterator[Hit]:
-    """A worker that takes jobs as soon as it is started."""
-    for one in around.containers():
-        if _has_all(_command(one), WORKERS):
-            yield Hit(one, {"container": one.at("name").text or "a container"})
+def works_in_both(context: Surroundings) -> Iterator[Hit]:
+    """Find queue workers, which process live jobs as soon as the preview starts."""
+    for container in context.containers():
+        if _matches_command(_command_words(container), WORKERS):
+            yield Hit(container, {"container": container.at("name").text or "a container"})
 
 
-def _has_all(words: Collection[str], known: Sequence[set[str]]) -> bool:
-    programs = {word.rpartition("/")[2] for word in words}
-    return any(one <= programs for one in known)
+def _matches_command(command: Collection[str], known: Sequence[set[str]]) -> bool:
+    programs = {word.rpartition("/")[2] for word in command}
+    return any(required <= programs for required in known)
 
 
-def _command(container: Part) -> list[str]:
-    """The words of a container's command line. An image's own program is called as the image is."""
+def _command_words(container: Part) -> list[str]:
+    """Split a container's command line into words. Without `command`, the image name stands in for the entrypoint."""
     lines = [word.text for key in ("command", "args") for word in container.at(key).items()]
     if not next(container.at("command").items(), None):
         lines.insert(0, image_name(container.at("image").text)[0])
     return [word for line in lines for word in _WORDS.findall(line)]
 
 
-def moving_tag(around: Surroundings) -> Iterator[Hit]:
-    """An image whose name may mean another build tomorrow."""
-    for one in around.containers():
-        image = one.at("image").text
+def moving_tag(context: Surroundings) -> Iterator[Hit]:
+    """Find images that have no tag or the `latest` tag, and so can change without a manifest change."""
+    for container in context.containers():
+        image = container.at("image").text
         if image and not set("${<") & set(image) and image_name(image)[1] in ("", "latest"):
-            yield Hit(one.at("image"), {"image": image})
+            yield Hit(container.at("image"), {"image": image})
 
 
 def image_name(image: str) -> tuple[str, str]:
-    """An image's name without its tag, and the tag, or the digest if it has one."""
+    """Split an image reference into its name and its version: the digest if there is one, otherwise the tag."""
     name, _, digest = image.partition("@")
     folder, slash, last = name.rpartition("/")
     base, _, tag = last.partition(":")

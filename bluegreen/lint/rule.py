@@ -1,4 +1,4 @@
-"""One row of the table of rules, and what it finds."""
+"""The types for lint rules and their results."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ from bluegreen.lint.surroundings import Surroundings
 
 @frozen(eq=False)
 class Hit:
-    """A place that a rule warns of, with the words for the rule's message and remedy."""
+    """A field that a lint rule warns about, with the values for the placeholders in the rule's message and remedy."""
 
     at: Part
-    words: Mapping[str, object] = field(factory=dict[str, object])
+    values: Mapping[str, object] = field(factory=dict[str, object])
 
 
 Check: TypeAlias = Callable[[Surroundings], Iterator[Hit]]
@@ -26,11 +26,13 @@ Check: TypeAlias = Callable[[Surroundings], Iterator[Hit]]
 
 @frozen
 class Rule:
-    """Something that is legal, and well known to go wrong.
+    """A lint rule, which warns about a configuration that is valid but known to cause problems.
 
-    `name` is stable: people allow a rule by it. `reads` says what it looks at, for people. `message` and `remedy` have
-    `{words}` that its hits fill in. `check` finds the hits; None: whoever reads manifests, or runs the rollout, reports
-    it by its name. `everywhere`: it holds on one machine, too.
+    - `name`: the stable identifier, which users write to suppress the rule.
+    - `reads`: a description of what the rule inspects, for the documentation.
+    - `message` and `remedy`: format strings, which each `Hit` fills in.
+    - `check`: the function that finds the hits. If None, the manifest reader or a backend reports the rule by name.
+    - `everywhere`: whether the rule also applies on a single machine, and not only in a cluster.
     """
 
     name: str
@@ -43,7 +45,7 @@ class Rule:
 
 @frozen(eq=False)
 class Finding:
-    """A warning, and the object that it is about, as that was given; None is the rollout itself."""
+    """A lint warning and the original object that it is about. `owner` is None for the rollout itself."""
 
     problem: Problem
     owner: Mapping[str, JSON] | None = None

@@ -1,4 +1,4 @@
-"""What the rules read: a rollout, and the objects around it."""
+"""The input of the lint rules: a rollout and its related objects."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ _WORD: Final = re.compile(r"[\w-]+")
 
 @frozen(eq=False)
 class Surroundings:
-    """A rollout and the objects that were found beside it, of whatever kind, as they are written.
+    """A rollout and the unvalidated objects, of any kind, that were found with it.
 
-    `complete`: there are no others, so that what is missing among them is missing. `cluster`: the pods run in a
-    cluster, and not on one machine.
+    `complete` is true if no other objects exist, so an object that is not listed is really missing. `cluster` is true
+    if the pods run in a cluster, and false on a single machine.
     """
 
     rollout: Rollout
@@ -28,81 +28,82 @@ class Surroundings:
     cluster: bool = True
 
     def of_kind(self, *kinds: str) -> Iterator[Part]:
-        """The objects of these kinds, in any version and any namespace."""
-        for one in self.objects:
-            if isinstance(one, Mapping) and one.get("kind") in kinds:
-                yield Part(one, (), one)
+        """Yield the objects of these kinds, in any API version and any namespace."""
+        for obj in self.objects:
+            if isinstance(obj, Mapping) and obj.get("kind") in kinds:
+                yield Part(obj, (), obj)
 
     def beside(self, *kinds: str) -> Iterator[Part]:
-        """Those in the rollout's namespace. What names none is in it."""
-        return (one for one in self.of_kind(*kinds) if self.namespace_of(one) == self.rollout.namespace)
+        """Yield the objects of these kinds that are in the rollout's namespace or specify no namespace."""
+        return (obj for obj in self.of_kind(*kinds) if self.namespace_of(obj) == self.rollout.namespace)
 
     def namespace_of(self, one: Part) -> str:
-        """The namespace of an object."""
+        """Return the namespace of an object. It defaults to the rollout's namespace."""
         return one.at("metadata", "namespace").text or self.rollout.namespace
 
     def service(self, host: str, namespace: str = "") -> str:
-        """The Service of the rollout's namespace that a host means in an object of this one; else nothing.
+        """Return the Service name that `host` refers to, or "" if it is not a Service in the rollout's namespace.
 
-        A host is `name`, `name.namespace`, or that with `.svc` and the cluster's domain.
+        `host` is `name` or `name.namespace`, optionally followed by `.svc` and the cluster domain. A plain name is
+        resolved in `namespace`, which defaults to the rollout's.
         """
         name, _, rest = host.partition(".")
-        there = rest.partition(".")[0] or namespace or self.rollout.namespace
-        if there != self.rollout.namespace or rest.partition(".")[2].partition(".")[0] not in ("", "svc"):
+        host_namespace = rest.partition(".")[0] or namespace or self.rollout.namespace
+        if host_namespace != self.rollout.namespace or rest.partition(".")[2].partition(".")[0] not in ("", "svc"):
             return ""
         return name
 
     @property
     def pod(self) -> Part:
-        """The pod template: the rollout's own, or that of the workload it refers to."""
+        """The rollout's pod template, or the template of the workload that `workloadRef` refers to."""
         if (reference := self.rollout.workload_ref) is None or self.rollout.template:
             return Part(self.rollout.template, ("spec", "template"))
-        for one in self.beside(reference.kind):
-            if name_of(one) == reference.name:
-                return one.at("template") if reference.kind == "PodTemplate" else one.at("spec", "template")
+        for workload in self.beside(reference.kind):
+            if name_of(workload) == reference.name:
+                return workload.at("template") if reference.kind == "PodTemplate" else workload.at("spec", "template")
         return Part(None)
 
     def containers(self) -> list[Part]:
-        """The containers of the pod template."""
+        """Return the containers of the pod template."""
         return list(self.pod.at("spec", "containers").items())
 
 
 class ObjectIndex:
-    """Finds the objects that name something, so that the rules need not look at all objects for each rollout."""
+    """Indexes objects by the words in their values, so that linting a rollout does not scan every object."""
 
     def __init__(self, objects: Iterable[JSON], kinds: Container[str]) -> None:
-        self._objects = [one for one in objects if isinstance(one, dict | Mapping) and one.get("kind") in kinds]
+        self._objects = [obj for obj in objects if isinstance(obj, dict | Mapping) and obj.get("kind") in kinds]
         self._by_word: dict[str, set[int]] = {}
-        for index, one in enumerate(self._objects):
-            for word in _words(one):
+        for index, obj in enumerate(self._objects):
+            for word in _words(obj):
                 self._by_word.setdefault(word, set()).add(index)
 
     def around(self, rollout: Rollout) -> list[JSON]:
-        """The objects that may have to do with a rollout, in their order."""
+        """Return the objects that may be related to a rollout, in their original order."""
         strategy = rollout.strategy
         reference = rollout.workload_ref
         names = {rollout.name, strategy.active_service, strategy.preview_service, reference.name if reference else ""}
-        names.update(_words([one.options for one in rollout.policy.routers]))
-        near = Surroundings(rollout, self._naming(names))
-        images = (one.at("image").text.rpartition("/")[2].partition(":")[0] for one in near.containers())
-        return self._naming(names.union(images))
+        names.update(_words([router.options for router in rollout.policy.routers]))
+        context = Surroundings(rollout, self._mentioning(names))
+        images = (container.at("image").text.rpartition("/")[2].partition(":")[0] for container in context.containers())
+        return self._mentioning(names.union(images))
 
-    def _naming(self, words: Iterable[str]) -> list[JSON]:
-        found = {index for word in words for index in self._by_word.get(word, ())}
-        return [self._objects[index] for index in sorted(found)]
+    def _mentioning(self, names: Iterable[str]) -> list[JSON]:
+        indexes = {index for word in names for index in self._by_word.get(word, ())}
+        return [self._objects[index] for index in sorted(indexes)]
 
 
 def _words(value: JSON) -> Iterator[str]:
-    """The words of all texts in a value; names of Services, for instance, also where they are part of a host."""
+    """Yield the words of all strings in a JSON value. This finds Service names even inside host names."""
     if isinstance(value, str):
         yield from _WORD.findall(value)
     elif isinstance(value, dict | Mapping):
         value = list(value.values())
     if isinstance(value, list | tuple):
-        for one in value:
-            yield from _words(one)
+        for child in value:
+            yield from _words(child)
 
 
 def name_of(one: Part) -> str:
-    """The name of an object."""
+    """Return the `metadata.name` of an object."""
     return one.at("metadata", "name").text

@@ -1,4 +1,4 @@
-"""The table: everything that is warned of by name. docs/lint.md is made of it."""
+"""The table of all named lint rules. The table in docs/lint.md must match it."""
 
 from __future__ import annotations
 
@@ -7,247 +7,247 @@ from typing import Final
 from bluegreen.lint import analyses, load_balancers, pods, traffic, workloads
 from bluegreen.lint.rule import Rule
 
-_HOOK: Final = "write a hook beforePreview: it runs once, before the new revision has a pod"
+_MIGRATION_REMEDY: Final = (
+    "move the migration to a beforePreview hook, which runs once before the new revision has pods"
+)
 
 RULES: Final = (
     Rule(
         "no-prestop",
-        "the containers' lifecycle",
-        "the pods have no preStop: one that goes is told to end while new connections may still reach it, for a second "
-        "or more",
-        "write lifecycle: {{preStop: {{sleep: {{seconds: 5}}}}}}, before Kubernetes 1.30 {{preStop: {{exec: {{command: "
-        "[sleep, '5']}}}}}}, and let the program finish its requests and close its connections after SIGTERM",
+        "the containers' lifecycle hooks",
+        "the pods have no preStop hook, so a terminating pod gets SIGTERM while new connections may still reach it for "
+        "a second or more",
+        "add lifecycle: {{preStop: {{sleep: {{seconds: 5}}}}}} (before Kubernetes 1.30: {{preStop: {{exec: {{command: "
+        "[sleep, '5']}}}}}}), and make the application finish its requests and close its connections after SIGTERM",
         pods.no_prestop,
     ),
     Rule(
         "no-time-to-finish",
-        "preStop, and terminationGracePeriodSeconds (30 where it is not given)",
-        "preStop takes {sleep} s of the {grace} s that a pod has to end: {rest}",
-        "write terminationGracePeriodSeconds: {enough} beside containers",
+        "preStop and terminationGracePeriodSeconds (default 30)",
+        "preStop uses {sleep} s of the {grace} s termination grace period, so {effect}",
+        "set terminationGracePeriodSeconds: {enough} in the pod spec",
         pods.no_time_to_finish,
     ),
     Rule(
         "no-readiness",
-        "the probes of the containers that serve; nothing where minReadySeconds is given",
-        "the pods have no readinessProbe: one counts as available as soon as its program is started, whether that can "
-        "answer or not",
-        "write a readinessProbe that succeeds once the program can serve",
+        "the probes of the serving containers; skipped if minReadySeconds is set",
+        "the pods have no readinessProbe, so a pod counts as available as soon as it starts, even if it cannot serve "
+        "requests",
+        "add a readinessProbe that succeeds once the application can serve requests",
         pods.no_readiness,
     ),
     Rule(
         "moving-tag",
         "the containers' images",
-        "{image} may be another build tomorrow: no release begins for it, and no way back leads to the old one",
-        "name a version or a digest",
+        "{image} is a mutable tag: pushing a new build starts no release, and a rollback cannot restore the old build",
+        "use a version tag or a digest",
         pods.moving_tag,
     ),
     Rule(
         "migrates-at-start",
         "the commands of containers and init containers",
-        "{container} migrates a database in each replica, and again whenever one is started, those of an old revision "
-        "included",
-        _HOOK,
+        "{container} runs a database migration every time a replica starts, including replicas of an old revision",
+        _MIGRATION_REMEDY,
         pods.migrates_at_start,
         everywhere=True,
     ),
     Rule(
         "works-in-both",
-        "the containers' commands: Celery, Sidekiq, RQ, Resque, cron and the like",
-        "{container} takes live jobs as soon as the preview is started, before anything has approved the revision",
-        "give the worker a Deployment of its own",
+        "the containers' commands: Celery, Sidekiq, RQ, Resque, cron and similar",
+        "{container} processes live jobs as soon as the preview starts, before the revision is approved",
+        "move the worker to a separate Deployment",
         pods.works_in_both,
         everywhere=True,
     ),
     Rule(
         "headless",
-        "the active and the preview Service: clusterIP",
-        "{who} is headless: its clients find the pods by DNS, and go on to the old ones for as long as they keep that "
-        "answer",
-        "make policy.drain.minSeconds longer than that",
+        "clusterIP of the active and preview Services",
+        "{object} is headless: clients find its pods through DNS, and keep using the old pods while they cache the DNS "
+        "response",
+        "set policy.drain.minSeconds higher than the clients' DNS cache time",
         traffic.headless,
     ),
     Rule(
         "local-policy",
-        "the same Services: externalTrafficPolicy and internalTrafficPolicy",
-        "the traffic policy of {who} is Local: a node without a pod of the new revision refuses connections until "
-        "whoever sends them has noticed",
-        "make it Cluster, or run the new revision on every node",
+        "externalTrafficPolicy and internalTrafficPolicy of the active and preview Services",
+        "the traffic policy of {object} is Local: a node without a pod of the new revision refuses connections until "
+        "the sender notices",
+        "set it to Cluster, or run the new revision on every node",
         traffic.local_policy,
     ),
     Rule(
         "not-ready-addresses",
-        "the same Services: publishNotReadyAddresses",
-        "{who} publishes addresses that are not ready: a new revision gets traffic on replicas that cannot serve yet",
+        "publishNotReadyAddresses of the active and preview Services",
+        "{object} publishes addresses that are not ready, so new replicas get traffic before they can serve it",
         "remove publishNotReadyAddresses",
         traffic.not_ready_addresses,
     ),
     Rule(
         "ip-targets",
-        "what sends requests to the pods of the active Service by their own addresses: Ingresses of ALB with the "
-        "target type ip, TargetGroupBindings, NLBs with such targets, and GKE's NEGs; nothing where no layer switches "
-        "that Service",
-        "{who} leads to the pods' own addresses: a switch of the Service takes the old pods out before the new ones "
-        "are healthy there, and requests fail until then",
-        "{layer}",
+        "load balancers that target the active Service's pod IPs: ALB Ingresses and NLBs with target type ip, "
+        "TargetGroupBindings and GKE NEGs; skipped if no router switches that Service",
+        "{object} routes directly to pod IPs: switching the Service removes the old pods from the load balancer before "
+        "the new ones are healthy, and requests fail in between",
+        "{remedy}",
         load_balancers.ip_targets,
     ),
     Rule(
         "preview-open",
-        "what leads to the preview Service from outside the cluster",
-        "{who} leads to the preview from outside the cluster, and nothing here asks who comes",
-        "{guard}; or allow this, with what guards it",
+        "objects that expose the preview Service outside the cluster",
+        "{object} exposes the preview outside the cluster, and no authentication was found",
+        "{guard}; or allow this warning and state what protects the preview",
         traffic.preview_open,
     ),
     Rule(
         "preview-by-header",
-        "the same, where only requests with a certain header get there",
-        "{who} leads whoever sends a header to the preview: anybody can",
-        "take that header off requests at the edge; or allow this, with what does",
+        "objects that expose the preview Service to requests with a specific header",
+        "{object} routes requests with a specific header to the preview, and any client can send that header",
+        "strip the header at the edge; or allow this warning and state what strips it",
         traffic.preview_by_header,
     ),
     Rule(
         "mirrored-writes",
-        "mirrors that lead to the preview, the policy's `mirror` included; nothing where only GET is copied",
-        "{who} copies live requests to the preview: what they write is written twice",
-        "copy only requests that change nothing, or give the preview a store of its own",
+        "request mirrors to the preview, including the policy's `mirror`; skipped if only reads are mirrored",
+        "{object} mirrors live requests to the preview, so their writes happen twice",
+        "mirror only read-only requests, or give the preview a separate data store",
         traffic.mirrored_writes,
     ),
     Rule(
         "sticky",
-        "sessionAffinity, and what ingress-nginx, ALB, Traefik, Contour, Istio and the Gateway API have for it",
-        "{who} keeps each session on one pod, and a switch moves them all: what a pod has in its memory is "
-        "lost to them",
-        "keep sessions where both revisions read them",
+        "sessionAffinity, and its equivalents in ingress-nginx, ALB, Traefik, Contour, Istio and the Gateway API",
+        "{object} uses sticky sessions: a traffic switch moves every session to a new pod, and in-memory session data "
+        "is lost",
+        "keep sessions in a store that both revisions can read",
         traffic.sticky,
     ),
     Rule(
         "not-merged",
-        "the DestinationRules with the host of an Istio layer's: exportTo",
-        "{who} has the host of DestinationRule {other} and another exportTo: Istio does not merge them, and proxies "
-        "know the subsets of the newer one alone",
-        "write the same exportTo in both",
+        "exportTo of the DestinationRules that have the same host as an Istio router's",
+        "{object} has the same host as DestinationRule {other} but a different exportTo: Istio does not merge them, so "
+        "proxies see only the subsets of the newer one",
+        "set the same exportTo in both",
         traffic.not_merged,
     ),
     Rule(
         "left-behind",
-        "a CronJob, Deployment or StatefulSet with the image of the rollout",
-        "{who} runs the same program, and is not switched with the rollout: it changes as soon as it is applied",
-        "apply it after the release, or set its image in a hook afterPromotion",
+        "CronJobs, Deployments and StatefulSets that use the rollout's image",
+        "{object} runs the same image but is not switched with the rollout: it is updated as soon as it is applied",
+        "apply it after the release, or set its image in an afterPromotion hook",
         workloads.left_behind,
     ),
     Rule(
         "other-autoscaler",
         "the scaleTargetRef of a HorizontalPodAutoscaler or a ScaledObject",
-        "{who} scales {what}, and not this rollout",
-        "write scaleTargetRef: {{apiVersion: argoproj.io/v1alpha1, kind: Rollout, name: {name}}}",
+        "{object} scales {target}, not this rollout",
+        "set scaleTargetRef: {{apiVersion: argoproj.io/v1alpha1, kind: Rollout, name: {name}}}",
         workloads.other_autoscaler,
     ),
     Rule(
         "old-numbers",
-        "queries of Prometheus by Service, their range and the metric's initialDelay",
-        "{late} of {count} measurements of {metric} look back over {window}, to before the switch: they also count "
-        "what the revision before has answered",
-        "write initialDelay: {window}, or ask by revision, with podTemplateHashValue: Latest",
+        "Prometheus queries that select by Service, their range, and the metric's initialDelay",
+        "in {late} of {count} measurements of {metric}, the {window} range starts before the traffic switch and "
+        "includes requests that the previous revision served",
+        "set initialDelay: {window}, or select by revision with podTemplateHashValue: Latest",
         analyses.old_numbers,
         everywhere=True,
     ),
     Rule(
         "nobody-asks",
-        "a pre-promotion analysis of requests, and everything that sends the preview any",
-        "nothing here sends requests to the preview, and {metric} counts requests: there may be no data",
-        "add a metric with the provider bluegreen/load, which sends some",
+        "pre-promotion metrics about requests, and all sources of traffic to the preview",
+        "{metric} counts requests, but nothing in these manifests sends any to the preview, so there may be no data",
+        "add a metric with the bluegreen/load provider to generate requests",
         analyses.nobody_asks,
         everywhere=True,
     ),
-    # What follows is found by whoever reads the manifests, or checks them for a backend.
+    # The manifest reader and the backends' checks report the remaining rules.
     Rule(
         "other-service",
         "the queries of both analyses",
-        "the query before the promotion names the active Service, or that after it the preview Service",
-        "write the other one",
+        "a pre-promotion query targets the active Service, or a post-promotion query targets the preview Service",
+        "query the other Service",
     ),
     Rule(
         "nothing-judged",
         "the conditions of a metric",
-        "there are none, so that whatever is measured is a success; or one does not depend on `result`",
-        "write a condition on `result`",
+        "the metric has no conditions, so every measurement succeeds; or a condition does not depend on `result`",
+        "add a condition that uses `result`",
     ),
     Rule(
         "hardly-fails",
         "`failureLimit` and `count`",
-        "the limit is as high as the count: one success is enough, whatever else fails",
-        "lower it",
+        "failureLimit is not less than count, so a single successful measurement passes the metric",
+        "lower failureLimit",
     ),
     Rule(
         "all-dry-run",
         "`dryRun`",
-        "every metric is a dry run: nothing that is measured matters",
-        "leave one out of dryRun",
+        "every metric is in dry-run mode, so the analysis cannot fail",
+        "remove at least one metric from dryRun",
     ),
     Rule(
         "unused-argument",
         "the arguments of an analysis",
-        "no template declares it, so it changes nothing",
-        "declare it in a template, or leave it out",
+        "no template declares the argument, so it has no effect",
+        "declare it in a template, or remove it",
     ),
     Rule(
         "endless",
-        "`interval` and `count` in a template that no Rollout here uses",
-        "without a count it measures for ever: no blue-green release can use it",
-        "write count: 5, for instance",
+        "`interval` and `count` in a template that no Rollout in these files uses",
+        "without a count the metric is measured forever, so a blue-green release cannot use it",
+        "set a count, for example count: 5",
     ),
     Rule(
         "list-for-value",
-        "the conditions of a dry run, and what its query gives",
-        "the query gives a list, and the condition wants a single value",
+        "the conditions of a dry-run metric, and the result type of its query",
+        "the query returns a list, but the condition expects a single value",
         "write result[0] instead of result",
     ),
     Rule(
         "needs-program",
-        "the provider `function`",
-        "only a program that imports the library has one",
-        "write command: {{argv: [PROGRAM]}}",
+        "the `function` provider",
+        "the function provider only works in a Python program that imports bluegreen",
+        "use command: {{argv: [PROGRAM]}} instead",
     ),
     Rule(
         "only-tells",
         "a webhook at `afterPromotion` without `onFailure`",
-        "one that fails is taken for a notification, and leaves the new revision live",
-        "write onFailure: abort if it checks the release, else onFailure: continue",
+        "the webhook is treated as a notification: if it fails, the new revision stays live",
+        "set onFailure: abort if it checks the release, otherwise onFailure: continue",
     ),
     Rule(
         "not-in-files",
-        "the Services, templates and arguments that are named",
-        "one of them is not in these files, so nothing about it could be checked",
-        "name all files that belong together: -f FILE -f FILE",
+        "references to Services, templates and arguments",
+        "the referenced object is not in these files, so it could not be checked",
+        "pass all related files: -f FILE -f FILE",
     ),
     Rule(
         "unknown-field",
-        "the pod template, by the types that Kubernetes publishes",
-        "Kubernetes has no such field here; passed on as it is",
-        "write the field that was meant, where it belongs",
+        "the pod template, checked against the Kubernetes API schema",
+        "Kubernetes does not know this field; it is passed on unchanged",
+        "correct the field's name or location",
     ),
     Rule(
         "given-twice",
-        "the names of fields",
-        "a field stands there twice, with the same value",
-        "keep one of them",
+        "field names",
+        "a field appears twice with the same value",
+        "remove one of them",
     ),
     Rule(
         "selects-role",
         "the Services' selectors, `activeMetadata` and `previewMetadata`",
-        "pods get this label once the Service leads to them: with each promotion it has none for a moment",
-        "select only labels of the rollout's template",
+        "pods get this label only after the Service routes to them, so it briefly has no endpoints at each promotion",
+        "select only labels from the rollout's pod template",
     ),
     Rule(
         "ignored",
-        "fields that only a cluster has, on one machine; `restartAt`, without the controller",
-        "the field is ignored there",
-        "leave it, or leave it out",
+        "cluster-only fields on a single machine; `restartAt` without the controller",
+        "the field is ignored in this environment",
+        "remove the field, or keep it for other environments",
     ),
     Rule(
         "cannot-start",
-        "the programs of replicas, probes and hooks, on one machine",
-        "the program could not start now",
-        "make it, install it, or write its path",
+        "the programs of replicas, probes and hooks on a single machine",
+        "the program cannot be started at the moment",
+        "build it, install it, or give its path",
     ),
 )

@@ -1,4 +1,4 @@
-"""Rules about other workloads beside the rollout, and about what scales it."""
+"""Lint rules for autoscalers and for other workloads that are deployed with the rollout."""
 
 from __future__ import annotations
 
@@ -9,37 +9,37 @@ from bluegreen.lint.pods import image_name
 from bluegreen.lint.rule import Hit
 from bluegreen.lint.surroundings import Surroundings, name_of
 
-_PODS: Final[Mapping[str, tuple[str, ...]]] = {
+_CONTAINER_PATHS: Final[Mapping[str, tuple[str, ...]]] = {
     "CronJob": ("spec", "jobTemplate", "spec", "template", "spec", "containers"),
     "Deployment": ("spec", "template", "spec", "containers"),
     "StatefulSet": ("spec", "template", "spec", "containers"),
 }
 _SCALERS: Final = ("HorizontalPodAutoscaler", "ScaledObject")
 _GROUPS: Final = ("argoproj.io", "bluegreen.dev")
-KINDS: Final = (*_PODS, *_SCALERS)
+KINDS: Final = (*_CONTAINER_PATHS, *_SCALERS)
 
 
-def left_behind(around: Surroundings) -> Iterator[Hit]:
-    """Another workload of the program that is released, which changes when it is applied."""
-    reference = around.rollout.workload_ref
-    own = {image_name(one.at("image").text)[0] for one in around.containers()[:1]} - {""}
-    for kind, path in _PODS.items():
-        for one in around.beside(kind):
-            if reference is not None and (kind, name_of(one)) == (reference.kind, reference.name):
+def left_behind(context: Surroundings) -> Iterator[Hit]:
+    """Find other workloads that run the rollout's image. They are updated when applied, not when it is promoted."""
+    reference = context.rollout.workload_ref
+    images = {image_name(main.at("image").text)[0] for main in context.containers()[:1]} - {""}
+    for kind, path in _CONTAINER_PATHS.items():
+        for workload in context.beside(kind):
+            if reference is not None and (kind, name_of(workload)) == (reference.kind, reference.name):
                 continue
-            for container in one.at(*path).items():
-                if image_name(container.at("image").text)[0] in own:
-                    yield Hit(container.at("image"), {"who": f"{kind} {name_of(one)}"})
+            for container in workload.at(*path).items():
+                if image_name(container.at("image").text)[0] in images:
+                    yield Hit(container.at("image"), {"object": f"{kind} {name_of(workload)}"})
                     break
 
 
-def other_autoscaler(around: Surroundings) -> Iterator[Hit]:
-    """An autoscaler for a workload of the rollout's name that is not the rollout."""
-    rollout = around.rollout
+def other_autoscaler(context: Surroundings) -> Iterator[Hit]:
+    """Find autoscalers whose target has the name of the rollout (or of its `workloadRef`) but is not the rollout."""
+    rollout = context.rollout
     replaced = rollout.workload_ref.name if rollout.workload_ref else ""
-    theirs = {name_of(one) for one in around.beside("Deployment")} - {replaced}
-    for one in around.beside(*_SCALERS):
-        target = one.at("spec", "scaleTargetRef")
+    other_deployments = {name_of(deployment) for deployment in context.beside("Deployment")} - {replaced}
+    for autoscaler in context.beside(*_SCALERS):
+        target = autoscaler.at("spec", "scaleTargetRef")
         kind = target.at("kind").text or "Deployment"
         name = target.at("name").text
         group = target.at("apiVersion").text.partition("/")[0]
@@ -48,9 +48,10 @@ def other_autoscaler(around: Surroundings) -> Iterator[Hit]:
             name
             and name in (rollout.name, replaced)
             and not is_rollout
-            and not (kind == "Deployment" and name in theirs)
+            and not (kind == "Deployment" and name in other_deployments)
         ):
-            what = (
+            scaled = (
                 f"{kind} {name}" if kind != "Rollout" else f"a Rollout of {target.at('apiVersion').text or 'no group'}"
             )
-            yield Hit(target, {"who": f"{one.at('kind').text} {name_of(one)}", "what": what, "name": rollout.name})
+            owner = f"{autoscaler.at('kind').text} {name_of(autoscaler)}"
+            yield Hit(target, {"object": owner, "target": scaled, "name": rollout.name})

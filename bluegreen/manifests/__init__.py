@@ -1,36 +1,35 @@
-"""The text form: reads YAML or JSON manifests, and returns whole rollouts or all errors at once.
+"""Load rollouts from YAML or JSON manifests, and report all errors together.
 
-    load(text), load_path(path)    the one rollout; a path may be `-`, and several paths are one declaration
-    load_all(path)                 all of them
-    read(path), read_text(text)    all of them, with warnings and notes; `read` also runs a backend's check
-    read_objects(objects)          the same for objects from an API server
-    read_analysis(path, args)      the analysis of AnalysisTemplates, without a rollout
+    load(text), load_path(path)    exactly one rollout; a path may be `-`, and several paths are read together
+    load_all(path)                 all rollouts
+    read(path), read_text(text)    all rollouts, with warnings and notes; `read` can also run a backend's checks
+    read_objects(objects)          the same, for objects from an API server
+    read_analysis(path, args)      the analysis that AnalysisTemplates define, without a rollout
     read_run(object)               the analysis of an AnalysisRun from an API server
 
-What always holds
-    1. All errors come at once, in the order of the text, each with its line and a remedy. `ManifestError` is the only
-       exception, whatever the input.
-    2. Nothing is guessed or ignored: an unknown field, one that this version does not honour, and a word with two
-       meanings in YAML 1.1 and 1.2 are errors. A document of another kind is a warning.
-    3. Nothing is touched before the whole text is understood. Reading starts nothing and asks no server.
-    4. A text is data: it runs no code, and cannot exhaust the process. Limits: 4 MiB a file, 16 MiB a folder, 100,000
-       nodes, 100 levels, 100 errors.
-    5. What may be a secret is never shown: error messages mask values, passwords and tokens.
+Guarantees
+    1. All errors are reported together, in source order, each with its line and a remedy. `ManifestError` is the only
+       exception raised, for any input.
+    2. Nothing is guessed or silently ignored. Unknown fields, unsupported fields and scalars that differ between YAML
+       1.1 and 1.2 are errors. A document of an unrelated kind gets a note.
+    3. Loading has no side effects. It starts no process and contacts no server.
+    4. A manifest cannot run code or exhaust the process. The limits are 4 MiB per file, 16 MiB per directory, 100,000
+       nodes, 100 nesting levels and 100 errors.
+    5. Error messages mask anything that may be a secret: values, passwords and tokens.
 
 How a manifest becomes a `Rollout`
-    files       a path to texts: `Source`
-    nodes       a text to a tree of nodes, each with its position
-    values      nodes to JSON values (`scalars`: what an unquoted word means)
-    fields      a value with its path: `Field`, on which errors are reported; `problems` collects them
-    rollout, service, policy, analysis/templates
-                each object by a table of its fields, with `readers` for single values, to a `Declared...`
-    references  the Services and the workload that a rollout names
-    link        each rollout with its Services, its policy and the templates of its analyses
-    assemble    all of this in order; to a `Loaded`, or a `ManifestError`
+    syntax.files     reads each path into a `Source`
+    syntax.nodes     parses a source into a tree of nodes with positions
+    syntax.values    converts nodes to JSON values (`syntax.scalars` interprets unquoted scalars)
+    schema.fields    wraps a value and its path in a `Field`, which reports errors to `syntax.problems`
+    kinds, analysis.templates
+                     read each object into a `Declared...` class, using a table of fields and `schema.readers`
+    references       finds the Services and the workload that a rollout refers to
+    link             combines each rollout with its Services, its policy and its analysis templates
+    assemble         runs these steps in order, and returns a `Loaded` or raises `ManifestError`
 
-Where to read on: `assemble`, `fields`, then `rollout` with its tables. `pod`, `hooks` and `object_meta` are parts of
-objects, `pod_types` and `pod_rules` hold pods to what Kubernetes takes, `units` has durations and quantities,
-`analysis/` has a map of its own.
+Start with `assemble`, `schema.fields` and `kinds.rollout`. `schema.pod_types` and `schema.pod_rules` validate pod
+templates as Kubernetes does. The `analysis` package has its own overview.
 """
 
 from __future__ import annotations
@@ -69,17 +68,17 @@ __all__ = [
 
 
 def load(text: str, source: str = "<text>") -> Rollout:
-    """The one rollout that a text declares. `source` is its name in errors."""
+    """Load exactly one rollout from a YAML or JSON string. `source` is the file name to show in errors."""
     return _from_text(text, source, several=False).rollouts[0]
 
 
 def load_path(path: StrPath, *more: StrPath) -> Rollout:
-    """The one rollout that files declare together. A path is a file, a folder of files, or `-` for standard input."""
+    """Load exactly one rollout from the given paths. A path is a file, a directory, or `-` for standard input."""
     return _from_paths((path, *more), several=False).rollouts[0]
 
 
 def load_all(path: StrPath, *more: StrPath) -> list[Rollout]:
-    """All the rollouts that files declare together, at least one. Paths are as in `load_path`."""
+    """Load all rollouts from the given files or directories (`-` is standard input). At least one must exist."""
     return list(_from_paths((path, *more)).rollouts)
 
 
@@ -91,42 +90,46 @@ def read(
     namespace: str = DEFAULT_NAMESPACE,
     elsewhere: Container[str] = (),
 ) -> Loaded:
-    """All the rollouts that files declare together, with warnings and notes. Paths are as in `load_path`.
+    """Load all rollouts from the given paths, with warnings and notes. Paths are as in `load_path`.
 
-    `check` is a backend's check of a rollout, and `check_around` that of a rollout with the objects around it. They run
-    when there is no other error; their findings have places too. What names no namespace is in `namespace`. Objects of
-    the kinds in `elsewhere` may be declared in other files: that one is missing is a warning, and with `Rollout` among
-    them there need not be any.
+    `check` is a backend's validation of a rollout. `check_around` validates a rollout with its related objects. Both
+    run only if there are no other errors, and their findings get source positions too.
+
+    `namespace` is the default for objects that specify none. `elsewhere` lists the kinds that may be declared in other
+    files: a missing object of such a kind is only a warning. If it includes `Rollout`, no rollout is required.
     """
     paths = (path, *more)
     return _from_paths(paths, check=check, check_around=check_around, namespace=namespace, elsewhere=elsewhere)
 
 
 def read_text(text: str, source: str = "<text>") -> Loaded:
-    """All the rollouts that a text declares, and the warnings."""
+    """Load all rollouts from a YAML or JSON string, with warnings and notes."""
     return _from_text(text, source, several=True)
 
 
 def read_objects(
     objects: Iterable[Mapping[str, JSON]], *, check: Check | None = None, elsewhere: Container[str] = ()
 ) -> Loaded:
-    """All the rollouts that objects of an API server declare, and the warnings. Errors name each object by its kind
-    and name; `check` and `elsewhere` are as in `read`."""
+    """Load all rollouts from objects that an API server returned, with warnings and notes.
+
+    Errors identify each object by its kind and name. `check` and `elsewhere` are as in `read`.
+    """
     problems = ProblemList()
     sources = list[Source]()
-    for one in objects:
-        name = f"{one.get('kind', 'object')} {(one.get('metadata') or {}).get('name', '')}"
-        if source := from_text(json.dumps(one, ensure_ascii=False), name, problems):
+    for obj in objects:
+        name = f"{obj.get('kind', 'object')} {(obj.get('metadata') or {}).get('name', '')}"
+        if source := from_text(json.dumps(obj, ensure_ascii=False), name, problems):
             sources.append(source)
     return assemble("the objects", sources, problems, check=check, elsewhere=elsewhere)
 
 
 def read_analysis(path: StrPath, args: Mapping[str, str], *more: StrPath) -> Analysis:
-    """The analysis of all AnalysisTemplates in files, without a rollout. Paths are as in `load_path`.
+    """Load one analysis from all AnalysisTemplates in the given paths, without a rollout.
 
-    `args` override the templates' own values. It is an error if no template has the argument, if it is a secret, or if
-    one is left without a value. An AnalysisRun is read as a template; a RolloutPolicy's settings for metrics apply;
-    other documents are ignored.
+    Paths are as in `load_path`. `args` override the templates' values. It is an error to pass an argument that is a
+    secret or that no template declares, or to leave an argument without a value.
+
+    An AnalysisRun is read as a template. The metric settings of a RolloutPolicy apply. Other documents are ignored.
     """
     problems = ProblemList()
     paths = (path, *more)
@@ -134,7 +137,7 @@ def read_analysis(path: StrPath, args: Mapping[str, str], *more: StrPath) -> Ana
 
 
 def read_run(one: Mapping[str, JSON]) -> Analysis:
-    """The analysis of an AnalysisRun object from an API server. Its status is ignored."""
+    """Load the analysis from an AnalysisRun object that an API server returned. Its status is ignored."""
     problems = ProblemList()
     name = str((one.get("metadata") or {}).get("name", ""))
     plain = {"apiVersion": "argoproj.io/v1alpha1", "kind": "AnalysisRun", "metadata": {"name": name}}
@@ -144,7 +147,7 @@ def read_run(one: Mapping[str, JSON]) -> Analysis:
 
 
 def _names(paths: Iterable[StrPath]) -> str:
-    return ", ".join(os.fspath(one) for one in paths)
+    return ", ".join(os.fspath(path) for path in paths)
 
 
 def _from_text(text: str, name: str, *, several: bool) -> Loaded:

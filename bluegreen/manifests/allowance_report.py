@@ -1,4 +1,4 @@
-"""Reports allowances that allow nothing: without a reason, with a name that no rule has, or for what does not occur."""
+"""Report `bluegreen.dev/allow` entries that have no effect: an unknown rule, no reason, or no matching warning."""
 
 from __future__ import annotations
 
@@ -9,21 +9,21 @@ from bluegreen.errors import did_you_mean
 from bluegreen.lint import ALLOW, RULES
 from bluegreen.manifests.schema.fields import Field
 
-_NAMES: Final = dict.fromkeys(one.name for one in RULES)
+_NAMES: Final = dict.fromkeys(rule.name for rule in RULES)
 
 
 def report_allowances(objects: Sequence[Field]) -> None:
-    """Reports those of all objects, once all warnings are known."""
-    for one in objects:
-        at = one.descend(("metadata", "annotations", ALLOW))
-        for each in one.problems.allowances.of(one.value):
-            mark = at.document.within(at.path, each.index)
-            if each.rule not in _NAMES:
-                remedy = did_you_mean(each.rule, _NAMES, "docs/lint.md has the names")
-                one.problems.warn(at.document.source, at.path, mark, f"no rule is called {each.rule}", remedy)
-            elif not each.reason:
-                message = f"{each.rule} is not allowed without a reason"
-                one.problems.warn(at.document.source, at.path, mark, message, f"write {each.rule}: REASON")
-            elif not each.used:
-                message = f"line {mark.line + 1} allows {each.rule}, which does not occur here"
-                one.problems.note(at.document.source.name, message)
+    """Report the ineffective `bluegreen.dev/allow` entries of all objects. Call this after all warnings are known."""
+    for obj in objects:
+        at = obj.descend(("metadata", "annotations", ALLOW))
+        for allowance in obj.problems.allowances.of(obj.value):
+            mark = at.document.within(at.path, allowance.index)
+            if allowance.rule not in _NAMES:
+                remedy = did_you_mean(allowance.rule, _NAMES, "see docs/lint.md for the rule names")
+                obj.problems.warn(at.document.source, at.path, mark, f"unknown lint rule {allowance.rule}", remedy)
+            elif not allowance.reason:
+                message = f"a reason is required to allow {allowance.rule}"
+                obj.problems.warn(at.document.source, at.path, mark, message, f"write {allowance.rule}: REASON")
+            elif not allowance.used:
+                message = f"line {mark.line + 1} allows {allowance.rule}, but there is no such warning"
+                obj.problems.note(at.document.source.name, message)

@@ -1,4 +1,4 @@
-"""Sorts the documents of all sources by kind, reads each with its module, and has them linked to rollouts."""
+"""Read every document with the reader for its kind, then link the objects into rollouts."""
 
 from __future__ import annotations
 
@@ -45,9 +45,9 @@ _ANALYSIS_KINDS: Mapping[str, tuple[str, ...]] = {
 
 @frozen
 class Loaded:
-    """What manifests declare: the rollouts, in their order, the warnings, and notes on what was left out.
+    """The result of loading manifests: the rollouts in source order, the warnings, and notes about skipped content.
 
-    `objects` are all objects of the manifests as JSON, those of other kinds too.
+    `objects` holds every object in the manifests as JSON, including objects of other kinds.
     """
 
     rollouts: tuple[Rollout, ...]
@@ -66,44 +66,46 @@ def assemble(
     check_around: CheckAround | None = None,
     elsewhere: Container[str] = (),
 ) -> Loaded:
-    """The rollouts that the sources declare together: at least one, and only one unless `several`.
+    """Build the rollouts that the sources declare. Raises `ManifestError` with all errors.
 
-    `name` is what errors call the sources together. Objects of the kinds in `elsewhere` may be declared in other
-    manifests. Raises `ManifestError` with all errors.
+    At least one rollout is required, and exactly one unless `several` is true. `name` identifies the sources as a whole
+    in errors. Objects of the kinds in `elsewhere` may be declared in other manifests.
     """
     declared = _read(name, sources, problems, _KINDS)
     if not declared.rollouts and not problems.failed and not (declared.objects and "Rollout" in elsewhere):
-        problems.whole_file(name, "no Rollout in it", f"one begins with apiVersion: {_ARGO} and kind: Rollout")
+        problems.whole_file(name, "no Rollout found", f"a Rollout begins with apiVersion: {_ARGO} and kind: Rollout")
     if not several:
         for second in declared.rollouts[1:]:
-            message = f'a second rollout, "{second.name}", where one is expected'
-            second.at.child("metadata").child("name").error(message, "give each a file of its own, or load them all")
+            message = f'expected one rollout, found another named "{second.name}"'
+            second.at.child("metadata").child("name").error(message, "put each in its own file, or load them all")
     rollouts = tuple(
         link(declared, incomplete=problems.incomplete, check=check, check_around=check_around, elsewhere=elsewhere)
     )
     problems.raise_if_failed()
-    return Loaded(rollouts, problems.warnings(), problems.notes(), tuple(one.value for one in declared.objects))
+    return Loaded(rollouts, problems.warnings(), problems.notes(), tuple(obj.value for obj in declared.objects))
 
 
 def assemble_analysis(name: str, sources: Iterable[Source], args: Mapping[str, str], problems: ProblemList) -> Analysis:
-    """The analysis of all the templates and runs that the sources declare, with these arguments.
+    """Build one analysis from all templates and runs in the sources. Raises `ManifestError` with all errors.
 
-    Their policies' settings for metrics apply, whichever rollout they are for. Raises `ManifestError` with all errors.
+    The metric settings of every policy in the sources apply, regardless of which rollout the policy is for.
     """
     declared = _read(name, sources, problems, _ANALYSIS_KINDS)
     if not declared.templates and not problems.failed:
-        problems.whole_file(name, "no AnalysisTemplate in it", f"one begins with apiVersion: {_ARGO} and its kind")
+        problems.whole_file(
+            name, "no AnalysisTemplate found", f"a template begins with apiVersion: {_ARGO} and its kind"
+        )
     settings = settings_of_all(declared.policies)
-    found = resolve_templates(declared.templates, args, settings, problems)
+    resolved = resolve_templates(declared.templates, args, settings, problems)
     problems.raise_if_failed()
-    assert found.analysis is not None, "its errors were reported"
-    return found.analysis
+    assert resolved.analysis is not None, "its errors were reported"
+    return resolved.analysis
 
 
 def _read(
     name: str, sources: Iterable[Source], problems: ProblemList, kinds: Mapping[str, tuple[str, ...]]
 ) -> DeclaredObjects:
-    """All objects: those of these kinds are read, the others only kept."""
+    """Collect all objects in the sources. Objects of the given kinds are validated; the others are only kept."""
     declared = DeclaredObjects()
     others = Counter[str]()
     for source in sources:
@@ -118,19 +120,19 @@ def _read(
                 read = version in kinds.get(kind, ())
                 if not read and version not in _KINDS.get(kind, ()) and not _check_other_kind(root, source, problems):
                     continue
-                if found := (reader if read else lenient).document(root):
-                    at = Field(found, (), found.value, problems)
+                if parsed := (reader if read else lenient).document(root):
+                    at = Field(parsed, (), parsed.value, problems)
                     declared.objects.append(at)
                     if read:
                         _declare(at, kind, version, declared)
                 others[kind] += version not in _KINDS.get(kind, ()) and kind not in LINTED
-    if told := ", ".join(f"{kind} ({count})" if count > 1 else kind for kind, count in others.items() if count):
-        problems.note(name, f"not read, since it is no part of a rollout: {told}")
+    if skipped := ", ".join(f"{kind} ({count})" if count > 1 else kind for kind, count in others.items() if count):
+        problems.note(name, f"skipped, not part of a rollout: {skipped}")
     return declared
 
 
 def _documents(source: Source, problems: ProblemList) -> Iterable[Node]:
-    """The documents of a source; none, and a note, if that is another tool's file beside manifests."""
+    """Return the documents of a source. If it is another tool's file in a directory, add a note and return none."""
     if not source.found:
         return documents(source, problems)
     quiet = ProblemList()
@@ -142,9 +144,9 @@ def _documents(source: Source, problems: ProblemList) -> Iterable[Node]:
 
 
 def _objects(root: Node, source: Source, problems: ProblemList) -> Iterator[MapNode]:
-    """The object of a document, or each item of a list as kubectl and the API server print it.
+    """Yield the object in a document, or each item if it is a list from kubectl or the API server.
 
-    What aliases repeat is one object.
+    An object that YAML aliases repeat is yielded once.
     """
     waiting = [root]
     seen = set[Node]()
@@ -154,10 +156,10 @@ def _objects(root: Node, source: Source, problems: ProblemList) -> Iterator[MapN
             continue
         seen.add(node)
         if not isinstance(node, MapNode):
-            what = "a list" if isinstance(node, ListNode) else "a single word"
+            actual = "a list" if isinstance(node, ListNode) else "a scalar"
             is_path = isinstance(node, ScalarNode) and node.word.endswith(SUFFIXES)
-            remedy = "this looks like a file's name: load_path reads files" if is_path else ""
-            problems.add(source, (), node.mark, f"{what}, where an object with apiVersion and kind is expected", remedy)
+            remedy = "this looks like a file name: use load_path to read files" if is_path else ""
+            problems.add(source, (), node.mark, f"expected an object with apiVersion and kind, found {actual}", remedy)
         elif (scalar_at(node, "kind"), scalar_at(node, "apiVersion")) == ("List", "v1"):
             waiting += reversed(items_of(node))
         else:
@@ -177,24 +179,23 @@ def _declare(at: Field, kind: str, version: str, declared: DeclaredObjects) -> N
 
 
 def _check_other_kind(root: MapNode, source: Source, problems: ProblemList) -> bool:
-    """Whether a document that is not read need not be: it is an error if it was probably meant to be."""
+    """Return True if a document of an unknown kind or version can be skipped. Report a likely mistake as an error."""
     kind = scalar_at(root, "kind")
     version = scalar_at(root, "apiVersion")
     for key, word in (("apiVersion", version), ("kind", kind)):
         if not word:
             remedy = "a manifest begins with apiVersion and kind"
-            problems.add(source, (), first_key(root), f"an object without {key}", remedy)
+            problems.add(source, (), first_key(root), f"the object has no {key}", remedy)
             return False
     at = Field(Document(source, root, {}, set()), (), {"kind": kind, "apiVersion": version}, problems)
-    # it may be typed in wide letters
     versions = _KINDS.get(kind, ())
-    near = nearest(normalize("NFKC", kind), _KINDS)
+    near = nearest(normalize("NFKC", kind), _KINDS)  # the kind may be typed in full-width letters
     if (kind, version) == ("Experiment", _ARGO):
-        message = "Experiment is not honoured yet by this version: it would not be run"
+        message = "Experiment is not supported by this version, so it would not be run"
         at.child("kind").error(message, "remove this document")
     elif versions and (kind != "Service" or "/" not in version):
         remedy = did_you_mean(version, dict.fromkeys(versions), f"write {versions[0]}")
-        at.child("apiVersion").error(f"no {kind} of this version is known", remedy)
+        at.child("apiVersion").error(f"unsupported apiVersion for {kind}", remedy)
     elif kind != "AnalysisRun" and near and version in _KINDS[near]:
         at.child("kind").error(f"no such kind in {version}", f"did you mean {near}?")
     else:

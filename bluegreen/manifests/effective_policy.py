@@ -1,5 +1,4 @@
-"""The policy that counts for a rollout: its own; where that says nothing, the defaults for its namespace and the
-cluster."""
+"""Compute a rollout's effective policy: its own values, then the namespace default, then the cluster default."""
 
 from __future__ import annotations
 
@@ -19,7 +18,7 @@ from bluegreen.manifests.schema.fields import Field, snake_case
 from bluegreen.manifests.syntax.problems import Path
 
 BYTES_MAX = 4096
-"""The longest spec of a default, as JSON."""
+"""Maximum size of a default policy's spec, in bytes of JSON."""
 _SOURCES: Mapping[DefaultFor | None, PolicySource] = {
     None: PolicySource.ROLLOUT,
     DefaultFor.NAMESPACE: PolicySource.NAMESPACE,
@@ -29,108 +28,117 @@ _SOURCES: Mapping[DefaultFor | None, PolicySource] = {
 
 @frozen(eq=False)
 class EffectivePolicy:
-    """The policies that count for one rollout, by what they are to it."""
+    """The policies that apply to one rollout, keyed by scope: rollout, namespace or cluster."""
 
     declared: Mapping[PolicySource, DeclaredPolicy]
 
     @property
     def own(self) -> DeclaredPolicy | None:
-        """The rollout's own."""
+        """The rollout's own policy, if it has one."""
         return self.declared.get(PolicySource.ROLLOUT)
 
     @property
     def metrics(self) -> SettingsBySource:
-        """Their settings for metrics."""
-        return {source: one.metrics for source, one in self.declared.items()}
+        """The metric settings of each policy, keyed by scope."""
+        return {source: policy.metrics for source, policy in self.declared.items()}
 
     def resolve(self, metrics: Mapping[str, Sequence[ResolvedMetric]]) -> RolloutPolicy:
-        """The policy with all of its values, and where each comes from. `metrics` are those of the rollout's analyses,
-        which have their settings already."""
-        found = dict[str, Any]()
+        """Merge the policies into one `RolloutPolicy` that records the origin of each value.
+
+        `metrics` holds the metrics of the rollout's analyses, with their settings already applied.
+        """
+        merged = dict[str, Any]()
         sources = dict[str, PolicySource]()
         for source in reversed(PolicySource):
             for name, value in _values(self.declared[source]) if source in self.declared else ():
-                found[name] = value
+                merged[name] = value
                 if name.partition(".")[0] in DEFAULT:
                     sources[name] = source
-        for key, several in metrics.items():
-            for one in several:
-                said = {word: one.settings[word] for word in NO_DATA_RULES if word in one.settings}
-                sources |= {f"{key}/{one.metric.name}.{word}": setting.source for word, setting in said.items()}
-        gates = found.pop("gates", ())
-        values = {snake_case(name.replace(".", "_")): value for name, value in found.items()}
+        for key, analysis_metrics in metrics.items():
+            for entry in analysis_metrics:
+                settings = {name: entry.settings[name] for name in NO_DATA_RULES if name in entry.settings}
+                sources |= {f"{key}/{entry.metric.name}.{name}": setting.source for name, setting in settings.items()}
+        gates = merged.pop("gates", ())
+        values = {snake_case(name.replace(".", "_")): value for name, value in merged.items()}
         return RolloutPolicy(**values, declared_gates=gates, sources=sources)
 
     def place(self, path: Path) -> Field | None:
-        """The field at a path of the policy, in the one that has it; else in the rollout's own, if there is one."""
-        held = path[:2] if path[:1] == ("drain",) else path[:1]
-        having = (self.declared[one] for one in PolicySource if one in self.declared)
-        found = next((one for one in having if one.at.descend(held).value is not None), self.own)
-        return found.at.descend(path) if found else None
+        """Return the field at `path` in the policy that sets it. Fall back to the rollout's own policy, then None."""
+        setting = path[:2] if path[:1] == ("drain",) else path[:1]
+        policies = (self.declared[source] for source in PolicySource if source in self.declared)
+        owner = next((policy for policy in policies if policy.at.descend(setting).value is not None), self.own)
+        return owner.at.descend(path) if owner else None
 
 
-def _values(one: DeclaredPolicy) -> Iterator[tuple[str, Any]]:
-    """What a policy says, but for metrics. The fields of `drain` are values of their own: `drain.minSeconds`."""
-    for name, value in one.fields.items():
+def _values(policy: DeclaredPolicy) -> Iterator[tuple[str, Any]]:
+    """Yield a policy's values by name, except `metrics`. The `drain` fields are flattened, as in `drain.minSeconds`."""
+    for name, value in policy.fields.items():
         if name == "drain":
-            yield from ((f"drain.{key}", each) for key, each in value.items())
+            yield from ((f"drain.{key}", setting) for key, setting in value.items())
         elif name != "metrics":
             yield name, value
 
 
-def effective_policy(one: DeclaredRollout, policies: Sequence[DeclaredPolicy]) -> EffectivePolicy:
-    """The policies for a rollout. That it has two of its own is reported."""
-    found = dict[PolicySource, DeclaredPolicy]()
+def effective_policy(rollout: DeclaredRollout, policies: Sequence[DeclaredPolicy]) -> EffectivePolicy:
+    """Select the policies that apply to a rollout. Report an error if it has more than one policy of its own."""
+    policies_by_source = dict[PolicySource, DeclaredPolicy]()
     for policy in policies:
-        if policy.default_for is DefaultFor.CLUSTER or (policy.default_for and policy.namespace == one.namespace):
-            found.setdefault(_SOURCES[policy.default_for], policy)
-    if own := _own_policy(one, policies):
-        found[PolicySource.ROLLOUT] = own
-    return EffectivePolicy(found)
+        if policy.default_for is DefaultFor.CLUSTER or (policy.default_for and policy.namespace == rollout.namespace):
+            policies_by_source.setdefault(_SOURCES[policy.default_for], policy)
+    if own := _own_policy(rollout, policies):
+        policies_by_source[PolicySource.ROLLOUT] = own
+    return EffectivePolicy(policies_by_source)
 
 
-def _own_policy(one: DeclaredRollout, policies: Sequence[DeclaredPolicy]) -> DeclaredPolicy | None:
-    """The rollout's `spec.policy`, or the RolloutPolicy for it."""
-    mine = [policy for policy in policies if (policy.namespace, policy.rollout) == (one.namespace, one.name)]
-    first = "the rollout's own spec.policy" if one.policy else "another RolloutPolicy"
-    for second in mine if one.policy else mine[1:]:
-        here = second.at.child("rolloutRef").child("name")
-        here.error(f'rollout "{one.name}" has a policy already: {first}', "make one of the two")
-    return one.policy or next(iter(mine), None)
+def _own_policy(rollout: DeclaredRollout, policies: Sequence[DeclaredPolicy]) -> DeclaredPolicy | None:
+    """Return the rollout's `spec.policy`, or else the RolloutPolicy that refers to the rollout."""
+    matching = [
+        policy for policy in policies if (policy.namespace, policy.rollout) == (rollout.namespace, rollout.name)
+    ]
+    first = "the rollout's own spec.policy" if rollout.policy else "another RolloutPolicy"
+    for second in matching if rollout.policy else matching[1:]:
+        name_field = second.at.child("rolloutRef").child("name")
+        name_field.error(f'rollout "{rollout.name}" already has a policy: {first}', "merge the two policies")
+    return rollout.policy or next(iter(matching), None)
 
 
 def settings_of_all(policies: Sequence[DeclaredPolicy]) -> SettingsBySource:
-    """The settings for metrics of all policies, whichever rollout they are for. It is an error if two of one kind
-    differ about a metric."""
+    """Merge the metric settings of all policies, regardless of which rollout they are for.
+
+    Reports an error if two policies with the same scope disagree about a metric.
+    """
     return {
-        source: merge_settings(one.metrics for one in policies if one.default_for is reach)
-        for reach, source in _SOURCES.items()
+        source: merge_settings(policy.metrics for policy in policies if policy.default_for is scope)
+        for scope, source in _SOURCES.items()
     }
 
 
 def check_defaults(policies: Sequence[DeclaredPolicy]) -> None:
-    """Reports values that no rollout can have, and a second default for the same rollouts."""
+    """Validate the default policies. Report invalid values, and two defaults for the same namespace or cluster."""
     first = dict[tuple[DefaultFor, str], DeclaredPolicy]()
-    for one in policies:
-        if one.default_for is None:
+    for policy in policies:
+        if policy.default_for is None:
             continue
-        _check_values(one)
-        inside = one.namespace if one.default_for is DefaultFor.NAMESPACE else ""
-        other = first.setdefault((one.default_for, inside), one)
-        if other is not one:
-            where = f"namespace {inside}" if inside else "the cluster"
-            names = " and ".join(f"{each.namespace}/{each.name}" for each in (other, one))
-            remedy = "keep one of them" if inside else "keep the one in the controller's own namespace"
-            one.at.child("defaultFor").error(f"two defaults for {where}: RolloutPolicies {names}", remedy)
+        _check_values(policy)
+        namespace = policy.namespace if policy.default_for is DefaultFor.NAMESPACE else ""
+        other = first.setdefault((policy.default_for, namespace), policy)
+        if other is not policy:
+            scope = f"namespace {namespace}" if namespace else "the cluster"
+            names = " and ".join(f"{duplicate.namespace}/{duplicate.name}" for duplicate in (other, policy))
+            remedy = "remove one of them" if namespace else "keep only the one in the controller's namespace"
+            policy.at.child("defaultFor").error(f"two defaults for {scope}: RolloutPolicies {names}", remedy)
 
 
-def _check_values(one: DeclaredPolicy) -> None:
-    length = len(json.dumps(one.at.value))
+def _check_values(declared: DeclaredPolicy) -> None:
+    length = len(json.dumps(declared.at.value))
     if length > BYTES_MAX:
-        one.at.error(f"a default of {length} bytes", f"the most is {BYTES_MAX}: each Rollout remembers it")
-    policy = EffectivePolicy({PolicySource.ROLLOUT: one}).resolve({})
+        declared.at.error(
+            f"the default policy is too large ({length} bytes)",
+            f"the maximum is {BYTES_MAX}, because every Rollout stores a copy",
+        )
+    policy = EffectivePolicy({PolicySource.ROLLOUT: declared}).resolve({})
     try:
         Rollout("any", BlueGreen("any"), policy=policy)
     except SpecError as error:
         for problem in error.problems:
-            one.at.descend(problem.path[2:]).error(problem.message, problem.remedy)
+            declared.at.descend(problem.path[2:]).error(problem.message, problem.remedy)

@@ -1,4 +1,4 @@
-"""Links each declared rollout with its Services, its policy and the templates of its analyses."""
+"""Link each declared rollout with its Services, its policy and its analysis templates."""
 
 from __future__ import annotations
 
@@ -29,15 +29,17 @@ from bluegreen.manifests.syntax.problems import Path, shortened
 from bluegreen.plugins import gates_of_policy
 
 Check: TypeAlias = Callable[[Rollout], tuple[Sequence[Problem], Sequence[Problem]]]
-"""A backend's check of a rollout: errors and warnings. Their paths begin with `spec`, `metadata`, or, for a Service,
-with `Service` and its name."""
+"""A backend's validation of a rollout, which returns errors and warnings.
+
+Each problem's path starts with `spec` or `metadata`. For a Service, it starts with `Service` and the Service's name.
+"""
 CheckAround: TypeAlias = Callable[[Rollout, Sequence[JSON]], tuple[Sequence[Finding], Sequence[Finding]]]
-"""A backend's check of a rollout together with the objects around it: errors and warnings."""
+"""A backend's validation of a rollout together with its related objects, which returns errors and warnings."""
 
 
 @frozen(eq=False)
 class _Linked:
-    """A rollout, and the declarations that it was made of."""
+    """A complete rollout and the declarations that it was built from."""
 
     rollout: Rollout
     declared: DeclaredRollout
@@ -54,180 +56,202 @@ def link(
     check_around: CheckAround | None = None,
     elsewhere: Container[str] = (),
 ) -> Iterator[Rollout]:
-    """The rollouts, whole. What does not fit together is reported, and so is what the checks find.
+    """Yield the complete rollouts. Report inconsistencies between objects, and the findings of the backend's checks.
 
-    These run when nothing else is wrong, since their findings on half a manifest would mislead. `incomplete`: part of
-    the manifests was not read, so nothing is reported as missing. `elsewhere`: kinds of which objects may be declared
-    in other manifests.
+    The checks run only if there are no other errors, because findings on a partial manifest would be misleading.
+
+    `incomplete` is true if some input could not be read; missing objects are then not reported. `elsewhere` lists the
+    kinds whose objects may be declared in other manifests.
     """
     _report_duplicates(declared)
     check_defaults(declared.policies)
     templates = templates_by_name(declared.templates)
     used: set[int] = set()
     linked: list[_Linked] = []
-    for one in declared.rollouts:
-        one.at.problems.allowances.rollout = one.at.value
-        services = services_of(one, declared, incomplete=incomplete, elsewhere="Service" in elsewhere)
-        policy = effective_policy(one, declared.policies)
+    for declaration in declared.rollouts:
+        declaration.at.problems.allowances.rollout = declaration.at.value
+        services = services_of(declaration, declared, incomplete=incomplete, elsewhere="Service" in elsewhere)
+        policy = effective_policy(declaration, declared.policies)
         if policy.own is not None:
-            check_listen(policy.own, [name for _, name in service_names(one)])
-        collector = partial(TemplateCollector, templates, one.namespace, incomplete, "AnalysisTemplate" in elsewhere)
-        analyses = _analyses_of(one, collector, policy.metrics, incomplete=incomplete)
+            check_listen(policy.own, [name for _, name in service_names(declaration)])
+        collector = partial(
+            TemplateCollector, templates, declaration.namespace, incomplete, "AnalysisTemplate" in elsewhere
+        )
+        analyses = _analyses_of(declaration, collector, policy.metrics, incomplete=incomplete)
         used |= {id(service) for service in services}
-        # Where another template of the analysis is in other files, nothing was checked: each is looked at by itself.
-        whole = [each for each in analyses.values() if each.complete or "AnalysisTemplate" not in elsewhere]
-        used |= {id(template) for each in whole for template in each.templates}
+        # If a template of the analysis is in other files, nothing was checked. Its templates are then checked singly.
+        checked = [
+            analysis for analysis in analyses.values() if analysis.complete or "AnalysisTemplate" not in elsewhere
+        ]
+        used |= {id(template) for analysis in checked for template in analysis.templates}
         before, after = (analyses[key].analysis if key in analyses else None for key in (PRE_ANALYSIS, POST_ANALYSIS))
-        strategy = evolve(one.strategy, pre_promotion_analysis=before, post_promotion_analysis=after)
-        if rollout := _build(evolve(one, strategy=strategy), services, policy, analyses):
-            linked.append(_Linked(rollout, one, services, policy, analyses))
+        strategy = evolve(declaration.strategy, pre_promotion_analysis=before, post_promotion_analysis=after)
+        if rollout := _build(evolve(declaration, strategy=strategy), services, policy, analyses):
+            linked.append(_Linked(rollout, declaration, services, policy, analyses))
             yield rollout
     if declared.rollouts:
-        declared.rollouts[0].at.problems.allowances.rollout = None  # what follows is about no rollout
-    unused = [one for one in declared.templates if id(one) not in used]
+        declared.rollouts[0].at.problems.allowances.rollout = None  # the remaining warnings belong to no rollout
+    unused = [template for template in declared.templates if id(template) not in used]
     if "AnalysisTemplate" in elsewhere:
         for template in unused:
             check_template(template, TemplateCollector(templates, template.namespace, incomplete, elsewhere=True))
         unused = []
     if declared.rollouts and not incomplete:
         _report_unused(declared, used, unused)
-    if (check or check_around) and not any(one.declared.at.problems.failed for one in linked):
+    if (check or check_around) and not any(entry.declared.at.problems.failed for entry in linked):
         _report_findings(linked, declared.objects, check, check_around)
 
 
 def _report_findings(
     linked: Sequence[_Linked], objects: Sequence[Field], check: Check | None, check_around: CheckAround | None
 ) -> None:
-    places = {id(each.value): each for each in objects}
-    index = ObjectIndex((each.value for each in objects), KINDS)
-    for one in linked:
-        one.declared.at.problems.allowances.rollout = one.declared.at.value
-        errors, warnings = check(one.rollout) if check else ((), ())
-        _report(errors, one.declared, one.services, one.policy)
-        # Of a rollout that cannot run by itself there is no more to be said.
-        around = check_around(one.rollout, index.around(one.rollout)) if check_around and not errors else ((), ())
-        for found in around[0]:
-            _place_of(found, one, places).error(found.problem.message, found.problem.remedy)
-        for found in (*map(Finding, warnings), *around[1]):
-            odd = found.problem
-            _place_of(found, one, places).warn(odd.message, odd.remedy, rule=odd.rule)
+    fields_by_id = {id(obj.value): obj for obj in objects}
+    index = ObjectIndex((obj.value for obj in objects), KINDS)
+    for entry in linked:
+        entry.declared.at.problems.allowances.rollout = entry.declared.at.value
+        errors, warnings = check(entry.rollout) if check else ((), ())
+        _report(errors, entry.declared, entry.services, entry.policy)
+        # Skip the second check if the rollout itself has errors.
+        around = check_around(entry.rollout, index.around(entry.rollout)) if check_around and not errors else ((), ())
+        for finding in around[0]:
+            _finding_field(finding, entry, fields_by_id).error(finding.problem.message, finding.problem.remedy)
+        for finding in (*map(Finding, warnings), *around[1]):
+            problem = finding.problem
+            _finding_field(finding, entry, fields_by_id).warn(problem.message, problem.remedy, rule=problem.rule)
     if check_around and linked:
         report_allowances(objects)
 
 
-def _place_of(found: Finding, one: _Linked, places: Mapping[int, Field]) -> Field:
-    """The field that a finding is about; for a metric, that in its template."""
-    path = found.problem.path
-    if (owner := places.get(id(found.owner))) is not None:
+def _finding_field(finding: Finding, entry: _Linked, fields_by_id: Mapping[int, Field]) -> Field:
+    """Return the manifest field that a finding is about. For a metric, this is the field in its template."""
+    path = finding.problem.path
+    if (owner := fields_by_id.get(id(finding.owner))) is not None:
         return owner.descend(path)
-    analysis = one.analyses.get(str(path[3])) if path[4:5] == ("metrics",) else None
+    analysis = entry.analyses.get(str(path[3])) if path[4:5] == ("metrics",) else None
     if analysis is not None and isinstance(index := path[5], int):
         return analysis.metrics[index].at
-    return _place(one.declared, one.services, one.policy, path)
+    return _problem_field(entry.declared, entry.services, entry.policy, path)
 
 
 def _report_duplicates(declared: DeclaredObjects) -> None:
     seen: set[tuple[str, str, str]] = set()
-    named = [("rollouts", one.at, one.namespace, one.name) for one in declared.rollouts]
-    named += [("Services", one.at, one.namespace, one.service.name) for one in declared.services]
-    for what, at, namespace, name in named:
-        if name and (what, namespace, name) in seen:
-            at.child("metadata").child("name").error(f'two {what} are named "{name}"', "keep one of them")
-        seen.add((what, namespace, name))
+    named = [("rollouts", obj.at, obj.namespace, obj.name) for obj in declared.rollouts]
+    named += [("Services", obj.at, obj.namespace, obj.service.name) for obj in declared.services]
+    for kind, at, namespace, name in named:
+        if name and (kind, namespace, name) in seen:
+            at.child("metadata").child("name").error(f'two {kind} are named "{name}"', "remove one of them")
+        seen.add((kind, namespace, name))
 
 
-def _where_else(name: str, places: Sequence[tuple[str, str]], what: str) -> str:
-    """A remedy for an object that is missing in a namespace. `places`: all names with their namespaces."""
-    for known, namespace in places:
+def _missing_remedy(name: str, candidates: Sequence[tuple[str, str]], kind: str) -> str:
+    """Suggest a fix for an object that is missing from a namespace. `candidates` are the (name, namespace) pairs."""
+    for known, namespace in candidates:
         if known == name:
             return f"it is in namespace {namespace}"
-    names = dict.fromkeys(known for known, _ in places if known)
-    return did_you_mean(name, names, f"the {what} are {', '.join(list(names)[:10])}" if names else "")
+    names = dict.fromkeys(known for known, _ in candidates if known)
+    return did_you_mean(name, names, f"available {kind}: {', '.join(list(names)[:10])}" if names else "")
 
 
 def _analyses_of(
-    one: DeclaredRollout, collector: Callable[[], TemplateCollector], settings: SettingsBySource, *, incomplete: bool
+    rollout: DeclaredRollout,
+    collector: Callable[[], TemplateCollector],
+    settings: SettingsBySource,
+    *,
+    incomplete: bool,
 ) -> Mapping[str, ResolvedAnalysis]:
-    """The rollout's analyses, by the names of their fields. `settings`: its policies' for metrics."""
-    found = {key: resolve_analysis(declared, collector(), one.at, settings) for key, declared in one.analyses.items()}
-    if not incomplete and all(each.complete for each in found.values()) and one.at.valid:
+    """Resolve a rollout's analyses, keyed by field name. `settings` are the metric settings of its policies."""
+    analyses = {
+        key: resolve_analysis(declared, collector(), rollout.at, settings) for key, declared in rollout.analyses.items()
+    }
+    if not incomplete and all(analysis.complete for analysis in analyses.values()) and rollout.at.valid:
         own = settings.get(PolicySource.ROLLOUT, {})
-        _report_unused_settings(own, [metric for each in found.values() for metric in each.metrics])
-    if not one.at.problems.failed:
-        for key, each in found.items():
-            warn_of_analysis(one.analyses[key], each, one.strategy, one.namespace)
-    return found
+        _report_unused_settings(own, [metric for analysis in analyses.values() for metric in analysis.metrics])
+    if not rollout.at.problems.failed:
+        for key, analysis in analyses.items():
+            warn_of_analysis(rollout.analyses[key], analysis, rollout.strategy, rollout.namespace)
+    return analyses
 
 
 def _report_unused_settings(settings: SettingsByMetric, metrics: Sequence[ResolvedMetric]) -> None:
-    """Settings for a metric that does not exist were meant for another."""
-    names = dict.fromkeys(name for one in metrics for name in (one.metric.name, f"{one.template}/{one.metric.name}"))
-    there = f"there are: {shortened(', '.join(list(names)[:10]), 200)}" if names else "this rollout measures nothing"
+    """Report policy settings for metrics that do not exist, because they were probably meant for another metric."""
+    names = dict.fromkeys(
+        name for entry in metrics for name in (entry.metric.name, f"{entry.template}/{entry.metric.name}")
+    )
+    otherwise = f"available: {shortened(', '.join(list(names)[:10]), 200)}" if names else "this rollout has no metrics"
     for key, setting in settings.items():
         if key not in names and not (key == EVERY and names) and not setting.at.problems.full:
-            setting.at.error("no metric of this rollout's analyses", did_you_mean(key, names, there), key=True)
+            setting.at.error("no such metric in this rollout's analyses", did_you_mean(key, names, otherwise), key=True)
 
 
 def _build(
-    one: DeclaredRollout,
+    declared: DeclaredRollout,
     services: Sequence[DeclaredService],
     policy: EffectivePolicy,
     analyses: Mapping[str, ResolvedAnalysis],
 ) -> Rollout | None:
     try:
-        settings = policy.resolve({key: each.metrics for key, each in analyses.items()})
-        home = one.at.document.source.folder
+        settings = policy.resolve({key: analysis.metrics for key, analysis in analyses.items()})
+        folder = declared.at.document.source.folder
         return Rollout(
-            name=one.name,
-            namespace=one.namespace,
-            strategy=one.strategy,
-            template=one.pod.template if one.pod else {},
-            policy=evolve(settings, local=evolve(settings.local, folder=home)),
+            name=declared.name,
+            namespace=declared.namespace,
+            strategy=declared.strategy,
+            template=declared.pod.template if declared.pod else {},
+            policy=evolve(settings, local=evolve(settings.local, folder=folder)),
             gates=gates_of_policy(settings),
             services=tuple(service.service for service in services),
-            **one.values,
+            **declared.values,
         )
     except SpecError as error:
-        _report(error.problems, one, services, policy)
+        _report(error.problems, declared, services, policy)
         return None
 
 
 def _report(
-    errors: Sequence[Problem], one: DeclaredRollout, services: Sequence[DeclaredService], policy: EffectivePolicy
+    errors: Sequence[Problem], declared: DeclaredRollout, services: Sequence[DeclaredService], policy: EffectivePolicy
 ) -> None:
-    """Reports errors at their places, unless something that holds the place has one already."""
+    """Report each error at its manifest field, unless that field or one of its parents already has an error."""
     for error in errors:
-        at = _place(one, services, policy, error.path)
+        at = _problem_field(declared, services, policy, error.path)
         if not any(at.path[:length] in at.document.reported for length in range(1, len(at.path) + 1)):
             at.error(error.message, error.remedy)
 
 
-def _place(one: DeclaredRollout, services: Sequence[DeclaredService], policy: EffectivePolicy, path: Path) -> Field:
-    """The field of the manifests for the path of a `Problem`."""
-    if path[:2] == ("spec", "policy") and (found := policy.place(path[2:])):
-        return found
+def _problem_field(
+    declared: DeclaredRollout, services: Sequence[DeclaredService], policy: EffectivePolicy, path: Path
+) -> Field:
+    """Return the manifest field that the path of a `Problem` refers to."""
+    if path[:2] == ("spec", "policy") and (policy_field := policy.place(path[2:])):
+        return policy_field
     if path[:1] == ("Service",):
-        at = next((service.at for service in services if service.service.name == path[1]), one.at)
+        at = next((service.at for service in services if service.service.name == path[1]), declared.at)
         return at.descend(path[2:])
-    return one.at.descend(path)
+    return declared.at.descend(path)
 
 
 def _report_unused(declared: DeclaredObjects, used: set[int], templates: Sequence[DeclaredTemplate]) -> None:
-    """A policy for no rollout is an error, since its settings would be lost; a Service or template only a note."""
-    places = [(one.name, one.namespace) for one in declared.rollouts]
+    """Report unused objects. A policy is an error, because its settings would be lost. Others only get a note."""
+    rollouts = [(rollout.name, rollout.namespace) for rollout in declared.rollouts]
     for policy in declared.policies:
-        if policy.rollout and any(name for name, _ in places) and (policy.rollout, policy.namespace) not in places:
+        if policy.rollout and any(name for name, _ in rollouts) and (policy.rollout, policy.namespace) not in rollouts:
             message = f"no rollout {policy.rollout} in namespace {policy.namespace}"
-            remedy = _where_else(policy.rollout, places, "rollouts")
+            remedy = _missing_remedy(policy.rollout, rollouts, "rollouts")
             policy.at.child("rolloutRef").child("name").error(message, remedy)
-        if policy.default_for is DefaultFor.NAMESPACE and policy.namespace not in [inside for _, inside in places]:
-            _note(policy.at, f"RolloutPolicy {policy.name} is the default for a namespace without a rollout here")
+        if policy.default_for is DefaultFor.NAMESPACE and policy.namespace not in [
+            namespace for _, namespace in rollouts
+        ]:
+            _note(
+                policy.at, f"RolloutPolicy {policy.name} is the default for a namespace with no rollout in these files"
+            )
     for service in declared.services:
         if id(service) not in used and not service.at.problems.failed:
-            _note(service.at, f"Service {service.service.name} is the active or preview Service of no rollout here")
+            _note(
+                service.at,
+                f"Service {service.service.name} is not the active or preview Service of any rollout",
+            )
     for template in templates:
         if template.name and not template.at.problems.failed:
-            message = f"{template.kind} {template.name} is used by no rollout here, so little of it was checked"
+            message = f"{template.kind} {template.name} is not used by any rollout, so it was only partly checked"
             _note(template.at, message)
 
 

@@ -1,4 +1,4 @@
-"""Finds what a rollout names beside its templates: its Services, and the workload that has its pod template."""
+"""Find the Services that a rollout refers to, and the workload that provides its pod template."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from bluegreen.manifests.schema.pod import PodTemplate, pod
 
 @define(eq=False)
 class DeclaredObjects:
-    """The objects of all files, in their order. `objects` are all of them, those that are not read too, leniently."""
+    """The objects of all files, in source order. `objects` also includes other kinds, which are read leniently."""
 
     objects: list[Field] = field(factory=list[Field])
     rollouts: list[DeclaredRollout] = field(factory=list[DeclaredRollout])
@@ -25,67 +25,74 @@ class DeclaredObjects:
     templates: list[DeclaredTemplate] = field(factory=list[DeclaredTemplate])
 
 
-def service_names(one: DeclaredRollout) -> list[tuple[str, str]]:
-    """The Services of a rollout: the names of their fields, and their own."""
-    named = (("activeService", one.strategy.active_service), ("previewService", one.strategy.preview_service))
+def service_names(rollout: DeclaredRollout) -> list[tuple[str, str]]:
+    """Return (field name, Service name) for the rollout's active and preview Services, if set."""
+    named = (("activeService", rollout.strategy.active_service), ("previewService", rollout.strategy.preview_service))
     return [(key, name) for key, name in named if name]
 
 
 def services_of(
-    one: DeclaredRollout, declared: DeclaredObjects, *, incomplete: bool, elsewhere: bool
+    rollout: DeclaredRollout, declared: DeclaredObjects, *, incomplete: bool, elsewhere: bool
 ) -> list[DeclaredService]:
-    """The rollout's Services, checked against its pods. What is missing is reported: as a warning if it may be
-    `elsewhere`, and not at all while what was read is `incomplete`."""
-    found: list[DeclaredService] = []
-    template = one.pod or _workload_pod(one, declared, report=elsewhere and not incomplete)
-    for key, name in service_names(one):
-        here = one.at.descend(("spec", "strategy", "blueGreen", key))
-        same = [each for each in declared.services if (each.namespace, each.service.name) == (one.namespace, name)]
-        if same:
-            found.append(same[0])
+    """Return the rollout's Services, after checking them against its pod template.
+
+    A missing Service is reported, but only as a warning if it may be declared `elsewhere`. It is not reported if the
+    input is `incomplete`.
+    """
+    services: list[DeclaredService] = []
+    template = rollout.pod or _workload_pod(rollout, declared, report=elsewhere and not incomplete)
+    for key, name in service_names(rollout):
+        name_field = rollout.at.descend(("spec", "strategy", "blueGreen", key))
+        matching = [
+            service
+            for service in declared.services
+            if (service.namespace, service.service.name) == (rollout.namespace, name)
+        ]
+        if matching:
+            services.append(matching[0])
             if template is not None:
-                role = one.strategy.active_metadata if key == "activeService" else one.strategy.preview_metadata
-                check_service(same[0], template, role.labels if role else {})
+                role = rollout.strategy.active_metadata if key == "activeService" else rollout.strategy.preview_metadata
+                check_service(matching[0], template, role.labels if role else {})
         elif not incomplete:
-            # Without any, a backend looks for them; with some, those that are missing were probably forgotten.
+            # If the files have no Services, the backend looks them up. Otherwise this one was likely forgotten.
             if elsewhere or not declared.services:
-                here.warn(*_missing_service(name, one, declared), rule="not-in-files")
+                name_field.warn(*_missing_service(name, rollout, declared), rule="not-in-files")
             else:
-                here.error(*_missing_service(name, one, declared))
-    return found
+                name_field.error(*_missing_service(name, rollout, declared))
+    return services
 
 
-def _workload_pod(one: DeclaredRollout, declared: DeclaredObjects, *, report: bool) -> PodTemplate | None:
-    """The pod template of the workload that the rollout names; None, and a warning, if that is not here."""
-    if (wanted := one.values.get("workload_ref")) is None:
+def _workload_pod(rollout: DeclaredRollout, declared: DeclaredObjects, *, report: bool) -> PodTemplate | None:
+    """Return the pod template of the `workloadRef` workload. If it is absent, return None and warn if `report`."""
+    if (reference := rollout.values.get("workload_ref")) is None:
         return None
     for at in declared.objects:
         metadata = at.child("metadata")
-        place = (at.child("kind").value, metadata.child("name").value, metadata.child("namespace").value)
-        if place in [(wanted.kind, wanted.name, namespace) for namespace in (one.namespace, None)]:
-            holder = at if wanted.kind == "PodTemplate" else at.child("spec")
+        identity = (at.child("kind").value, metadata.child("name").value, metadata.child("namespace").value)
+        if identity in [(reference.kind, reference.name, namespace) for namespace in (rollout.namespace, None)]:
+            holder = at if reference.kind == "PodTemplate" else at.child("spec")
             with suppress(Unreadable):
                 return pod(holder.child("template"))
             return None
     if report:
-        message = f"{wanted.kind} {wanted.name} is not in these files, so its pods were not checked"
-        one.at.descend(("spec", "workloadRef", "name")).warn(message, TOGETHER, rule="not-in-files")
+        message = f"{reference.kind} {reference.name} is not in these files, so its pods were not checked"
+        rollout.at.descend(("spec", "workloadRef", "name")).warn(message, TOGETHER, rule="not-in-files")
     return None
 
 
-def _missing_service(name: str, one: DeclaredRollout, declared: DeclaredObjects) -> tuple[str, str]:
-    """Message and remedy for a Service that is missing. One that a rollout has is not what was meant."""
+def _missing_service(name: str, rollout: DeclaredRollout, declared: DeclaredObjects) -> tuple[str, str]:
+    """Return the message and remedy for a missing Service. Services that a rollout already uses are not suggested."""
     for service in declared.services:
         if service.service.name == name:
-            message = f"no Service {name} in namespace {one.namespace}"
-            return message, _other_namespace(service.at, service.namespace, one.namespace)
-    taken = {used for each in declared.rollouts for _, used in service_names(each)}
-    here = (each.service.name for each in declared.services if each.namespace == one.namespace)
-    remedy = meant_object(name, (each for each in here if each not in taken), TOGETHER)
+            message = f"no Service {name} in namespace {rollout.namespace}"
+            return message, _other_namespace(service.at, service.namespace, rollout.namespace)
+    taken = {used for other in declared.rollouts for _, used in service_names(other)}
+    candidates = (candidate.service.name for candidate in declared.services if candidate.namespace == rollout.namespace)
+    remedy = meant_object(name, (candidate for candidate in candidates if candidate not in taken), TOGETHER)
     return f"Service {name} is not in these files", remedy
 
 
-def _other_namespace(at: Field, namespace: str, wanted: str) -> str:
+def _other_namespace(at: Field, namespace: str, expected: str) -> str:
     if at.descend(("metadata", "namespace")).value is not None:
         return f"it is in namespace {namespace}"
-    return f"it names none, which is {namespace}: write namespace: {wanted} there, or say -n {wanted}"
+    return f"it has no namespace, so it is in {namespace}: add namespace: {expected} to it, or pass -n {expected}"

@@ -1,14 +1,16 @@
-"""Conditions on measurements: CEL, and the expr-lang that Argo's users write, checked once and evaluated purely.
+"""Compile and evaluate metric conditions, written in CEL or in the expr-lang syntax that Argo Rollouts uses.
 
-    source -> tokens -> syntax tree, in CEL's terms -> type check -> CEL text -> cel-python
+    source -> tokens -> syntax tree (in CEL terms) -> type check -> CEL text -> cel-python
 
-- `compiled` raises `ConditionError` for whatever can be known to be wrong without values. Evaluating never raises.
-- The parser translates what expr-lang only writes differently, and refuses the rest, with what to write instead.
-- Work is bounded by counts, not by time: length, depth and parts of the source, steps of an evaluation.
-- cel-python is imported when the first condition is evaluated: most programs that load a manifest evaluate none.
+- `compiled` raises `ConditionError` for every error that can be detected without values. Evaluation is pure and never
+  raises.
+- The parser translates expr-lang constructs that have a CEL equivalent. It rejects the rest and suggests a replacement.
+- Work is limited by counts, not by time: the length, depth and node count of the source, and the evaluation steps.
+- cel-python is imported on the first evaluation, because most programs that load a manifest evaluate no condition.
 
-Where to read on: `ports` (what a condition can do), `functions` (what may be called), `tokens`, `parser` and `names`
-(reading), `syntax_tree` (and its CEL), `type_check`, `engine`, `evaluator` and `operations` (cel-python, corrected).
+Modules: `ports` (the interface), `functions` (the built-in functions), `tokens`, `parser` and `names` (parsing),
+`syntax_tree` (the tree and its CEL text), `type_check`, and `engine`, `evaluator` and `operations` (evaluation with a
+corrected cel-python).
 """
 
 from __future__ import annotations
@@ -21,10 +23,10 @@ from bluegreen.core.conditions.ports import ConditionEngine, ConditionError, Fau
 __all__ = ["VARIABLES", "CelEngine", "ConditionEngine", "ConditionError", "Fault", "Program", "compiled"]
 
 VARIABLES = ("result", "labels")
-"""What a condition may speak of: the measurement's result, and what its series are called."""
+"""The variables available in a condition: the result of the measurement, and the labels of its series."""
 
 
 @lru_cache(maxsize=1024)
 def compiled(source: str) -> Program:
-    """The condition, checked and ready. Raises `ConditionError` for one that cannot be used."""
+    """Compile a condition, with caching. Raises `ConditionError` if the condition is invalid."""
     return CelEngine().compile(source, VARIABLES)

@@ -1,4 +1,4 @@
-"""Conditions evaluated by cel-python."""
+"""The condition engine that is based on cel-python."""
 
 from __future__ import annotations
 
@@ -25,12 +25,12 @@ _OPPOSITE: Final = {
     "!=": "==",
     "in": "not in",
 }
-_ENDED_BY: Final = {"||": True, "&&": False}
+_SHORT_CIRCUIT_VALUE: Final = {"||": True, "&&": False}
 
 
 @frozen(eq=False)
 class CelProgram:
-    """A condition that cel-python evaluates. Any number of threads may use it at once."""
+    """A compiled condition that cel-python evaluates. It is thread-safe."""
 
     source: str
     cel: str
@@ -40,27 +40,27 @@ class CelProgram:
     _node: Node
 
     def evaluate(self, variables: Mapping[str, JSON]) -> bool | Fault:
-        """See `Program`."""
+        """Return the condition's result for these variables, or a `Fault` if evaluation fails. Never raises."""
         try:
-            found = self._value(self._node, variables)
+            value = self._value(self._node, variables)
         except Exception as error:
-            return Fault(_reason(error))
-        return found if isinstance(found, bool) else Fault(f"it gives {brief(encoded(found))}, not true or false")
+            return Fault(_error_message(error))
+        return value if isinstance(value, bool) else Fault(f"expected true or false, got {brief(encoded(value))}")
 
     def mismatch(self, result: JSON) -> str:
-        """See `Program`."""
+        """Describe a type mismatch between `result` and the condition's `==` and `!=` operands, or return ""."""
         return mismatch(self._node, self.source, result)
 
     def explain(self, variables: Mapping[str, JSON]) -> str:
-        """See `Program`."""
+        """Return a short explanation of the condition's result, such as `0.962 < 0.99`. Never raises."""
         try:
-            words = _explain(self._node, lambda node: self._value(node, variables))
-            return words or brief(encoded(variables.get("result")))
+            explanation = _explain(self._node, lambda node: self._value(node, variables))
+            return explanation or brief(encoded(variables.get("result")))
         except Exception as error:
-            return _reason(error)
+            return _error_message(error)
 
     def _value(self, node: Node, variables: Mapping[str, JSON]) -> JSON:
-        # cel-python takes a moment to import, and many a program that loads a manifest evaluates nothing.
+        # Imported lazily: cel-python is slow to import, and many programs load a manifest without evaluating anything.
         from bluegreen.core.conditions.evaluator import evaluate
         from bluegreen.core.conditions.operations import to_json
 
@@ -68,18 +68,21 @@ class CelProgram:
         return to_json(evaluate(text, variables, not_finite=bool(self.minds)))
 
 
-def _reason(error: Exception) -> str:
+def _error_message(error: Exception) -> str:
     if isinstance(error, RecursionError):
-        return "it is nested too deep for what is left of Python's stack"
+        return "the condition is nested too deeply for the remaining Python stack"
     return str(error) or type(error).__name__
 
 
 class CelEngine:
-    """cel-python's evaluator, behind a reader and checks of our own: it has neither positions in its errors at run
-    time nor any check before."""
+    """Compiles conditions for cel-python's evaluator.
+
+    It uses its own parser and type checker, because cel-python has no static checks and its runtime errors have no
+    source positions.
+    """
 
     def compile(self, source: str, variables: Collection[str]) -> Program:
-        """See `ConditionEngine`."""
+        """Parse and type-check a condition that may use `variables`. Raises `ConditionError` if it is invalid."""
         node = parse(source, variables)
         check(node, source)
         return CelProgram(source, to_cel(node), first_only(node), _list_fault(node, source), special_values(node), node)
@@ -94,29 +97,32 @@ def _list_fault(node: Node, source: str) -> str:
 
 
 def _explain(node: Node, value: Callable[[Node], JSON]) -> str:
-    """In a few words, what decided: of `||` and `&&` the last part that was looked at, of a comparison both sides as
-    they were. Empty when there is no such part. `value` gives the value of any part, or raises."""
+    """Describe the comparison that decided the result, with the actual values of both operands.
+
+    For `||` and `&&`, this describes the last operand that was evaluated. Returns "" if no comparison decided the
+    result. `value` evaluates any node, and may raise.
+    """
     match node.op:
         case "||" | "&&":
             first, second = node.args
-            ended = value(first) is _ENDED_BY[node.op]
-            return _explain(first if ended else second, value)
+            short_circuits = value(first) is _SHORT_CIRCUIT_VALUE[node.op]
+            return _explain(first if short_circuits else second, value)
         case "!":
             return _explain(node.args[0], value)
         case "?:":
             return _explain(node.args[1 if value(node.args[0]) else 2], value)
         case "==" | "!=" | "<" | "<=" | ">" | ">=" | "in":
-            left, right = (value(one) for one in node.args)
-            if left != left or right != right:  # NaN is neither above nor below: the opposite would not be true either
+            left, right = (value(operand) for operand in node.args)
+            if left != left or right != right:  # NaN is unordered, so the opposite comparison would be false too
                 return f"{_format(left)} {node.op} {_format(right)} is {str(value(node)).lower()}"
-            sign = node.op if value(node) else _OPPOSITE[node.op]
-            return f"{_format(left)} {sign} {_format(right)}"
+            operator = node.op if value(node) else _OPPOSITE[node.op]
+            return f"{_format(left)} {operator} {_format(right)}"
         case _:
             return ""
 
 
 def _format(value: JSON) -> str:
-    """A value in a sentence: numbers in six digits, text in quotes."""
+    """Format a value for a message: numbers with six significant digits, strings in quotes."""
     if isinstance(value, bool) or not isinstance(value, int | float | str):
         return brief(encoded(value))
     if isinstance(value, str):

@@ -1,4 +1,4 @@
-"""The functions that a condition may call: what they take and give, and the texts that two of them read."""
+"""The functions that a condition can call, their signatures, and parsers for durations and regular expressions."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from attrs import frozen
 
 
 class ValueType(StrEnum):
-    """What sort of value a part of a condition has, as far as that is known without values."""
+    """The static type of an expression in a condition. `ANY` means that the type is unknown until evaluation."""
 
     ANY = "anything"
     BOOL = "true or false"
@@ -27,8 +27,11 @@ class ValueType(StrEnum):
 
 @frozen
 class Signature:
-    """What a function takes, one set of kinds for each argument, and gives. `many`: the last may be repeated;
-    `method`: it is written behind its first argument, `text.contains("a")`."""
+    """The argument types and return type of a condition function.
+
+    `takes` has one set of accepted types per argument, and `gives` is the return type. If `many` is true, the last
+    argument can be repeated. If `method` is true, the function is called on its first argument: `text.contains("a")`.
+    """
 
     takes: tuple[frozenset[ValueType], ...]
     gives: ValueType
@@ -41,38 +44,38 @@ _NUMBER = frozenset({ValueType.NUMBER})
 _TEXT = frozenset({ValueType.TEXT})
 _LIST = frozenset({ValueType.LIST})
 _CONVERSION = Signature((_NUMBER | _TEXT,), ValueType.NUMBER)
-_WITHIN = Signature((_TEXT, _TEXT), ValueType.BOOL, method=True)
+_STRING_METHOD = Signature((_TEXT, _TEXT), ValueType.BOOL, method=True)
 
 FUNCTIONS: Final[Mapping[str, Signature]] = {
     "abs": Signature((_NUMBER,), ValueType.NUMBER),
     "asFloat": _CONVERSION,
     "asInt": _CONVERSION,
-    "contains": _WITHIN,
+    "contains": _STRING_METHOD,
     "default": Signature((_ANY, _ANY), ValueType.ANY),
     "double": _CONVERSION,
     "duration": Signature((_TEXT,), ValueType.DURATION),
-    "endsWith": _WITHIN,
+    "endsWith": _STRING_METHOD,
     "int": _CONVERSION,
     "isInf": Signature((_NUMBER,), ValueType.BOOL),
     "isNaN": Signature((_NUMBER,), ValueType.BOOL),
     "isNil": Signature((_ANY,), ValueType.BOOL),
     "lookup": Signature((frozenset({ValueType.MAP}), _TEXT), ValueType.ANY),
-    "matches": _WITHIN,
+    "matches": _STRING_METHOD,
     "max": Signature((_NUMBER | _LIST,), ValueType.NUMBER, many=True),
     "mean": Signature((_LIST,), ValueType.NUMBER),
     "median": Signature((_LIST,), ValueType.NUMBER),
     "min": Signature((_NUMBER | _LIST,), ValueType.NUMBER, many=True),
     "size": Signature((_TEXT | _LIST | {ValueType.MAP},), ValueType.NUMBER),
-    "startsWith": _WITHIN,
+    "startsWith": _STRING_METHOD,
     "sum": Signature((_LIST,), ValueType.NUMBER),
 }
-"""All of them, under the names that CEL, or we, have for them."""
+"""The signature of every condition function, by its CEL name, or by its bluegreen name if CEL lacks it."""
 
 ALIASES: Final[Mapping[str, str]] = {"len": "size", "float": "double"}
-"""expr-lang's names for the same."""
+"""Maps expr-lang function names to their names in `FUNCTIONS`."""
 
 LOOPS: Final = ("all", "exists", "exists_one", "filter", "map")
-"""CEL's comprehensions: `list.all(x, x > 0)`."""
+"""The names of CEL's comprehension macros, as in `list.all(x, x > 0)`."""
 
 CLOSURES: Final[Mapping[str, str]] = {
     "all": "all",
@@ -84,55 +87,55 @@ CLOSURES: Final[Mapping[str, str]] = {
     "count": "filter",
     "sum": "map",
 }
-"""expr-lang's, `all(list, {# > 0})`, and the comprehension that each of them is made of."""
+"""Maps expr-lang's predicate functions, as in `all(list, {# > 0})`, to the CEL comprehension that implements each."""
 
-_WORDS = """true false null nil in and or not result labels
+_KEYWORDS = """true false null nil in and or not result labels
 as break const continue else for function if import let loop package namespace return var void while"""
-RESERVED: Final = frozenset(_WORDS.split())
-"""Words that no variable of a condition may have for a name."""
+RESERVED: Final = frozenset(_KEYWORDS.split())
+"""Reserved words, which cannot be used as variable names in a condition."""
 
-_UNROUNDED = "compare the number as it is: result[0] >= 0.995"
-_PATTERN = "write a pattern: result matches '(?i)^ *ok'"
+_ROUNDING_REMEDY = "compare the number without rounding: result[0] >= 0.995"
+_REGEX_REMEDY = "use a regular expression: result matches '(?i)^ *ok'"
 REMEDIES: Final[Mapping[str, str]] = {
     "**": "write result * result instead of result ** 2",
     "^": "write result * result instead of result ^ 2",
-    "..": "write the values out, [1, 2, 3], or two comparisons joined with &&",
-    "|": "write || for or, and abs(result) instead of result | abs()",
-    "&": "write && for and",
+    "..": "list the values, as in [1, 2, 3], or join two comparisons with &&",
+    "|": "write || for a logical or, and abs(result) instead of result | abs()",
+    "&": "write && for a logical and",
     "=": "write == to compare",
-    ";": "a condition is one expression, but for let x = result[0]; x > 1",
+    ";": "a condition is a single expression; ; is only allowed after let, as in let x = result[0]; x > 1",
     "let": "write let x = result[0]; x > 1",
     "if": "write condition ? this : that",
-    "?": "write has(result.x) to ask for a key, result?.x for null where it is missing",
-    "ceil": _UNROUNDED,
-    "floor": _UNROUNDED,
-    "round": _UNROUNDED,
-    "lower": _PATTERN,
-    "upper": _PATTERN,
-    "trim": _PATTERN,
-    "split": _PATTERN,
+    "?": "write has(result.x) to test for a key, or result?.x to get null if it is missing",
+    "ceil": _ROUNDING_REMEDY,
+    "floor": _ROUNDING_REMEDY,
+    "round": _ROUNDING_REMEDY,
+    "lower": _REGEX_REMEDY,
+    "upper": _REGEX_REMEDY,
+    "trim": _REGEX_REMEDY,
+    "split": _REGEX_REMEDY,
     "hasPrefix": "write result startsWith 'OK'",
     "hasSuffix": "write result endsWith 'OK'",
     "indexOf": "write result contains 'OK'",
-    "sort": "min, max and median need no order: median(result) > 1",
+    "sort": "min, max and median do not need a sorted list: median(result) > 1",
     "reduce": "write sum(result), or sum(result, {# * 2})",
     "findIndex": "write any(result, {# > 1})",
     "findLast": "write filter(result, {# > 1})",
-    "values": "ask for each key: result.a > 1",
+    "values": "check each key separately: result.a > 1",
     "find": "write filter(result, {# > 1})[0]",
     "first": "write result[0]",
     "last": "write result[size(result) - 1]",
-    "string": "compare numbers with numbers: double(result) makes one of a text",
-    "timestamp": "a condition knows no time of day; duration() reads 1h30m",
-    "range": "write the values out: [1, 2, 3]",
-    "keys": "a comprehension over a map is one over its keys: labels.exists(k, k == 'zone')",
+    "string": "compare numbers instead: double(result) converts a string to a number",
+    "timestamp": "conditions do not support dates or times; duration() parses durations such as 1h30m",
+    "range": "list the values: [1, 2, 3]",
+    "keys": "a comprehension over a map iterates over its keys: labels.exists(k, k == 'zone')",
     "get": "write lookup(result, 'x'), or result?.x",
     "avg": "write mean(result)",
     "average": "write mean(result)",
     "length": "write size(result)",
     "count": "write size(result), or count(result, {# > 0})",
 }
-"""What to write instead of that which is expr-lang's, or nobody's."""
+"""Suggested replacements for unsupported operators and functions, from expr-lang or elsewhere."""
 
 _DURATION_LENGTH_MAX: Final = 64
 _UNITS: Final = {"ns": 1, "us": 10**3, "µs": 10**3, "ms": 10**6, "s": 10**9, "m": 60 * 10**9, "h": 3600 * 10**9}
@@ -143,37 +146,37 @@ _PATTERN_MEMORY_MAX: Final = 1 << 20
 
 @frozen(order=True)
 class CelDuration:
-    """A duration, as `duration("1h30m")` gives it."""
+    """A duration in a condition, such as the value of `duration("1h30m")`."""
 
     nanoseconds: int
 
 
 def parse_duration(text: object) -> CelDuration | None:
-    """A duration as Go and CEL write it (1h30m, 250ms), cut off below a nanosecond; None for what is none.
+    """Parse a Go or CEL duration (1h30m, 250ms), truncated to nanoseconds. Return None if it is invalid.
 
-    Takes time linear in the length, which is bounded.
+    The length of the string is limited, and parsing takes linear time.
     """
     if not isinstance(text, str) or len(text) > _DURATION_LENGTH_MAX:
         return None
     sign, rest = (-1, text[1:]) if text.startswith("-") else (1, text.removeprefix("+"))
     total = Fraction(0)
-    at = 0
-    while match := _DURATION_PART.match(rest, at):
+    offset = 0
+    while match := _DURATION_PART.match(rest, offset):
         total += Fraction(match.group(1)) * _UNITS[match.group(2)]
-        at = match.end()
-    return CelDuration(sign * int(total)) if at == len(rest) and rest else None
+        offset = match.end()
+    return CelDuration(sign * int(total)) if offset == len(rest) and rest else None
 
 
 @lru_cache(maxsize=256)
 def compile_pattern(text: str) -> Any:
-    """A regular expression for `matches`, ready to search: RE2's, whose time is linear in the text.
+    """Compile a regular expression with RE2, whose search time is linear in the length of the input.
 
-    Raises `ValueError`, in words, for one that cannot be used.
+    Raises `ValueError` with a readable message if the expression is invalid or too large.
     """
-    import re2  # type: ignore[import-untyped]  # only who writes patterns waits for it
+    import re2  # type: ignore[import-untyped]  # imported lazily: only users of patterns pay for the import
 
     if len(text) > _PATTERN_LENGTH_MAX:
-        raise ValueError(f"it has {len(text)} characters, and the most is {_PATTERN_LENGTH_MAX}")
+        raise ValueError(f"it has {len(text)} characters, but the maximum is {_PATTERN_LENGTH_MAX}")
     options = re2.Options()
     options.log_errors = False
     options.max_mem = _PATTERN_MEMORY_MAX

@@ -1,4 +1,4 @@
-"""Parses names in a condition: variables, functions, methods, and expr-lang's functions with a body."""
+"""Parse the names in a condition: variables, functions, methods and expr-lang's predicate functions."""
 
 from __future__ import annotations
 
@@ -16,101 +16,102 @@ _CONSTANTS = {"true": True, "false": False, "null": None, "nil": None}
 
 
 def parse_variable(parser: TokenReader, token: Token) -> Node:
-    """A name by itself."""
+    """Parse a name that is not followed by `(`: a constant or a variable. Raises `ConditionError` for other names."""
     if token.text in _CONSTANTS:
         return parser.node("literal", token.at, value=_CONSTANTS[token.text])
     if token.text in parser.names:
         return parser.node("name", token.at, value=token.text)
     if token.text in FUNCTIONS or token.text in ALIASES or token.text in CLOSURES:
         raise parser.error(f"{token.text} is a function", token.at, f"write {token.text}(result)")
-    remedy = _argument(parser, token) or REMEDIES.get(token.text) or _meant(token.text, parser.names)
-    raise parser.error(f"nothing is named {token.text[:40]}", token.at, remedy)
+    remedy = _placeholder_remedy(parser, token) or REMEDIES.get(token.text) or _suggest(token.text, parser.names)
+    raise parser.error(f"unknown variable {token.text[:40]}", token.at, remedy)
 
 
-def _argument(parser: TokenReader, token: Token) -> str:
-    """What to write instead of `args.max`: an argument is filled in before the condition is read."""
-    found = _ARGUMENT.match(parser.source, token.at)
-    return f"write {{{{{found[0]}}}}}" if found else ""
+def _placeholder_remedy(parser: TokenReader, token: Token) -> str:
+    """Suggest `{{args.max}}` for `args.max`, because arguments are substituted before the condition is parsed."""
+    match = _ARGUMENT.match(parser.source, token.at)
+    return f"write {{{{{match[0]}}}}}" if match else ""
 
 
 def parse_call(parser: TokenReader, token: Token) -> Node:
-    """A function with its arguments, behind its opening parenthesis."""
+    """Parse the arguments of a function call. The name and the opening parenthesis are already consumed."""
     if token.text in CLOSURES:
-        return _closure(parser, token)
+        return _parse_closure(parser, token)
     name = ALIASES.get(token.text, token.text)
     if name not in FUNCTIONS and name not in ("has", "dyn"):
-        raise _unknown(parser, token)
+        raise _unknown_function(parser, token)
     arguments = parser.arguments(")")
     if name == "has":
-        return _has(parser, token, arguments)
+        return _parse_has(parser, token, arguments)
     if name == "dyn":
         if len(arguments) != 1:
             raise parser.error("dyn takes 1 argument", token.at)
         return arguments[0]
     if FUNCTIONS[name].method:
-        raise parser.error(f"{name} stands behind its text", token.at, f'write result.{name}("text")')
-    _counted(parser, token, name, len(arguments))
+        raise parser.error(f"{name} is a method, not a function", token.at, f'write result.{name}("text")')
+    _check_argument_count(parser, token, name, len(arguments))
     if name in ("isNil", "default"):
         arguments = (parser.tolerant(arguments[0]), *arguments[1:])
     return parser.node("call", token.at, *arguments, value=name)
 
 
 def parse_method(parser: TokenReader, token: Token, left: Node) -> Node:
-    """`left.name(arguments)`, behind its opening parenthesis."""
+    """Parse the method call `left.name(arguments)`. The opening parenthesis is already consumed."""
     name = token.text
     if name not in FUNCTIONS and name not in ALIASES and name not in CLOSURES:
-        raise _unknown(parser, token)
+        raise _unknown_function(parser, token)
     if name != "size" and (name not in FUNCTIONS or not FUNCTIONS[name].method):
-        raise parser.error(f"{name} stands before its argument", token.at, f"write {name}(result)")
+        raise parser.error(f"{name} is a function, not a method", token.at, f"write {name}(result)")
     arguments = parser.arguments(")")
-    _counted(parser, token, name, 1 + len(arguments))
+    _check_argument_count(parser, token, name, 1 + len(arguments))
     return parser.node("call", token.at, left, *arguments, value=name)
 
 
-def _unknown(parser: TokenReader, token: Token) -> ConditionError:
-    every = (*FUNCTIONS, *ALIASES, *CLOSURES, *LOOPS, "has")
-    remedy = REMEDIES.get(token.text) or _meant(token.text, every)
-    return parser.error(f"there is no function {token.text[:40]}", token.at, remedy)
+def _unknown_function(parser: TokenReader, token: Token) -> ConditionError:
+    names = (*FUNCTIONS, *ALIASES, *CLOSURES, *LOOPS, "has")
+    remedy = REMEDIES.get(token.text) or _suggest(token.text, names)
+    return parser.error(f"unknown function {token.text[:40]}", token.at, remedy)
 
 
-def _meant(name: str, known: Iterable[str]) -> str:
+def _suggest(name: str, known: Iterable[str]) -> str:
     close = get_close_matches(name, known, n=1)
-    return f"did you mean {close[0]}?" if close else f"there are: {', '.join(sorted(set(known)))}"
+    return f"did you mean {close[0]}?" if close else f"available: {', '.join(sorted(set(known)))}"
 
 
-def _counted(parser: TokenReader, token: Token, name: str, count: int) -> None:
+def _check_argument_count(parser: TokenReader, token: Token, name: str, count: int) -> None:
     signature = FUNCTIONS[name]
-    wanted = len(signature.takes)
-    if count != wanted and not (signature.many and count > wanted):
-        most = "or more " if signature.many else ""
-        took = wanted - 1 if signature.method else wanted
-        gets = count - 1 if signature.method else count
-        raise parser.error(f"{token.text} takes {took} {most}argument{'s' * (took != 1)}, not {gets}", token.at)
+    arity = len(signature.takes)
+    if count != arity and not (signature.many and count > arity):
+        or_more = "or more " if signature.many else ""
+        expected = arity - 1 if signature.method else arity
+        actual = count - 1 if signature.method else count
+        noun = "argument" if expected == 1 and not signature.many else "arguments"
+        raise parser.error(f"{token.text} takes {expected} {or_more}{noun}, not {actual}", token.at)
 
 
-def _has(parser: TokenReader, token: Token, arguments: tuple[Node, ...]) -> Node:
+def _parse_has(parser: TokenReader, token: Token, arguments: tuple[Node, ...]) -> Node:
     if len(arguments) != 1 or arguments[0].op != "field" or arguments[0].value in RESERVED:
-        raise parser.error("has asks for a key", token.at, 'write has(result.x), or "x" in result')
+        raise parser.error("has expects a field selection", token.at, 'write has(result.x), or "x" in result')
     return parser.node("has", token.at, *arguments[0].args, value=arguments[0].value)
 
 
-def _closure(parser: TokenReader, token: Token) -> Node:
-    """`all(list, {# > 0})`, and its like."""
+def _parse_closure(parser: TokenReader, token: Token) -> Node:
+    """Parse an expr-lang predicate function, such as `all(list, {# > 0})`, into a CEL comprehension."""
     kind = CLOSURES[token.text]
     at = token.at
-    over = parser.expression()
+    collection = parser.expression()
     if token.text == "sum" and parser.next.text == ")":
         parser.take()
-        return parser.node("call", at, over, value="sum")
+        return parser.node("call", at, collection, value="sum")
     if parser.next.text != ",":
         remedy = REMEDIES.get(token.text) or f"write {token.text}(result, {{# > 0}})"
-        raise parser.error(f"{token.text} wants a list and a condition", at, remedy)
+        raise parser.error(f"{token.text} expects a list and a condition", at, remedy)
     parser.take()
     name = f"it{len(parser.pointers) + 1}" if parser.pointers else "it"
     with parser.naming(name, at, pointer=True):
         body = parser.body()
     parser.expect(")")
-    loop = parser.node("loop", at, over, parser.node("name", at, value=name), body, value=kind)
+    loop = parser.node("loop", at, collection, parser.node("name", at, value=name), body, value=kind)
     match token.text:
         case "none":
             return parser.node("!", at, loop)

@@ -1,7 +1,7 @@
-"""CEL's operators and functions on values, and the budget of work that they spend.
+"""CEL's operators and functions on cel-python values, and the work budget that limits them.
 
-Values are cel-python's. Whatever cannot be done raises `EvaluationError`, with the reason in words; so do numbers that
-leave their range, and a division by zero. NaN compares as IEEE says: unequal to all, neither above nor below.
+An invalid operation raises `EvaluationError` with a readable message. This includes numeric overflow and division by
+zero. NaN follows IEEE 754: it is not equal to, less than or greater than any value.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from bluegreen.core.json_values import VALUE_MAX, brief, encoded
 from bluegreen.core.spec import JSON
 
 WORK_MAX: Final = 30_000
-"""Evaluating a condition may take so many steps: a part evaluated, an element compared, 16 characters searched."""
+"""Maximum steps in one evaluation. A step is one node evaluated, one element compared or 16 characters searched."""
 
 Value = Any
 _NUMBER = re.compile(r"[+-]?(?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?:[eE][+-]?[0-9]+)?", re.ASCII)
@@ -36,24 +36,24 @@ _ORDERS: Final[Mapping[str, Callable[[Any, Any], bool]]] = {
 
 
 class EvaluationError(Exception):
-    """It cannot be evaluated; the text says why."""
+    """Raised when a condition cannot be evaluated on the given values. The message gives the reason."""
 
 
 class Budget:
-    """The work that is left to one evaluation."""
+    """The number of steps that one evaluation of a condition may still take."""
 
     def __init__(self, steps: int = WORK_MAX) -> None:
         self._left = steps
 
     def spend(self, steps: int) -> None:
-        """Takes so many steps off. Raises `EvaluationError` when none is left."""
+        """Subtract `steps` from the budget. Raises `EvaluationError` if the budget is exceeded."""
         self._left -= steps
         if self._left < 0:
-            raise EvaluationError("it takes too much work: the value is too large for what is asked of it")
+            raise EvaluationError("evaluation limit exceeded: the value is too large for this condition")
 
 
 def to_cel_value(value: JSON) -> Value:
-    """A JSON value as cel-python has it. A whole number beyond 64 bits becomes a double, as CEL reads JSON."""
+    """Convert a JSON value to a cel-python value. An integer beyond 64 bits becomes a double, as in CEL."""
     match value:
         case bool():
             return BoolType(value)
@@ -69,15 +69,15 @@ def to_cel_value(value: JSON) -> Value:
         case str():
             return StringType(value)
         case list() | tuple():
-            return ListType([to_cel_value(one) for one in value])
+            return ListType([to_cel_value(element) for element in value])
         case Mapping():
-            return MapType({StringType(key): to_cel_value(one) for key, one in value.items()})
+            return MapType({StringType(key): to_cel_value(element) for key, element in value.items()})
         case _:
             return None
 
 
 def to_json(value: Value) -> JSON:
-    """A value of cel-python's as JSON; a duration in seconds."""
+    """Convert a cel-python value to JSON. A duration becomes a string in seconds, such as `90s`."""
     match value:
         case BoolType():
             return bool(value)
@@ -86,9 +86,9 @@ def to_json(value: Value) -> JSON:
         case DoubleType():
             return float(value)
         case ListType():
-            return [to_json(one) for one in value]
+            return [to_json(element) for element in value]
         case MapType():
-            return {str(key): to_json(one) for key, one in value.items()}
+            return {str(key): to_json(element) for key, element in value.items()}
         case CelDuration():
             return f"{value.nanoseconds / 1e9:g}s"
         case _:
@@ -96,177 +96,184 @@ def to_json(value: Value) -> JSON:
 
 
 def describe(value: Value) -> str:
-    """The value, in few words."""
-    found = to_json(value)
-    return brief(encoded(found), 40) if not isinstance(found, str) else f'"{brief(found, 40)}"'
+    """Format a value for an error message, shortened to 40 characters."""
+    plain = to_json(value)
+    return brief(encoded(plain), 40) if not isinstance(plain, str) else f'"{brief(plain, 40)}"'
 
 
 def is_number(value: Value) -> bool:
-    """Whether it is a number; true and false are none."""
+    """Return True if the value is an integer or a double. Booleans are not numbers."""
     return isinstance(value, IntType | DoubleType)
 
 
-def number(value: Value, by: str) -> int | float:
-    """It as Python's, if it is a number."""
+def number(value: Value, operation: str) -> int | float:
+    """Convert a CEL number to a Python number. Raises `EvaluationError`, naming `operation`, for other types."""
     if isinstance(value, IntType):
         return int(value)
     if isinstance(value, DoubleType):
         return float(value)
-    raise EvaluationError(f"{by} wants a number, and {describe(value)} is none")
+    raise EvaluationError(f"{operation} expects a number, got {describe(value)}")
 
 
-def to_bool(value: Value, by: str) -> bool:
-    """It as Python's, if it is true or false."""
+def to_bool(value: Value, operation: str) -> bool:
+    """Convert a CEL boolean to a Python bool. Raises `EvaluationError`, naming `operation`, for other types."""
     if not isinstance(value, BoolType):
-        raise EvaluationError(f"{by} wants true or false, and {describe(value)} is neither")
+        raise EvaluationError(f"{operation} expects true or false, got {describe(value)}")
     return bool(value)
 
 
-def _made(value: int | float) -> Value:
+def _to_cel_number(value: int | float) -> Value:
     if isinstance(value, float):
         return DoubleType(value)
     if not -INT_MAX - 1 <= value <= INT_MAX:
-        raise EvaluationError("a whole number leaves the range of 64 bits")
+        raise EvaluationError("integer overflow: the result does not fit in 64 bits")
     return IntType(value)
 
 
-def calculate(by: str, work: Callable[..., int | float], *values: Value) -> Value:
-    """The result of arithmetic. Finite numbers give a finite one, or it is refused."""
-    numbers = [number(one, by) for one in values]
+def calculate(operation: str, function: Callable[..., int | float], *values: Value) -> Value:
+    """Apply an arithmetic function to CEL numbers. Raises `EvaluationError` on overflow or division by zero."""
+    numbers = [number(value, operation) for value in values]
     try:
-        found = work(*numbers)
+        result = function(*numbers)
     except ZeroDivisionError:
-        raise EvaluationError("a division by zero: ask first whether there is anything to divide by") from None
-    if isinstance(found, float) and not math.isfinite(found) and all(map(math.isfinite, numbers)):
-        raise EvaluationError(f"the result of {by} is too large a number")
-    return _made(found)
+        raise EvaluationError("division by zero: check first that the divisor is not 0") from None
+    if isinstance(result, float) and not math.isfinite(result) and all(map(math.isfinite, numbers)):
+        raise EvaluationError(f"the result of {operation} is too large")
+    return _to_cel_number(result)
 
 
 def remainder(dividend: float, divisor: float) -> int | float:
-    """What is left of whole numbers, with the sign of the dividend."""
+    """Return the remainder of an integer division, with the sign of the dividend."""
     if not isinstance(dividend, int) or not isinstance(divisor, int):
-        raise EvaluationError("% wants whole numbers")
-    left = abs(dividend) % abs(divisor)
-    return -left if dividend < 0 else left
+        raise EvaluationError("% expects integers")
+    magnitude = abs(dividend) % abs(divisor)
+    return -magnitude if dividend < 0 else magnitude
 
 
 def absolute(value: int | float) -> int | float:
-    """It without its sign."""
+    """Return the absolute value of a number."""
     return abs(value)
 
 
 def compare(op: str, left: Value, right: Value) -> Value:
-    """`<`, `<=`, `>` or `>=` of two numbers, texts or durations."""
+    """Compare two numbers, strings or durations with `<`, `<=`, `>` or `>=`."""
     if is_number(left) and is_number(right):
         return BoolType(_ORDERS[op](number(left, op), number(right, op)))
     for kind in (StringType, CelDuration):
         if isinstance(left, kind) and isinstance(right, kind):
-            mine, other = (str(left), str(right)) if kind is StringType else (left, right)
-            return BoolType(_ORDERS[op](mine, other))
-    raise EvaluationError(f"{describe(left)} {op} {describe(right)} compares what has no order")
+            first, second = (str(left), str(right)) if kind is StringType else (left, right)
+            return BoolType(_ORDERS[op](first, second))
+    raise EvaluationError(f"cannot compare {describe(left)} {op} {describe(right)}: these types have no common order")
 
 
 def equal(budget: Budget, left: Value, right: Value) -> bool:
-    """Whether they are the same: numbers by what they are worth, all else only if of one kind."""
+    """Return True if two values are equal. Numbers compare by value; all other values must have the same type."""
     budget.spend(1)
     if is_number(left) and is_number(right):
         return number(left, "==") == number(right, "==")
     if isinstance(left, ListType) and isinstance(right, ListType):
         return len(left) == len(right) and all(equal(budget, a, b) for a, b in zip(left, right, strict=True))
     if isinstance(left, MapType) and isinstance(right, MapType):
-        return left.keys() == right.keys() and all(equal(budget, one, right[key]) for key, one in left.items())
+        return left.keys() == right.keys() and all(equal(budget, value, right[key]) for key, value in left.items())
     if isinstance(left, StringType) and isinstance(right, StringType):
         budget.spend(len(left) // 16)
         return str(left) == str(right)
     return type(left) is type(right) and bool(left == right)
 
 
-def item(inside: Value, key: Value) -> Value:
-    """`inside[key]`. A list counts from 0 and not from its end."""
-    if isinstance(inside, ListType) and isinstance(key, IntType):
-        if 0 <= int(key) < len(inside):
-            return inside[int(key)]
-        raise EvaluationError(f"there is no item {int(key)} in a list of {len(inside)}")
-    if isinstance(inside, MapType) and isinstance(key, StringType):
-        if key in inside:
-            return inside[key]
-        raise EvaluationError(f"there is no key {describe(key)} in {describe(inside)}")
-    raise EvaluationError(f"{describe(inside)} has no item {describe(key)}")
+def item(container: Value, key: Value) -> Value:
+    """Return `container[key]` for a list or a map. List indexes start at 0 and cannot be negative."""
+    if isinstance(container, ListType) and isinstance(key, IntType):
+        if 0 <= int(key) < len(container):
+            return container[int(key)]
+        raise EvaluationError(f"index {int(key)} is out of range for a list of length {len(container)}")
+    if isinstance(container, MapType) and isinstance(key, StringType):
+        if key in container:
+            return container[key]
+        raise EvaluationError(f"key {describe(key)} not found in {describe(container)}")
+    raise EvaluationError(f"cannot index {describe(container)} with {describe(key)}")
 
 
 def convert_number(value: Value, *, whole: bool, not_finite: bool) -> Value:
-    """A number, or a text as one. `whole`: a whole one, cut off at the point. NaN and infinity come of a text only if
-    the condition asks for them by name (`not_finite`), as they could pass it by accident."""
+    """Convert a number or a string to a double or, if `whole` is true, to an integer (truncating any fraction).
+
+    A string converts to NaN or infinity only if `not_finite` is true, which means that the condition calls `isNaN` or
+    `isInf`. Otherwise such a value could pass the condition by accident.
+    """
     if not isinstance(value, StringType):
-        found = number(value, "int" if whole else "double")
-        if whole and not math.isfinite(found):
-            raise EvaluationError(f"{describe(value)} is no whole number")
-        return _made(int(found) if whole else float(found))
+        numeric = number(value, "int" if whole else "double")
+        if whole and not math.isfinite(numeric):
+            raise EvaluationError(f"cannot convert {describe(value)} to an integer")
+        return _to_cel_number(int(numeric) if whole else float(numeric))
     if whole and re.fullmatch(r"[+-]?[0-9]{1,19}", value):
-        return _made(int(value))
+        return _to_cel_number(int(value))
     if not whole and len(value) <= 64 and (_NUMBER.fullmatch(value) or _NOT_FINITE.fullmatch(value)):
         parsed = float(value)
         if math.isfinite(parsed) or not_finite:
             return DoubleType(parsed)
-    raise EvaluationError(f"{describe(value)} is no {'whole ' * whole}number that can be compared")
+    raise EvaluationError(f"cannot convert {describe(value)} to {'an integer' if whole else 'a finite number'}")
 
 
-def numbers(values: Iterable[Value], by: str) -> list[int | float]:
-    """The numbers of lists, and those between the lists."""
-    found: list[int | float] = []
-    for one in values:
-        found += [number(each, by) for each in one] if isinstance(one, ListType) else [number(one, by)]
-    return found
+def numbers(values: Iterable[Value], operation: str) -> list[int | float]:
+    """Flatten numbers and lists of numbers into one list of Python numbers."""
+    flattened: list[int | float] = []
+    for value in values:
+        flattened += (
+            [number(element, operation) for element in value]
+            if isinstance(value, ListType)
+            else [number(value, operation)]
+        )
+    return flattened
 
 
 def concatenate(budget: Budget, left: Value, right: Value) -> Value:
-    """`left + right`: a sum, a longer text, a longer list."""
+    """Return `left + right`: the sum of two numbers, or the concatenation of two strings or two lists."""
     if isinstance(left, StringType) and isinstance(right, StringType):
-        _grown(budget, len(left) + len(right), 16)
+        _charge_concatenation(budget, len(left) + len(right), 16)
         return StringType(str(left) + str(right))
     if isinstance(left, ListType) and isinstance(right, ListType):
-        _grown(budget, len(left) + len(right), 1)
+        _charge_concatenation(budget, len(left) + len(right), 1)
         return ListType([*left, *right])
     return calculate("+", operator.add, left, right)
 
 
-def _grown(budget: Budget, length: int, each: int) -> None:
+def _charge_concatenation(budget: Budget, length: int, items_per_step: int) -> None:
     if length > VALUE_MAX:
-        raise EvaluationError(f"+ makes something of {length} parts, and the most is {VALUE_MAX}")
-    budget.spend(1 + length // each)
+        raise EvaluationError(f"the result of + has length {length}, but the maximum is {VALUE_MAX}")
+    budget.spend(1 + length // items_per_step)
 
 
-def matches(budget: Budget, text: str, wanted: str) -> bool:
-    """Whether the pattern is found anywhere in the text, in time linear in its length."""
+def matches(budget: Budget, text: str, pattern: str) -> bool:
+    """Return True if the regular expression matches anywhere in `text`. Takes time linear in the length of `text`."""
     budget.spend(1 + len(text) // 16)
-    return compile_pattern(wanted).search(text) is not None
+    return compile_pattern(pattern).search(text) is not None
 
 
 def to_duration(value: Value) -> CelDuration:
-    """A text as a duration."""
-    found = parse_duration(str(value)) if isinstance(value, StringType) else None
-    if found is None:
-        raise EvaluationError(f"{describe(value)} is no duration")
-    return found
+    """Convert a string such as `1h30m` to a duration. Raises `EvaluationError` if it is invalid."""
+    duration = parse_duration(str(value)) if isinstance(value, StringType) else None
+    if duration is None:
+        raise EvaluationError(f"{describe(value)} is not a valid duration")
+    return duration
 
 
-def aggregate(by: str, values: Iterable[Value]) -> Value:
-    """sum, mean, median, min or max of numbers. NaN if any of them is; of none there is only the sum."""
-    found = numbers(values, by)
-    if not found and by != "sum":
-        raise EvaluationError(f"{by} of nothing")
-    if any(math.isnan(one) for one in found):
+def aggregate(operation: str, values: Iterable[Value]) -> Value:
+    """Return the sum, mean, median, min or max of numbers, or NaN if any is NaN. Only `sum` accepts an empty list."""
+    operands = numbers(values, operation)
+    if not operands and operation != "sum":
+        raise EvaluationError(f"cannot compute the {operation} of an empty list")
+    if any(math.isnan(operand) for operand in operands):
         return DoubleType(math.nan)
-    work: Mapping[str, Callable[[list[int | float]], int | float]] = {
-        "sum": _added,
-        "mean": lambda given: _added(given) / len(given),
+    functions: Mapping[str, Callable[[list[int | float]], int | float]] = {
+        "sum": _sum_in_order,
+        "mean": lambda terms: _sum_in_order(terms) / len(terms),
         "median": statistics.median,
         "min": min,
         "max": max,
     }
-    return calculate(by, lambda *given: work[by](list(given)), *map(_made, found))
+    return calculate(operation, lambda *terms: functions[operation](list(terms)), *map(_to_cel_number, operands))
 
 
-def _added(given: Iterable[int | float]) -> int | float:
-    """One after the other, as expr-lang does: Python's sum() gives other last digits from one version to the next."""
-    return reduce(operator.add, given, 0)
+def _sum_in_order(terms: Iterable[int | float]) -> int | float:
+    """Add from left to right, as expr-lang does. The rounding of the built-in sum() varies between Python versions."""
+    return reduce(operator.add, terms, 0)

@@ -1,8 +1,10 @@
-"""The parser of conditions: CEL, and the part of expr-lang that can be translated to it.
+"""The parser for conditions. It accepts CEL, and the subset of expr-lang that can be translated to CEL.
 
-Precedence, from loose to tight: `?:`, `||`, `&&`, comparisons (which do not chain), `+ -`, `* / %`, `! -`, `??`,
-postfix. `??` has to stand in parentheses beside any other operator, as in expr-lang. What only expr-lang has is
-translated where it is read: `closures` has the functions with a body, this file the rest.
+Precedence, from lowest to highest: `?:`, `||`, `&&`, comparisons (which do not chain), `+ -`, `* / %`, `! -`, `??`,
+postfix. As in expr-lang, `??` needs parentheses when it is combined with any other operator.
+
+expr-lang constructs are translated during parsing. `names` translates the predicate functions, and this module the
+rest.
 """
 
 from __future__ import annotations
@@ -19,26 +21,26 @@ _PRECEDENCE: Final = {"||": 1, "&&": 2, "+": 4, "-": 4, "*": 5, "/": 5, "%": 5} 
     ("==", "!=", "<", "<=", ">", ">=", "in", "matches", "contains", "startsWith", "endsWith"), 3
 )
 _METHODS: Final = ("matches", "contains", "startsWith", "endsWith")
-_SPELLED: Final = {"and": "&&", "or": "||"}
+_WORD_OPERATORS: Final = {"and": "&&", "or": "||"}
 
 
 def parse(source: str, variables: Collection[str]) -> Node:
-    """The condition, read. Raises `ConditionError` for what is neither CEL nor translatable, and for unknown names."""
+    """Parse a condition into a syntax tree. Raises `ConditionError` for unsupported syntax and unknown names."""
     parser = _Parser(source, variables)
     if parser.next.kind == "end":
-        raise parser.error("the condition is empty", remedy="write result[0] >= 0.99, for instance")
-    found = parser.expression()
+        raise parser.error("the condition is empty", remedy="write a comparison, such as result[0] >= 0.99")
+    root = parser.expression()
     if parser.next.kind != "end":
         raise parser.unexpected()
-    return found
+    return root
 
 
 class _Parser(TokenReader):
     bare: Node | None = None
-    """The last `??` that has no parentheses around it."""
+    """The most recent `??` expression that is not in parentheses."""
 
     def expression(self) -> Node:
-        """A condition, or any part of one that stands by itself."""
+        """Parse a complete expression: the whole condition, or a nested one such as a function argument."""
         with self.deeper():
             if self.next.text == "let" and self.peek().kind == "name":
                 return self._let()
@@ -46,12 +48,12 @@ class _Parser(TokenReader):
             if self.next.text != "?":
                 return condition
             at = self.take().at
-            yes = self.expression()
+            if_true = self.expression()
             self.expect(":")
-            return self.node("?:", at, condition, yes, self.expression())
+            return self.node("?:", at, condition, if_true, self.expression())
 
     def _let(self) -> Node:
-        """expr-lang's `let x = result[0]; x > 1`: the value is evaluated once, and before the rest."""
+        """Parse expr-lang's `let x = result[0]; x > 1`. The value is evaluated once, before the body."""
         at = self.take().at
         name = self.take()
         self.expect("=")
@@ -62,41 +64,43 @@ class _Parser(TokenReader):
         loop = self.node("loop", at, value, self.node("name", name.at, value=name.text), body, value="map")
         return self.node("index", at, loop, self.node("literal", at, value=0))
 
-    def _binary(self, least: int) -> Node:
+    def _binary(self, min_precedence: int) -> Node:
         left = self._unary()
-        before = 0
-        while (found := self._operator()) and _PRECEDENCE[found[0]] >= least:
-            op, negated = found
+        previous = 0
+        while (operator := self._operator()) and _PRECEDENCE[operator[0]] >= min_precedence:
+            op, negated = operator
             precedence = _PRECEDENCE[op]
-            if precedence == before == 3:
-                raise self.error("comparisons do not chain", remedy="write a < b && b < c")
-            before = precedence
+            if precedence == previous == 3:
+                raise self.error("comparisons cannot be chained", remedy="write a < b && b < c")
+            previous = precedence
             at = self.take().at
             if negated:
                 self.take()
             right = self._binary(precedence + 1)
-            self._not_bare(left, right)
+            self._require_parentheses(left, right)
             if op in ("==", "!="):
-                left, right = self._beside_nil(left, right), self._beside_nil(right, left)
+                left, right = self._compared_with_nil(left, right), self._compared_with_nil(right, left)
             left = self.node("call", at, left, right, value=op) if op in _METHODS else self.node(op, at, left, right)
             left = self.node("!", at, left) if negated else left
         return left
 
     def _operator(self) -> tuple[str, bool] | None:
-        """The binary operator that comes next, and whether `not` stands before it."""
-        text = _SPELLED.get(self.next.text, self.next.text)
+        """Return the next binary operator and whether `not` precedes it, or None if no operator follows."""
+        text = _WORD_OPERATORS.get(self.next.text, self.next.text)
         if text == "not" and (after := self.peek().text) in ("in", *_METHODS):
             return after, True
         return (text, False) if text in _PRECEDENCE else None
 
-    def _beside_nil(self, node: Node, other: Node) -> Node:
-        """Compared with expr-lang's nil, a missing key is one; with CEL's null it is an error."""
+    def _compared_with_nil(self, node: Node, other: Node) -> Node:
+        """Make a missing key evaluate to null if `other` is expr-lang's `nil`. With CEL's `null`, it stays an error."""
         nil = other.op == "literal" and other.value is None and self.source.startswith("nil", other.at)
         return self.tolerant(node) if nil else node
 
-    def _not_bare(self, *operands: Node) -> None:
-        if self.bare is not None and any(one is self.bare for one in operands):
-            raise self.error("?? beside another operator", self.bare.at, "put parentheses: (result.x ?? 0) > 1")
+    def _require_parentheses(self, *operands: Node) -> None:
+        if self.bare is not None and any(operand is self.bare for operand in operands):
+            raise self.error(
+                "?? cannot be mixed with other operators", self.bare.at, "add parentheses: (result.x ?? 0) > 1"
+            )
 
     def _unary(self) -> Node:
         token = self.next
@@ -108,7 +112,7 @@ class _Parser(TokenReader):
             if token.text == "-" and following.kind == "literal" and isinstance(following.value, int | float):
                 return self._postfix(self._literal(token))
             operand = self._unary()
-            self._not_bare(operand)
+            self._require_parentheses(operand)
             return self.node("-" if token.text == "-" else "!", token.at, operand)
 
     def _coalesced(self) -> Node:
@@ -124,8 +128,8 @@ class _Parser(TokenReader):
         while self.next.text in (".", "[", "?."):
             token = self.take()
             if optional and token.text != "?.":
-                message = f"{token.text} behind ?. reads from null where the key is missing"
-                raise self.error(message, token.at, "write ?. all the way: result?.a?.b")
+                message = f"{token.text} after ?. would read from null if the key is missing"
+                raise self.error(message, token.at, "use ?. for every later key: result?.a?.b")
             if token.text == "[":
                 left = self._index(left, token.at)
             elif token.text == "?.":
@@ -138,13 +142,13 @@ class _Parser(TokenReader):
     def _index(self, left: Node, at: int) -> Node:
         index = self.expression() if self.next.text != ":" else None
         if index is None or self.next.text == ":":
-            raise self.error("a part of a list cannot be taken", remedy="write result[0], or filter(result, {# > 0})")
+            raise self.error("list slices are not supported", remedy="write result[0], or filter(result, {# > 0})")
         self.expect("]")
         return self.node("index", at, left, index)
 
     def _optional(self, left: Node, at: int) -> Node:
         if self.next.kind != "name":
-            raise self.error("?. wants a key", remedy="write size(result) > 0 && result[0] > 1 for a list")
+            raise self.error("expected a key after ?.", remedy="for a list, write size(result) > 0 && result[0] > 1")
         key = self.take()
         empty = self.node("map", at)
         present = self.node("call", at, self.tolerant(left), empty, value="default")
@@ -161,16 +165,16 @@ class _Parser(TokenReader):
             return self._loop(left, key.text, key.at)
         return parse_method(self, key, left)
 
-    def _loop(self, over: Node, kind: str, at: int) -> Node:
-        """`list.all(x, x > 0)`, behind its parenthesis."""
+    def _loop(self, collection: Node, kind: str, at: int) -> Node:
+        """Parse a CEL comprehension such as `list.all(x, x > 0)`. The opening parenthesis is already consumed."""
         name = self.take()
         if name.kind != "name" or self.next.text != ",":
-            raise self.error(f"{kind} wants a variable and what to do with it", at, f"write result.{kind}(x, x > 0)")
+            raise self.error(f"{kind} expects a variable and an expression", at, f"write result.{kind}(x, x > 0)")
         self.take()
         with self.naming(name.text, name.at):
             body = self.expression()
         self.expect(")")
-        return self.node("loop", at, over, self.node("name", name.at, value=name.text), body, value=kind)
+        return self.node("loop", at, collection, self.node("name", name.at, value=name.text), body, value=kind)
 
     def _primary(self) -> Node:
         token = self.next
@@ -203,24 +207,24 @@ class _Parser(TokenReader):
         token = self.take()
         value = token.value if minus is None else -token.value
         if isinstance(value, int) and not -INT_MAX - 1 <= value <= INT_MAX:
-            raise self.error(f"{token.text[:40]} is too large a number", token.at, "write it with an exponent: 1e20")
+            raise self.error(f"the number {token.text[:40]} is too large", token.at, "write it with an exponent: 1e20")
         return self.node("literal", (minus or token).at, value=value)
 
     def _map(self) -> Node:
         at = self.take().at
         if self.next.text != "}":
-            # Its numbers would equal those of the result here, as in CEL, and would not in expr-lang.
-            raise self.error("a map cannot be written in a condition", at, "ask for each key: result.a == 1")
+            # Comparing a map literal with the result is ambiguous: its numbers would be equal in CEL, not in expr-lang.
+            raise self.error("map literals are not supported", at, "check each key separately: result.a == 1")
         self.take()
         return self.node("map", at)
 
     def _pointer(self) -> Node:
-        """`#` or `.key` inside the braces of expr-lang."""
+        """Parse `#` or `.key`, which refer to the current element in an expr-lang predicate."""
         token = self.take()
         if not self.pointers:
-            remedy = "all(result, {# > 0}) and result.all(x, x > 0) mean the same"
-            raise self.error(f"{token.text} stands for nothing here", token.at, remedy)
+            remedy = "write all(result, {# > 0}), or the equivalent result.all(x, x > 0)"
+            raise self.error(f"a leading {token.text} is only allowed inside a predicate", token.at, remedy)
         if token.text == "#" and self.next.kind == "name" and self.next.at == token.at + 1:
-            raise self.error(f"#{self.next.text} is not to be had", token.at, "# is the element itself")
+            raise self.error(f"#{self.next.text} is not supported", token.at, "use # for the current element")
         item = self.node("name", token.at, value=self.pointers[-1])
         return item if token.text == "#" else self._dot(item)

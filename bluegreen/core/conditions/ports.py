@@ -1,4 +1,4 @@
-"""The Protocols of a checked condition and of what compiles it, and their errors."""
+"""The protocols for compiled conditions and condition engines, and their errors."""
 
 from __future__ import annotations
 
@@ -12,8 +12,11 @@ from bluegreen.errors import BluegreenError
 
 
 class ConditionError(BluegreenError):
-    """A condition that cannot be used. `line` and `column` count from 1; `remedy` says what to write instead, or is
-    empty. As text it shows the condition with a caret under the place."""
+    """Raised when a condition is invalid.
+
+    `line` and `column` start at 1. `remedy` suggests a fix, or is empty. The string form shows the condition with a
+    caret under the error.
+    """
 
     def __init__(self, message: str, source: str, line: int = 1, column: int = 1, remedy: str = "") -> None:
         self.message = message
@@ -22,63 +25,66 @@ class ConditionError(BluegreenError):
         self.column = column
         self.remedy = remedy
         lines = source.splitlines() or [""]
-        shown = lines[min(line, len(lines)) - 1]
-        place = f"{shown}\n{' ' * (column - 1)}^" if len(shown) <= 200 else ""
-        super().__init__("\n".join(part for part in (message, place, remedy) if part))
+        source_line = lines[min(line, len(lines)) - 1]
+        excerpt = f"{source_line}\n{' ' * (column - 1)}^" if len(source_line) <= 200 else ""
+        super().__init__("\n".join(part for part in (message, excerpt, remedy) if part))
 
 
 @frozen
 class Fault:
-    """A condition that could not be evaluated on these values: `message` says why, in words."""
+    """The result of a condition that could not be evaluated on the given values. `message` gives the reason."""
 
     message: str
 
 
 class Program(Protocol):
-    """One condition, checked. Evaluating it changes nothing, and gives the same for the same values."""
+    """A compiled condition. Evaluating it has no side effects and is deterministic."""
 
     @property
     def source(self) -> str:
-        """The condition as it was written."""
+        """The condition as the user wrote it."""
         ...
 
     @property
     def cel(self) -> str:
-        """The CEL that is evaluated."""
+        """The condition translated to CEL, which is the form that is evaluated."""
         ...
 
     @property
     def first_only(self) -> bool:
-        """Whether, of a list of results, it looks at the first one alone (and perhaps at their number)."""
+        """Whether the condition reads only `result[0]` of a list result, apart from checking if the list is empty."""
         ...
 
     @property
     def list_fault(self) -> str:
-        """Why it can never be evaluated where the result is a list, as Prometheus gives it; empty if it can."""
+        """The type error that the condition has if the result is a list, as from Prometheus. Empty if it has none."""
         ...
 
     @property
     def minds(self) -> frozenset[str]:
-        """What it asks for by name: `NaN` (with isNaN), `Inf` (with isInf)."""
+        """The special values that the condition tests for: `NaN` if it calls isNaN, `Inf` if it calls isInf."""
         ...
 
     def evaluate(self, variables: Mapping[str, JSON]) -> bool | Fault:
-        """Whether the condition holds for these values (`result`, `labels`; numbers may be NaN). Never raises."""
+        """Evaluate the condition on `result` and `labels`, which may contain NaN. Return a `Fault`; never raise."""
         ...
 
     def mismatch(self, result: JSON) -> str:
-        """Why its comparisons say nothing of such a result: all of them are with values of another kind, so that `==`
-        is always false and `!=` always true. Empty if one fits, or if there is none. Never raises."""
+        """Describe the mismatch if every `==` and `!=` compares `result` with a value of another type.
+
+        In that case `==` is always false and `!=` always true. Returns "" if the types match in at least one
+        comparison, or if there is no such comparison. Never raises.
+        """
         ...
 
     def explain(self, variables: Mapping[str, JSON]) -> str:
-        """Why it holds or not, in a few words: `0.962 < 0.99` for `result[0] >= 0.99`. Never raises."""
+        """Explain briefly why the condition is true or false: `0.962 < 0.99` for `result[0] >= 0.99`. Never raises."""
         ...
 
 
 class ConditionEngine(Protocol):
-    """A way to evaluate conditions."""
+    """Compiles the source of a condition into a `Program` that can be evaluated."""
 
     def compile(self, source: str, variables: Collection[str]) -> Program:
-        """The condition, checked as far as it can be without values. Raises `ConditionError`."""
+        """Compile a condition that may use `variables`. Raises `ConditionError` if the static checks fail."""
         ...

@@ -1,4 +1,4 @@
-"""The syntax tree of a condition, and the same as CEL."""
+"""The syntax tree of a condition, and its conversion to CEL text."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from bluegreen.core.conditions.ports import ConditionError
 from bluegreen.core.spec import JSON
 
 LENGTH_MAX: Final = 4096
-"""A condition may have so many characters."""
+"""Maximum length of a condition, in characters."""
 DEPTH_MAX: Final = 32
-"""So many of its parts may stand inside one another: evaluating it has to fit Python's stack."""
+"""Maximum nesting depth of a condition. The limit keeps evaluation within Python's stack."""
 NODES_MAX: Final = 500
-"""And it may have so many parts altogether."""
+"""Maximum number of nodes in the syntax tree of a condition."""
 _LEVELS: Final = {"?:": 0, "||": 1, "&&": 2, "+": 4, "*": 5, "/": 5, "%": 5, "!": 6} | dict.fromkeys(
     ("==", "!=", "<", "<=", ">", ">=", "in"), 3
 )
@@ -26,12 +26,15 @@ _POSTFIX: Final = 7
 
 @frozen(eq=False)
 class Node:
-    """One part of a condition, in CEL's terms.
+    """A node in the syntax tree of a condition, in CEL terms.
 
-    `op` says what it is: `literal`, `list`, `map` (an empty one), `name`, `field` (the key is `value`), `index`,
-    `has`, `call` (the function is `value`), `loop` (`value` is all, exists, exists_one, filter or map; the arguments
-    are the list, the variable and the body), `?:`, or an operator of CEL, with `-` of one argument for the sign. `at`
-    is the offset of its characteristic token in the source.
+    `at` is the source offset of the node's main token. `op` is one of:
+
+    - `literal`, `list`, `map` (always empty), `name`, `index`, `has` or `?:`.
+    - `field`: `value` is the key.
+    - `call`: `value` is the function name.
+    - `loop`: `value` is all, exists, exists_one, filter or map. `args` are the list, the variable and the body.
+    - A CEL operator. `-` with one argument is negation.
     """
 
     op: str
@@ -42,25 +45,25 @@ class Node:
 
 
 def walk(node: Node) -> Iterator[Node]:
-    """The node and all below it, from the outside in."""
+    """Yield the node and all its descendants, parents first."""
     yield node
-    for one in node.args:
-        yield from walk(one)
+    for child in node.args:
+        yield from walk(child)
 
 
 def error_at(source: str, at: int, message: str, remedy: str = "") -> ConditionError:
-    """The error that points at an offset in the source."""
+    """Build a `ConditionError` with the line and column of the source offset `at`."""
     lines = (source[:at] + ".").splitlines()
     return ConditionError(message, source, len(lines), len(lines[-1]), remedy)
 
 
-def to_cel(node: Node, least: int = 0) -> str:
-    """The CEL of a condition; in parentheses when it binds less tightly than `least`."""
-    level, text = _written(node)
-    return text if level >= least else f"({text})"
+def to_cel(node: Node, min_precedence: int = 0) -> str:
+    """Render a syntax tree as CEL text, in parentheses if its precedence is below `min_precedence`."""
+    level, text = _render(node)
+    return text if level >= min_precedence else f"({text})"
 
 
-def _written(node: Node) -> tuple[int, str]:
+def _render(node: Node) -> tuple[int, str]:
     args = node.args
     match node.op:
         case "literal":
@@ -69,7 +72,7 @@ def _written(node: Node) -> tuple[int, str]:
         case "name":
             return _POSTFIX, str(node.value)
         case "list" | "map":
-            return _POSTFIX, f"[{_commas(args)}]" if node.op == "list" else "{}"
+            return _POSTFIX, f"[{_render_list(args)}]" if node.op == "list" else "{}"
         case "field":
             plain = re.fullmatch(r"[A-Za-z_]\w*", node.value, re.ASCII) and node.value not in RESERVED
             key = f".{node.value}" if plain else f"[{_literal(node.value)}]"
@@ -79,9 +82,9 @@ def _written(node: Node) -> tuple[int, str]:
         case "has":
             return _POSTFIX, f"has({to_cel(args[0], _POSTFIX)}.{node.value})"
         case "call" | "loop" if node.op == "loop" or FUNCTIONS[node.value].method:
-            return _POSTFIX, f"{to_cel(args[0], _POSTFIX)}.{node.value}({_commas(args[1:])})"
+            return _POSTFIX, f"{to_cel(args[0], _POSTFIX)}.{node.value}({_render_list(args[1:])})"
         case "call":
-            return _POSTFIX, f"{node.value}({_commas(args)})"
+            return _POSTFIX, f"{node.value}({_render_list(args)})"
         case _:
             return _operator(node)
 
@@ -93,23 +96,23 @@ def _operator(node: Node) -> tuple[int, str]:
     if len(args) == 1:
         return 6, f"{node.op}{to_cel(args[0], _POSTFIX if node.op == '-' else 6)}"
     level = _LEVELS.get(node.op, 4)
-    # Comparisons do not chain; all else goes from left to right.
+    # Comparisons do not chain. All other operators are left-associative.
     return level, f"{to_cel(args[0], level + (level == 3))} {node.op} {to_cel(args[1], level + 1)}"
 
 
-def _commas(nodes: tuple[Node, ...]) -> str:
-    return ", ".join(to_cel(one) for one in nodes)
+def _render_list(nodes: tuple[Node, ...]) -> str:
+    return ", ".join(to_cel(child) for child in nodes)
 
 
 def _literal(value: object) -> str:
     if isinstance(value, str):
-        return f'"{"".join(_sign(sign) for sign in value)}"'
+        return f'"{"".join(_escape(char) for char in value)}"'
     return {True: "true", False: "false", None: "null"}[value] if isinstance(value, bool | None) else repr(value)
 
 
-def _sign(sign: str) -> str:
-    if sign in '"\\':
-        return f"\\{sign}"
-    if sign.isprintable():
-        return sign
-    return f"\\u{ord(sign):04x}" if ord(sign) <= 0xFFFF else f"\\U{ord(sign):08x}"
+def _escape(char: str) -> str:
+    if char in '"\\':
+        return f"\\{char}"
+    if char.isprintable():
+        return char
+    return f"\\u{ord(char):04x}" if ord(char) <= 0xFFFF else f"\\U{ord(char):08x}"

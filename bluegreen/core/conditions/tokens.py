@@ -1,4 +1,4 @@
-"""The tokens of a condition, of CEL and of expr-lang, and the reader that the parser is built on."""
+"""The tokenizer for CEL and expr-lang conditions, and the base class of the parser."""
 
 from __future__ import annotations
 
@@ -32,12 +32,15 @@ _TOKEN = re.compile(
 _ESCAPE = re.compile(
     r"\\(?:x([0-9a-fA-F]{2})|u([0-9a-fA-F]{4})|U([0-9a-fA-F]{8})|([0-3][0-7]{2})|([abfnrtv\\'\"`?])|(.))"
 )
-_PLAIN = dict(zip("abfnrtv\\'\"`?", "\a\b\f\n\r\t\v\\'\"`?", strict=True))
+_SIMPLE_ESCAPES = dict(zip("abfnrtv\\'\"`?", "\a\b\f\n\r\t\v\\'\"`?", strict=True))
 
 
 @frozen
 class Token:
-    """One word: `kind` is `literal`, `name`, `op` or `end`; `value` what it stands for; `at` its offset."""
+    """A token of a condition.
+
+    `kind` is `literal`, `name`, `op` or `end`. `at` is its source offset, and `value` is the value of a literal.
+    """
 
     kind: str
     text: str
@@ -46,65 +49,70 @@ class Token:
 
 
 def tokens(source: str) -> list[Token]:
-    """The words of a condition, with an `end` behind them. Raises `ConditionError` for what is none."""
+    """Split a condition into tokens, ending with an `end` token. Raises `ConditionError` for invalid input."""
     if len(source) > LENGTH_MAX:
-        raise error_at(source, 0, f"the condition has {len(source)} characters, and the most is {LENGTH_MAX}")
-    found: list[Token] = []
+        raise error_at(source, 0, f"the condition has {len(source)} characters, but the maximum is {LENGTH_MAX}")
+    result: list[Token] = []
     at = 0
     while at < len(source):
         match = _TOKEN.match(source, at)
         if match is None:
-            raise _no_word(source, at)
+            raise _invalid_token(source, at)
         kind = str(match.lastgroup)
         text = match.group()
         if kind == "int":
-            found.append(Token("literal", text, at, int(text, 0)))
+            result.append(Token("literal", text, at, int(text, 0)))
         elif kind == "float":
-            found.append(Token("literal", text, at, _double(source, at, text)))
+            result.append(Token("literal", text, at, _double(source, at, text)))
         elif kind in ("text", "raw"):
             value = _unescaped(source, at, text) if kind == "text" else text.lstrip("rR")[1:-1]
-            found.append(Token("literal", text, at, value))
+            result.append(Token("literal", text, at, value))
         elif kind != "space":
-            found.append(Token(kind, text, at))
+            result.append(Token(kind, text, at))
         at = match.end()
-    return [*found, Token("end", "", len(source.rstrip()))]
+    return [*result, Token("end", "", len(source.rstrip()))]
 
 
-def _no_word(source: str, at: int) -> Exception:
-    sign = source[at]
-    if sign in "\"'`":
-        return error_at(source, at, "the text has no end", f"write {sign} where it ends, on the same line")
+def _invalid_token(source: str, at: int) -> Exception:
+    char = source[at]
+    if char in "\"'`":
+        return error_at(source, at, "unterminated string", f"add the closing {char} on the same line")
     if source.startswith("/*", at):
-        return error_at(source, at, "the comment has no end", "write */ where it ends")
-    if sign.isdigit() or sign == ".":
+        return error_at(source, at, "unterminated comment", "add the closing */")
+    if char.isdigit() or char == ".":
         word = re.match(r"[\w.]+", source[at:])
-        shown = word.group()[:40] if word else sign
-        return error_at(source, at, f"{shown} is no number", "write numbers as 12, 0.5, 1e6 or 0xff, without a unit")
-    return error_at(source, at, f"{sign!r} means nothing in a condition", 'text stands in quotes: result["größe"]')
+        excerpt = word.group()[:40] if word else char
+        return error_at(
+            source, at, f"invalid number {excerpt}", "write numbers as 12, 0.5, 1e6 or 0xff, without a unit"
+        )
+    return error_at(source, at, f"unexpected character {char!r}", 'put strings in quotes: result["größe"]')
 
 
 def _double(source: str, at: int, text: str) -> float:
     value = float(text)
     if value == float("inf"):
-        raise error_at(source, at, f"{text[:40]} is too large a number")
+        raise error_at(source, at, f"the number {text[:40]} is too large")
     return value
 
 
 def _unescaped(source: str, at: int, text: str) -> str:
-    def one(match: re.Match[str]) -> str:
+    def unescape(match: re.Match[str]) -> str:
         two, four, eight, octal, plain, bad = match.groups()
         if bad is not None:
-            raise error_at(source, at + match.start(), f"\\{bad} means nothing", "write \\\\ for a backslash")
+            raise error_at(source, at + match.start(), f"invalid escape sequence \\{bad}", "write \\\\ for a backslash")
         code = int(two or four or eight or "0", 16) if octal is None else int(octal, 8)
         if 0xD800 <= code <= 0xDFFF or code > 0x10FFFF:
-            raise error_at(source, at + match.start(), f"{match.group()} is no character")
-        return chr(code) if plain is None else _PLAIN[plain]
+            raise error_at(source, at + match.start(), f"{match.group()} is not a valid Unicode character")
+        return chr(code) if plain is None else _SIMPLE_ESCAPES[plain]
 
-    return _ESCAPE.sub(one, text)[1:-1]
+    return _ESCAPE.sub(unescape, text)[1:-1]
 
 
 class TokenReader(ABC):
-    """Where a parser is. `names` are the variables that may be spoken of here, `pointers` what `#` stands for."""
+    """The parser's position in the tokens of a condition, with helpers to consume tokens and build nodes.
+
+    `names` are the variables in scope. `pointers` are the hidden variables that `#` refers to, innermost last.
+    """
 
     def __init__(self, source: str, variables: Collection[str]) -> None:
         self.source = source
@@ -117,74 +125,76 @@ class TokenReader(ABC):
 
     @property
     def next(self) -> Token:
-        """The word that comes next."""
+        """The next token, which is not consumed yet."""
         return self._tokens[self._at]
 
     def peek(self) -> Token:
-        """The word behind the next one."""
+        """Return the token after the next one, without consuming anything."""
         return self._tokens[min(self._at + 1, len(self._tokens) - 1)]
 
     def take(self) -> Token:
-        """The next word, which is then behind us; never beyond the end."""
+        """Consume and return the next token. At the end of the input, keep returning the `end` token."""
         token = self.next
         self._at = min(self._at + 1, len(self._tokens) - 1)
         return token
 
     def expect(self, text: str) -> None:
-        """Takes the sign, or raises."""
+        """Consume the next token if it is `text`. Otherwise raise `ConditionError`."""
         if self.next.text != text:
             raise self.unexpected(text)
         self.take()
 
-    def unexpected(self, wanted: str = "", remedy: str = "") -> ConditionError:
-        """The error that the next word cannot stand here."""
-        there = f"{self.next.text[:40]} cannot stand here" if self.next.kind != "end" else "something is missing here"
-        message = f"{there}: {wanted} is wanted" if wanted else there
+    def unexpected(self, expected: str = "", remedy: str = "") -> ConditionError:
+        """Build the error for an unexpected next token. `expected` describes what should be there instead."""
+        actual = self.next.text[:40] if self.next.kind != "end" else "end of condition"
+        message = f"unexpected {actual}, expected {expected}" if expected else f"unexpected {actual}"
         return self.error(message, remedy=remedy or REMEDIES.get(self.next.text, ""))
 
     def error(self, message: str, at: int | None = None, remedy: str = "") -> ConditionError:
-        """The error that points at an offset, or at the next word."""
+        """Build a `ConditionError` at the source offset `at`, or at the next token by default."""
         return error_at(self.source, self.next.at if at is None else at, message, remedy)
 
     @abstractmethod
     def expression(self) -> Node:
-        """A condition, or any part of one that stands by itself."""
+        """Parse a complete expression: the whole condition, or a nested one such as a function argument."""
 
     def body(self) -> Node:
-        """What is to be done with each element, `{# > 0}` or without braces."""
+        """Parse the body of an expr-lang predicate, such as `{# > 0}`. The braces are optional."""
         if self.next.text != "{":
             return self.expression()
         self.take()
-        found = self.expression()
+        body = self.expression()
         self.expect("}")
-        return found
+        return body
 
     def arguments(self, end: str) -> tuple[Node, ...]:
-        """What stands between commas, up to the sign that ends it."""
-        found: list[Node] = []
+        """Parse comma-separated expressions, and consume the closing token `end`."""
+        arguments: list[Node] = []
         while self.next.text != end:
-            if found:
+            if arguments:
                 self.expect(",")
-            found.append(self.expression())
+            arguments.append(self.expression())
         self.take()
-        return tuple(found)
+        return tuple(arguments)
 
     def node(self, op: str, at: int, *args: Node, value: JSON = None) -> Node:
-        """A part of the condition, counted. Raises when there are too many, or too many inside one another."""
+        """Build a syntax tree node. Raises `ConditionError` if the tree exceeds `NODES_MAX` or `DEPTH_MAX`."""
         self._nodes += 1
-        depth = 1 + max((one.depth for one in args), default=0)
+        depth = 1 + max((arg.depth for arg in args), default=0)
         if self._nodes > NODES_MAX:
-            raise self.error(f"the condition has more than {NODES_MAX} parts", at, "write several metrics")
+            raise self.error(f"the condition has more than {NODES_MAX} terms", at, "split it into several metrics")
         if depth > DEPTH_MAX:
             raise self._too_deep(at)
         return Node(op, at, args, value, depth)
 
     def _too_deep(self, at: int) -> ConditionError:
-        return self.error(f"more than {DEPTH_MAX} levels stand inside one another", at, "write several metrics")
+        return self.error(
+            f"the condition is nested more than {DEPTH_MAX} levels deep", at, "split it into several metrics"
+        )
 
     @contextmanager
     def deeper(self) -> Generator[None]:
-        """One level down, as far as that is allowed."""
+        """Enter one nesting level for the `with` block. Raises `ConditionError` beyond `DEPTH_MAX`."""
         self._depth += 1
         if self._depth > DEPTH_MAX:
             raise self._too_deep(self.next.at)
@@ -193,11 +203,13 @@ class TokenReader(ABC):
 
     @contextmanager
     def naming(self, name: str, at: int, *, pointer: bool = False) -> Generator[None]:
-        """Inside, there is a variable of that name. Raises when the name is taken, or none."""
+        """Declare a variable for the `with` block. Raises `ConditionError` if the name is reserved or in use."""
         if name in (*self.names, *self.pointers) or name in RESERVED:
-            raise self.error(f"{name} is taken", at, "choose another name for the variable")
+            raise self.error(
+                f"the name {name} is reserved or already in use", at, "choose another name for the variable"
+            )
         before = self.names, self.pointers
-        if pointer:  # what # stands for cannot be spoken of by name
+        if pointer:  # the variable behind # cannot be referenced by name
             self.pointers = (*self.pointers, name)
         else:
             self.names = (*self.names, name)
@@ -205,7 +217,7 @@ class TokenReader(ABC):
         self.names, self.pointers = before
 
     def tolerant(self, node: Node) -> Node:
-        """The same, but null where it is expr-lang's way to give nil: for a key that is missing."""
+        """Rewrite a key access so that a missing key evaluates to null, as it evaluates to nil in expr-lang."""
         if node.op == "field":
             key = self.node("literal", node.at, value=node.value)
             return self.node("call", node.at, *node.args, key, value="lookup")

@@ -1,4 +1,4 @@
-"""Type checks: what can be known to be wrong with a condition before there are values."""
+"""Static checks that find errors in a condition before it is evaluated."""
 
 from __future__ import annotations
 
@@ -10,73 +10,81 @@ from bluegreen.core.conditions.syntax_tree import Node, error_at, walk
 from bluegreen.core.spec import JSON
 
 _ORDERED: Final = (ValueType.NUMBER, ValueType.TEXT, ValueType.DURATION)
-_ADDED: Final = (ValueType.NUMBER, ValueType.TEXT, ValueType.LIST)
+_ADDABLE: Final = (ValueType.NUMBER, ValueType.TEXT, ValueType.LIST)
 
 
 def check(node: Node, source: str, result: ValueType = ValueType.ANY) -> None:
-    """Raises `ConditionError` for a condition that could never be evaluated, or never be true or false, where the
-    result is such a value."""
+    """Raise `ConditionError` if the condition has a type error or cannot produce a boolean.
+
+    `result` is the type to assume for the variable `result`.
+    """
     kind = _Checker(source, result).kind(node)
     if kind not in (ValueType.BOOL, ValueType.ANY):
-        raise error_at(source, node.at, f"this is {kind}, never true or false", _compared(node))
+        raise error_at(
+            source, node.at, f"a condition must be true or false, but this is {kind}", _comparison_remedy(node)
+        )
 
 
-def _compared(node: Node) -> str:
-    return "compare it with something: size(result) > 0" if node.op != "literal" else "write result[0] >= 0.99"
+def _comparison_remedy(node: Node) -> str:
+    return "add a comparison, such as size(result) > 0" if node.op != "literal" else "write result[0] >= 0.99"
 
 
 def first_only(node: Node) -> bool:
-    """Whether it looks at `result[0]` only, and else asks at most whether there is any."""
-    return all(_first(one, above) for one, above in _with_parents(node) if one.op == "name" and one.value == "result")
+    """Return True if the condition reads only `result[0]`, apart from checking whether the list is empty."""
+    return all(
+        _reads_first_only(child, ancestors)
+        for child, ancestors in _with_parents(node)
+        if child.op == "name" and child.value == "result"
+    )
 
 
-def _with_parents(node: Node, above: tuple[Node, ...] = ()) -> Iterator[tuple[Node, tuple[Node, ...]]]:
-    yield node, above
-    for one in node.args:
-        yield from _with_parents(one, (node, *above))
+def _with_parents(node: Node, ancestors: tuple[Node, ...] = ()) -> Iterator[tuple[Node, tuple[Node, ...]]]:
+    yield node, ancestors
+    for child in node.args:
+        yield from _with_parents(child, (node, *ancestors))
 
 
-def _first(node: Node, above: tuple[Node, ...]) -> bool:
-    parent = above[0] if above else node
+def _reads_first_only(node: Node, ancestors: tuple[Node, ...]) -> bool:
+    parent = ancestors[0] if ancestors else node
     if parent.op == "index" and parent.args[0] is node:
         index = parent.args[1]
         return index.op == "literal" and index.value == 0
-    if parent.op != "call" or parent.value != "size" or len(above) < 2:
+    if parent.op != "call" or parent.value != "size" or len(ancestors) < 2:
         return False
-    others = [one for one in above[1].args if one is not parent]
-    about_none = {"==": 0, "!=": 0, ">": 0, "<=": 0, "<": 1, ">=": 1}
-    return len(others) == 1 and others[0].op == "literal" and others[0].value == about_none.get(above[1].op)
+    others = [child for child in ancestors[1].args if child is not parent]
+    emptiness_tests = {"==": 0, "!=": 0, ">": 0, "<=": 0, "<": 1, ">=": 1}
+    return len(others) == 1 and others[0].op == "literal" and others[0].value == emptiness_tests.get(ancestors[1].op)
 
 
 def special_values(node: Node) -> frozenset[str]:
-    """What it asks for by name: `NaN`, `Inf`."""
-    called = {one.value for one in walk(node) if one.op == "call"}
+    """Return the special values that the condition tests for: `NaN` if it calls isNaN, `Inf` if it calls isInf."""
+    called = {child.value for child in walk(node) if child.op == "call"}
     return frozenset(word for word in ("NaN", "Inf") if f"is{word}" in called)
 
 
 def mismatch(node: Node, source: str, result: JSON) -> str:
-    """See `Program.mismatch`."""
-    found = ""
-    for one in walk(node):
-        for side, other in (one.args, one.args[::-1]) if one.op in ("==", "!=") else ():
-            value = _part_of(result, side)
+    """Describe a type mismatch between `result` and the condition's `==` and `!=` operands. See `Program.mismatch`."""
+    message = ""
+    for child in walk(node):
+        for side, other in (child.args, child.args[::-1]) if child.op in ("==", "!=") else ():
+            value = _result_value(result, side)
             kind = _kind_of(value)
             compared = _Checker(source, ValueType.ANY).kind(other)
             if value is not None and (kind is compared or compared in (ValueType.ANY, ValueType.NULL)):
                 return ""
             if value is not None:
-                found = f"{one.op} compares {kind} with {compared}"
-    return found
+                message = f"{child.op} compares {kind} with {compared}"
+    return message
 
 
-def _part_of(result: JSON, node: Node) -> JSON:
-    """The result, or an item of a list of numbers, if that is what the node stands for; else None."""
+def _result_value(result: JSON, node: Node) -> JSON:
+    """Return the value of the node if it is `result`, or `result[N]` for a list of numbers. Otherwise return None."""
     if node.op == "name" and node.value == "result":
         return result
-    if node.op != "index" or not isinstance(result, list) or not all(isinstance(one, float) for one in result):
+    if node.op != "index" or not isinstance(result, list) or not all(isinstance(element, float) for element in result):
         return None
-    inside, index = node.args
-    item = index.value if inside.op == "name" and inside.value == "result" and index.op == "literal" else None
+    container, index = node.args
+    item = index.value if container.op == "name" and container.value == "result" and index.op == "literal" else None
     return result[item] if isinstance(item, int) and item < len(result) else None
 
 
@@ -91,18 +99,18 @@ class _Checker:
         self._variables = {"result": result, "labels": ValueType.MAP}
 
     def kind(self, node: Node) -> ValueType:
-        """What the node's value is, if that is known, after a look at all that is below it."""
+        """Type-check the node and its descendants, and return the node's type (`ANY` if it is unknown)."""
         match node.op:
             case "literal":
                 return _literal(node)
             case "name":
                 return self._variables.get(str(node.value), ValueType.ANY)
             case "list" | "map":
-                for one in node.args:
-                    self.kind(one)
+                for arg in node.args:
+                    self.kind(arg)
                 return ValueType.LIST if node.op == "list" else ValueType.MAP
             case "field" | "has":
-                self._want(node.args[0], f".{node.value}", ValueType.MAP)
+                self._expect(node.args[0], f".{node.value}", ValueType.MAP)
                 return ValueType.BOOL if node.op == "has" else ValueType.ANY
             case "index":
                 return self._index(*node.args)
@@ -111,94 +119,98 @@ class _Checker:
             case "loop":
                 return self._loop(node)
             case "?:":
-                self._want(node.args[0], "?", ValueType.BOOL)
-                yes = self.kind(node.args[1])
-                no = self.kind(node.args[2])
-                return yes if yes is no else _either(yes, no)
+                self._expect(node.args[0], "?", ValueType.BOOL)
+                if_true = self.kind(node.args[1])
+                if_false = self.kind(node.args[2])
+                return if_true if if_true is if_false else _branch_type(if_true, if_false)
             case _:
                 return self._operator(node)
 
-    def _want(self, node: Node, by: str, *kinds: ValueType) -> ValueType:
-        found = self.kind(node)
-        if found is not ValueType.ANY and found not in kinds:
-            wanted = " or ".join(kinds)
-            raise error_at(self._source, node.at, f"{by} wants {wanted}, and this is {found}", _other(node, found))
-        return found
+    def _expect(self, node: Node, operation: str, *kinds: ValueType) -> ValueType:
+        actual = self.kind(node)
+        if actual is not ValueType.ANY and actual not in kinds:
+            expected = " or ".join(kinds)
+            raise error_at(
+                self._source, node.at, f"{operation} expects {expected}, found {actual}", _type_remedy(node, actual)
+            )
+        return actual
 
-    def _index(self, inside: Node, index: Node) -> ValueType:
-        over = self._want(inside, "[]", ValueType.LIST, ValueType.MAP)
-        kind = self._want(index, "[]", ValueType.NUMBER, ValueType.TEXT)
+    def _index(self, container: Node, index: Node) -> ValueType:
+        collection = self._expect(container, "[]", ValueType.LIST, ValueType.MAP)
+        kind = self._expect(index, "[]", ValueType.NUMBER, ValueType.TEXT)
         if (
             index.op == "literal"
             and kind is ValueType.NUMBER
             and not (isinstance(index.value, int) and index.value >= 0)
         ):
-            remedy = "the first is result[0], the last result[size(result) - 1]"
-            raise error_at(self._source, index.at, f"there is no item {index.value}", remedy)
-        if (over, kind) in ((ValueType.LIST, ValueType.TEXT), (ValueType.MAP, ValueType.NUMBER)):
-            raise error_at(self._source, index.at, f"{over} has no such item")
+            remedy = "the first item is result[0], and the last is result[size(result) - 1]"
+            raise error_at(self._source, index.at, f"invalid list index {index.value}", remedy)
+        if (collection, kind) in ((ValueType.LIST, ValueType.TEXT), (ValueType.MAP, ValueType.NUMBER)):
+            raise error_at(self._source, index.at, f"wrong type of index for {collection}")
         return ValueType.ANY
 
     def _call(self, node: Node) -> ValueType:
         signature = FUNCTIONS[node.value]
-        wanted = (*signature.takes, *signature.takes[-1:] * len(node.args))
-        given = [self._want(one, node.value, *sorted(kinds)) for one, kinds in zip(node.args, wanted, strict=False)]
+        expected = (*signature.takes, *signature.takes[-1:] * len(node.args))
+        actual = [
+            self._expect(arg, node.value, *sorted(kinds)) for arg, kinds in zip(node.args, expected, strict=False)
+        ]
         if node.value == "matches":
             self._pattern(node.args[1])
         if node.value == "duration" and node.args[0].op == "literal" and parse_duration(node.args[0].value) is None:
-            raise error_at(self._source, node.args[0].at, "this is no duration", 'write duration("1h30m")')
-        return given[0] if node.value == "default" and given[0] is not ValueType.NULL else signature.gives
+            raise error_at(self._source, node.args[0].at, "invalid duration", 'write duration("1h30m")')
+        return actual[0] if node.value == "default" and actual[0] is not ValueType.NULL else signature.gives
 
     def _pattern(self, node: Node) -> None:
         if node.op != "literal":
-            raise error_at(self._source, node.at, "the pattern has to be written in the condition")
+            raise error_at(self._source, node.at, "the regular expression must be a string literal")
 
         try:
             compile_pattern(node.value)
         except ValueError as error:
-            raise error_at(self._source, node.at, f"the pattern cannot be used: {error}") from None
+            raise error_at(self._source, node.at, f"invalid regular expression: {error}") from None
 
     def _loop(self, node: Node) -> ValueType:
-        over, _, body = node.args
-        self._want(over, node.value, ValueType.LIST, ValueType.MAP)
+        collection, _, body = node.args
+        self._expect(collection, node.value, ValueType.LIST, ValueType.MAP)
         if node.value == "map":
             self.kind(body)
         else:
-            self._want(body, node.value, ValueType.BOOL)
+            self._expect(body, node.value, ValueType.BOOL)
         return ValueType.LIST if node.value in ("filter", "map") else ValueType.BOOL
 
     def _operator(self, node: Node) -> ValueType:
         if node.op in ("!", "&&", "||"):
-            for one in node.args:
-                self._want(one, node.op, ValueType.BOOL)
+            for arg in node.args:
+                self._expect(arg, node.op, ValueType.BOOL)
             return ValueType.BOOL
         if node.op in ("<", "<=", ">", ">="):
-            self._alike(node, _ORDERED)
+            self._check_operands(node, _ORDERED)
             return ValueType.BOOL
         if node.op in ("==", "!="):
-            self._alike(node, tuple(ValueType))
+            self._check_operands(node, tuple(ValueType))
             return ValueType.BOOL
         if node.op == "in":
             self.kind(node.args[0])
             if node.args[0].op == "!":
                 raise error_at(self._source, node.at, "! binds tighter than in", "write result not in [1, 2]")
-            self._want(node.args[1], "in", ValueType.LIST, ValueType.MAP)
+            self._expect(node.args[1], "in", ValueType.LIST, ValueType.MAP)
             return ValueType.BOOL
-        return self._alike(node, _ADDED if node.op == "+" else (ValueType.NUMBER,))
+        return self._check_operands(node, _ADDABLE if node.op == "+" else (ValueType.NUMBER,))
 
-    def _alike(self, node: Node, kinds: tuple[ValueType, ...]) -> ValueType:
-        """Both sides of one kind; anything compares with null for equality."""
-        found = {self._want(one, node.op, *kinds) for one in node.args} - {ValueType.ANY}
-        compared = found - {ValueType.NULL} if node.op in ("==", "!=") else found
+    def _check_operands(self, node: Node, kinds: tuple[ValueType, ...]) -> ValueType:
+        """Check that both operands have the same type, and return it. `==` and `!=` also accept null on either side."""
+        types = {self._expect(arg, node.op, *kinds) for arg in node.args} - {ValueType.ANY}
+        compared = types - {ValueType.NULL} if node.op in ("==", "!=") else types
         if len(compared) > 1:
             first, second = sorted(compared)
             remedy = (
-                "double(result) makes a number of a text"
+                "double(result) converts a string to a number"
                 if {first, second} == {ValueType.NUMBER, ValueType.TEXT}
                 else ""
             )
-            raise error_at(self._source, node.at, f"{node.op} of {first} and {second} is never of use", remedy)
-        return found.pop() if found else ValueType.ANY if node.op == "+" else ValueType.NUMBER
+            raise error_at(self._source, node.at, f"cannot apply {node.op} to {first} and {second}", remedy)
+        return types.pop() if types else ValueType.ANY if node.op == "+" else ValueType.NUMBER
 
 
 def _literal(node: Node) -> ValueType:
@@ -213,12 +225,12 @@ def _literal(node: Node) -> ValueType:
             return ValueType.NUMBER
 
 
-def _either(yes: ValueType, no: ValueType) -> ValueType:
-    """What may come of two kinds: anything, if one of them may be true or false."""
-    return ValueType.ANY if {yes, no} & {ValueType.BOOL, ValueType.ANY} else yes
+def _branch_type(if_true: ValueType, if_false: ValueType) -> ValueType:
+    """Return the type of a `?:` whose branches differ in type: `ANY` if either branch can be a boolean."""
+    return ValueType.ANY if {if_true, if_false} & {ValueType.BOOL, ValueType.ANY} else if_true
 
 
-def _other(node: Node, found: ValueType) -> str:
+def _type_remedy(node: Node, actual: ValueType) -> str:
     if node.op == "!":
-        return "put parentheses around what is denied: !(a > b)"
-    return "join comparisons with &&" if found is ValueType.BOOL else ""
+        return "put the negated expression in parentheses: !(a > b)"
+    return "join comparisons with &&" if actual is ValueType.BOOL else ""

@@ -1,7 +1,8 @@
-"""What the user declares: a Rollout and its parts.
+"""The configuration that a user declares: a Rollout and its parts.
 
-Frozen, validated and defaulted once, self-contained: nothing here is looked up later. Defaults are Argo Rollouts' own;
-names are those of the manifest, in Python's spelling. Every number of seconds says so in its name.
+These objects are immutable and self-contained. Validation and defaults are applied once, and nothing is looked up
+later. Defaults match Argo Rollouts. Names are the manifest's field names in snake_case, and every duration in seconds
+has `seconds` in its name.
 """
 
 from __future__ import annotations

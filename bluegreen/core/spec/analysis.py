@@ -1,4 +1,4 @@
-"""Analyses: metrics, and the conditions on them, before and after a promotion. Names and defaults are Argo's."""
+"""Analyses, which check metrics before and after a promotion. Names and defaults match Argo Rollouts."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from bluegreen.core.spec.values import JSON
 
 
 class OnNoData(StrEnum):
-    """What a measurement counts as that had nothing to see. `skip`: it is neither a success nor a failure."""
+    """How to count a measurement that returned no data. `skip` counts it as neither a success nor a failure."""
 
     INCONCLUSIVE = "inconclusive"
     FAIL = "fail"
@@ -21,7 +21,7 @@ class OnNoData(StrEnum):
 
 
 class Direction(StrEnum):
-    """Which way a metric is worse: `higher` for latencies and errors, `lower` for success rates, or either."""
+    """The direction in which a metric gets worse: `higher` for latency or errors, `lower` for success rates."""
 
     HIGHER = "higher"
     LOWER = "lower"
@@ -30,10 +30,11 @@ class Direction(StrEnum):
 
 @frozen
 class Comparison:
-    """The new revision's values held against those of the active one, by Mann-Whitney and the Hodges-Lehmann shift.
+    """A statistical comparison of the new revision's values with the active revision's.
 
-    It fails when the values of the new one are worse, in the way `direction` says, by more than `tolerance` (a share of
-    the active one's median: 0.25 is a quarter), and that with `confidence` (0.98 as Kayenta's judge).
+    It uses the Mann-Whitney U test and the Hodges-Lehmann shift. It fails if, with the given `confidence`, the new
+    values are worse in `direction` by more than `tolerance`. `tolerance` is a fraction of the active revision's median:
+    0.25 means 25%. The default confidence, 0.98, is the same as in Kayenta.
     """
 
     direction: Direction = Direction.EITHER
@@ -43,14 +44,14 @@ class Comparison:
 
 @frozen
 class SecretKeyRef:
-    """One key of a Secret. Its value is read when it is needed, and is never part of what is stored or shown."""
+    """A reference to one key of a Secret. The value is read on demand, and is never stored or displayed."""
 
     name: str
     key: str
 
 
 class PodTemplateHash(StrEnum):
-    """Which revision's name an argument stands for."""
+    """Selects the revision whose pod template hash an analysis argument receives."""
 
     STABLE = "Stable"
     LATEST = "Latest"
@@ -58,9 +59,10 @@ class PodTemplateHash(StrEnum):
 
 @frozen
 class Arg:
-    """An argument whose value is known only when it is measured; exactly one of the three is set.
+    """An analysis argument whose value is resolved at measurement time.
 
-    `field` is a place in the Rollout below `spec.template`, as the manifest writes it.
+    Exactly one of `pod_template_hash`, `field` and `secret` is set. `field` is a path in the Rollout under
+    `spec.template`, as written in the manifest.
     """
 
     name: str
@@ -71,18 +73,24 @@ class Arg:
 
 @frozen
 class Metric:
-    """One thing that is measured, and what it has to be.
+    """A metric of an analysis, with its query, its schedule and its pass and fail conditions.
 
-    `query` is what the provider is asked: `{{args.NAME}}` in it stands for an `Arg` of the analysis, `{{revision}}` for
-    the revision that is measured: then both revisions are, and the conditions see `result.preview` and `result.active`.
-    Every other placeholder was filled in when the manifest was loaded. `success_condition` and `failure_condition` are
-    as the manifest has them. `count` None: one measurement. A negative `failure_limit` is none.
+    `query` is the provider's configuration. In it, `{{args.NAME}}` refers to an `Arg` of the analysis, and
+    `{{revision}}` to the revision being measured. With `{{revision}}`, both revisions are measured, and the conditions
+    use `result.preview` and `result.active`. All other placeholders were substituted when the manifest was loaded.
 
-    Of our own are `on_no_data` (None: the condition decides if it can make something of nothing; else data is waited
-    for, `consecutive_error_limit` times in a row, and then it is inconclusive),
-    `min_samples` (None: 1, and 0 if no data is declared to pass), `comparison`, `timeout_seconds` (of one measurement)
-    and what errors in a row may take: the first wait is `error_backoff_seconds`, each next one doubles, and after
-    `error_total_seconds` of nothing but errors there is no other try.
+    `success_condition` and `failure_condition` are as written in the manifest. A `count` of None means one measurement.
+    A negative `failure_limit` disables that limit.
+
+    These fields are extensions to Argo's:
+
+    - `on_no_data`: how to count an empty result. If None, the condition decides if it can handle an empty result.
+      Otherwise the metric waits for data up to `consecutive_error_limit` times in a row, and is then inconclusive.
+    - `min_samples`: the number of real values required. None means 1, or 0 if `on_no_data` is `pass`.
+    - `comparison`: a statistical comparison with the active revision.
+    - `timeout_seconds`: the timeout for one measurement.
+    - `error_backoff_seconds`: the delay after the first error. It doubles with each consecutive error.
+    - `error_total_seconds`: retries stop after this long with only errors.
     """
 
     name: str
@@ -108,19 +116,19 @@ class Metric:
 
     @property
     def wanted(self) -> int:
-        """How many measurements make it complete."""
+        """The number of measurements needed to complete the metric."""
         return self.count or 1
 
     @property
     def samples_wanted(self) -> int:
-        """How many real values its verdict needs."""
+        """The number of real values (not empty results) needed for a verdict."""
         if self.min_samples is not None:
             return self.min_samples
         return 0 if self.on_no_data is OnNoData.PASS else 1
 
     @property
     def both(self) -> bool:
-        """Whether it measures both the new revision and the active one."""
+        """Whether the metric measures both the new revision and the active revision."""
         return self.comparison is not None or _mentions_revision(self.query)
 
 
@@ -128,16 +136,16 @@ def _mentions_revision(value: JSON) -> bool:
     if isinstance(value, str):
         return re.search(r"\{\{\s*revision\s*\}\}", value) is not None
     if isinstance(value, Mapping):
-        return any(_mentions_revision(one) for one in value.values())
-    return isinstance(value, list | tuple) and any(_mentions_revision(one) for one in value)
+        return any(_mentions_revision(child) for child in value.values())
+    return isinstance(value, list | tuple) and any(_mentions_revision(child) for child in value)
 
 
 @frozen
 class Analysis:
-    """Metrics that are measured together; all of them have to succeed, but for those that are a dry run.
+    """A set of metrics that are measured together. All must succeed, except those in dry-run mode.
 
-    `templates` are the names of the AnalysisTemplates they come from, and `values` the arguments that were filled in
-    already, both for people.
+    `templates` names the AnalysisTemplates that the metrics come from. `values` holds the arguments that were already
+    substituted. Both are for display.
     """
 
     metrics: tuple[Metric, ...]

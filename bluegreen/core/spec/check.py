@@ -1,6 +1,6 @@
-"""Validation of a declared rollout, an analysis or a hook: every problem at once.
+"""Validate a rollout, an analysis or a hook, and return all problems together.
 
-Conditions are checked where they are compiled.
+Metric conditions are not validated here, but when they are compiled.
 """
 
 from __future__ import annotations
@@ -18,17 +18,17 @@ if TYPE_CHECKING:
     from bluegreen.core.spec.rollout import Rollout
 
 PROMOTION = "promotion"
-"""The name of the gate that `promote` opens."""
+"""The name of the manual promotion gate, which the `promote` command passes."""
 PRE_ANALYSIS = "prePromotionAnalysis"
 POST_ANALYSIS = "postPromotionAnalysis"
-"""The names of the gates that measure, and of the fields that declare them."""
+"""The names of the two analysis gates, which are also the names of their manifest fields."""
 
 COUNT_MAX = 10_000
-"""A metric is not measured more often in one run."""
+"""Maximum number of measurements of one metric in one analysis run."""
 MOST = 2**63 // 10**9
-"""No number of a declaration is larger: as seconds it is the 292 years that fit into Go's nanoseconds."""
+"""Maximum for any number in a rollout. In seconds, it is the 292 years that fit in a Go duration."""
 
-_AT_LEAST: Sequence[tuple[tuple[str, ...], int, tuple[str, ...]]] = (
+_MINIMUMS: Sequence[tuple[tuple[str, ...], int, tuple[str, ...]]] = (
     (("replicas",), 0, ("spec", "replicas")),
     (("min_ready_seconds",), 0, ("spec", "minReadySeconds")),
     (("progress_deadline_seconds",), 1, ("spec", "progressDeadlineSeconds")),
@@ -54,95 +54,106 @@ _AT_LEAST: Sequence[tuple[tuple[str, ...], int, tuple[str, ...]]] = (
     (("policy", "drain_min_seconds"), 0, ("spec", "policy", "drain", "minSeconds")),
     (("policy", "drain_max_seconds"), 0, ("spec", "policy", "drain", "maxSeconds")),
 )
-"""(attribute, least value, the manifest's path); a None is absent, and always fine."""
+"""(attribute path, minimum, manifest path) for each numeric field. A value of None is unset, and always valid."""
 
 
 def problems(rollout: Rollout) -> list[Problem]:
-    """Everything that makes this rollout unusable; empty when it is fine. Never raises."""
-    found: list[Problem] = []
-    for attributes, least, path in _AT_LEAST:
+    """Return all validation problems of a rollout, or an empty list if it is valid. Never raises."""
+    errors: list[Problem] = []
+    for attributes, minimum, path in _MINIMUMS:
         value: Any = rollout
         for attribute in attributes:
             value = getattr(value, attribute)
         if value is not None and (isinstance(value, bool) or not isinstance(value, int | float)):
-            return [Problem(path, f"{value!r} is no number", "write it without quotes")]  # the rest compares them
-        if value is not None and value < least:
-            found.append(Problem(path, f"{value} is too small", f"the least is {least}"))
+            # Stop here, because the remaining checks compare these values.
+            return [Problem(path, f"{value!r} is not a number", "write it without quotes")]
+        if value is not None and value < minimum:
+            errors.append(Problem(path, f"{value} is too small", f"the minimum is {minimum}"))
         elif value is not None and not value <= MOST:
-            said = "too large" if value > MOST else "no number"
-            found.append(Problem(path, f"{value} is {said}", f"the most is {MOST}"))
-    found += _name_problems(rollout) + _relation_problems(rollout)
-    found += hook_problems(rollout.policy.hooks, ("spec", "policy", "hooks"))
+            reason = "too large" if value > MOST else "not a number"
+            errors.append(Problem(path, f"{value} is {reason}", f"the maximum is {MOST}"))
+    errors += _name_problems(rollout) + _relation_problems(rollout)
+    errors += hook_problems(rollout.policy.hooks, ("spec", "policy", "hooks"))
     for key, analysis in (
         (PRE_ANALYSIS, rollout.strategy.pre_promotion_analysis),
         (POST_ANALYSIS, rollout.strategy.post_promotion_analysis),
     ):
         if analysis is not None:
-            found += analysis_problems(analysis, ("spec", "strategy", "blueGreen", key))
-    return found
+            errors += analysis_problems(analysis, ("spec", "strategy", "blueGreen", key))
+    return errors
 
 
 def _name_problems(rollout: Rollout) -> list[Problem]:
     strategy = rollout.strategy
-    found = list[Problem]()
+    errors = list[Problem]()
     at = ("spec", "strategy", "blueGreen")
     if not rollout.name:
-        found.append(Problem(("metadata", "name"), "a rollout needs a name"))
+        errors.append(Problem(("metadata", "name"), "a rollout needs a name"))
     if not strategy.active_service:
         remedy = "name the Service that carries live traffic"
-        found.append(Problem((*at, "activeService"), "activeService is required", remedy))
+        errors.append(Problem((*at, "activeService"), "activeService is required", remedy))
     elif strategy.active_service == strategy.preview_service:
         message = f"activeService and previewService are both {strategy.active_service!r}"
-        found.append(Problem((*at, "previewService"), message, "give the preview a Service of its own, or none"))
+        errors.append(
+            Problem((*at, "previewService"), message, "use a separate preview Service, or remove previewService")
+        )
     names = [router.name for router in rollout.policy.routers]
     if not names:
-        found.append(Problem(("spec", "policy", "routers"), "no router is left", "omit the list for the default"))
+        errors.append(
+            Problem(
+                ("spec", "policy", "routers"),
+                "at least one router is required",
+                "omit the list to use the default router",
+            )
+        )
     for index, name in enumerate(names):
         if name in names[:index]:
             path = ("spec", "policy", "routers", index, "name")
-            found.append(Problem(path, f"two routers are named {name!r}", "name each of them differently"))
-    return found + _gate_problems(rollout)
+            errors.append(Problem(path, f"two routers are named {name!r}", "give each a unique name"))
+    return errors + _gate_problems(rollout)
 
 
 def _gate_problems(rollout: Rollout) -> list[Problem]:
     strategy = rollout.strategy
-    own = [gate.name for gate in rollout.gates]
+    custom = [gate.name for gate in rollout.gates]
     declared = [f"{hook.point}/{hook.name}" for hook in rollout.policy.hooks]
     if not strategy.auto_promotion_enabled or strategy.auto_promotion_seconds:
-        declared.append(PROMOTION)  # a gate of the same name would answer for the pause
+        declared.append(PROMOTION)  # a custom gate with this name could end the manual pause
     if strategy.pre_promotion_analysis:
         declared.append(PRE_ANALYSIS)
     if strategy.post_promotion_analysis:
         declared.append(POST_ANALYSIS)
-    found = [
+    errors = [
         Problem(("gates",), f"two gates are named {name!r}")
-        for name in sorted({name for name in own if (own + declared).count(name) > 1})
+        for name in sorted({name for name in custom if (custom + declared).count(name) > 1})
     ]
-    for name in own:
+    for name in custom:
         if re.search(r"\.[0-9]+$", name):
-            message = f"a gate cannot be named {name!r}: a dot and a number mark its second run"
-            found.append(Problem(("gates",), message, "name it differently"))
-    return found
+            message = f"invalid gate name {name!r}: a trailing dot and number is reserved for repeated runs of a gate"
+            errors.append(Problem(("gates",), message, "choose another name"))
+    return errors
 
 
 def _relation_problems(rollout: Rollout) -> list[Problem]:
-    found: list[Problem] = []
-    missing = rollout.strategy.max_unavailable
-    if isinstance(missing, bool) or not re.fullmatch("[0-9]{1,9}|[0-9]{1,2}%|100%", str(missing)):
+    errors: list[Problem] = []
+    max_unavailable = rollout.strategy.max_unavailable
+    if isinstance(max_unavailable, bool) or not re.fullmatch("[0-9]{1,9}|[0-9]{1,2}%|100%", str(max_unavailable)):
         path = ("spec", "strategy", "blueGreen", "maxUnavailable")
-        found.append(Problem(path, f"{missing!r} is neither a number nor a percentage", "write it like 1 or 25%"))
+        errors.append(
+            Problem(path, f"{max_unavailable!r} is not an integer or a percentage", "use a value such as 1 or 25%")
+        )
     if rollout.min_ready_seconds >= rollout.progress_deadline_seconds > 0:
-        found.append(
+        errors.append(
             Problem(
                 ("spec", "minReadySeconds"),
-                f"minReadySeconds ({rollout.min_ready_seconds}) is not below progressDeadlineSeconds "
-                f"({rollout.progress_deadline_seconds}), so no revision could ever be available in time",
+                f"minReadySeconds ({rollout.min_ready_seconds}) must be less than progressDeadlineSeconds "
+                f"({rollout.progress_deadline_seconds}), or no revision can become available in time",
                 "lower it, or raise spec.progressDeadlineSeconds",
             )
         )
     limit = rollout.strategy.scale_down_delay_revision_limit
     if limit is not None and limit > rollout.revision_history_limit:
-        found.append(
+        errors.append(
             Problem(
                 ("spec", "strategy", "blueGreen", "scaleDownDelayRevisionLimit"),
                 f"{limit} revisions cannot be kept running with a revisionHistoryLimit of "
@@ -150,16 +161,19 @@ def _relation_problems(rollout: Rollout) -> list[Problem]:
                 "lower it, or raise spec.revisionHistoryLimit",
             )
         )
-    return found
+    return errors
 
 
 def metric_problems(metric: Metric) -> list[Problem]:
-    """All that is wrong with a metric by itself. Paths begin inside it, in the manifest's words. Never raises."""
-    return [Problem(path, message, remedy) for path, message, remedy in (*_limits(metric), *_relations(metric))]
+    """Return all validation problems of one metric, with manifest paths relative to the metric. Never raises."""
+    return [
+        Problem(path, message, remedy)
+        for path, message, remedy in (*_metric_range_problems(metric), *_metric_relation_problems(metric))
+    ]
 
 
-def _limits(metric: Metric) -> Iterator[tuple[tuple[str | int, ...], str, str]]:
-    whole = (
+def _metric_range_problems(metric: Metric) -> Iterator[tuple[tuple[str | int, ...], str, str]]:
+    integers = (
         ("count", metric.count, 1),
         ("inconclusiveLimit", metric.inconclusive_limit, 0),
         ("consecutiveErrorLimit", metric.consecutive_error_limit, 0),
@@ -167,9 +181,9 @@ def _limits(metric: Metric) -> Iterator[tuple[tuple[str | int, ...], str, str]]:
         ("minSamples", metric.min_samples, 0),
         ("retention", metric.retention, 1),
     )
-    for key, value, least in whole:
-        if value is not None and value < least:
-            yield (key,), f"{value} is too small", f"the least is {least}"
+    for key, value, minimum in integers:
+        if value is not None and value < minimum:
+            yield (key,), f"{value} is too small", f"the minimum is {minimum}"
     times = (
         ("interval", metric.interval_seconds, False),
         ("initialDelay", metric.initial_delay_seconds, False),
@@ -179,90 +193,106 @@ def _limits(metric: Metric) -> Iterator[tuple[tuple[str | int, ...], str, str]]:
     )
     for key, seconds, positive in times:
         if not 0 <= seconds <= MOST or (positive and not seconds):
-            yield (key,), f"{seconds:g} s is no time that can be waited", "write a number above 0"
+            yield (key,), f"the duration {seconds:g} s is out of range", "use a number greater than 0"
     if metric.comparison is not None:
         if not 0 <= metric.comparison.tolerance < math.inf:
-            yield ("comparison", "tolerance"), "a share of the active revision's median is needed", "0.25 is a quarter"
+            yield (
+                ("comparison", "tolerance"),
+                "must be a non-negative fraction of the active revision's median",
+                "0.25 means 25%",
+            )
         if not 0.5 <= metric.comparison.confidence < 1:
-            yield ("comparison", "confidence"), "a confidence from 0.5 to below 1 is needed", "0.98 is usual"
+            yield ("comparison", "confidence"), "must be at least 0.5 and less than 1", "a typical value is 0.98"
 
 
-def _relations(metric: Metric) -> Iterator[tuple[tuple[str | int, ...], str, str]]:
+def _metric_relation_problems(metric: Metric) -> Iterator[tuple[tuple[str | int, ...], str, str]]:
     count = metric.wanted
     limit = metric.failure_limit
     streak = metric.consecutive_success_limit
     if count > COUNT_MAX:
-        yield ("count",), f"{count} measurements are too many", f"the most is {COUNT_MAX}"
+        yield ("count",), f"{count} measurements are too many", f"the maximum is {COUNT_MAX}"
     if count > 1 and metric.interval_seconds <= 0:
-        yield ("interval",), f"{count} measurements need a time between them", "write interval: 30s, for instance"
+        yield ("interval",), f"an interval is required for {count} measurements", "set one, for example interval: 30s"
     if metric.count is None and metric.interval_seconds > 0:
-        message = "an interval without a count would measure for ever, and the release wait for ever"
-        yield ("count",), message, "write count: 5, for instance"
+        message = "an interval without a count measures forever, so the release would never finish"
+        yield ("count",), message, "set a count, for example count: 5"
     elif count >= 1:
-        yield from _beyond_count(metric, count)
+        yield from _count_problems(metric, count)
     if limit < 0 and not streak:
-        message = "without a limit of failures nothing could fail"
-        yield ("failureLimit",), message, "write failureLimit: 0 or more, or a consecutiveSuccessLimit"
+        message = "the metric can never fail, because a negative failureLimit disables the limit"
+        yield ("failureLimit",), message, "set failureLimit to 0 or more, or set consecutiveSuccessLimit"
     if not metric.name:
         yield ("name",), "a metric needs a name", ""
     if not metric.provider:
         yield ("provider",), "a metric needs a provider", ""
 
 
-def _beyond_count(metric: Metric, count: int) -> Iterator[tuple[tuple[str | int, ...], str, str]]:
-    """What so many measurements cannot come to. Without a count there is one, and limits above it do no harm."""
+def _count_problems(metric: Metric, count: int) -> Iterator[tuple[tuple[str | int, ...], str, str]]:
+    """Yield a problem for each limit that `count` measurements cannot reach.
+
+    Without an explicit count there is one measurement, and higher failure and inconclusive limits are harmless.
+    """
     limit = metric.failure_limit
     streak = metric.consecutive_success_limit
     samples = metric.min_samples
-    wanted = max(limit, 0) + streak if metric.count else streak
-    if wanted > count:
-        message = f"count ({count}) is below failureLimit + consecutiveSuccessLimit ({wanted})"
-        yield ("count",), message, "raise it, or lower the limits"
+    required = max(limit, 0) + streak if metric.count else streak
+    if required > count:
+        message = f"count ({count}) must be at least failureLimit + consecutiveSuccessLimit ({required})"
+        yield ("count",), message, "raise count, or lower the limits"
     if metric.count and metric.inconclusive_limit > count:
-        yield ("inconclusiveLimit",), f"it is above count ({count}), so it could never be exceeded", "lower it"
+        yield (
+            ("inconclusiveLimit",),
+            f"the limit is greater than count ({count}), so it can never be exceeded",
+            "lower it",
+        )
     if samples is not None and samples > count and not metric.both:
-        yield ("minSamples",), f"count ({count}) measurements cannot give {samples} samples", "raise count"
+        yield ("minSamples",), f"minSamples ({samples}) is greater than count ({count})", "raise count"
 
 
 def analysis_problems(analysis: Analysis, path: Sequence[str | int]) -> list[Problem]:
-    """All that is wrong with an analysis that stands at `path`."""
-    found: list[Problem] = []
+    """Return all validation problems of an analysis. `path` is its location in the manifest."""
+    errors: list[Problem] = []
     names = [metric.name for metric in analysis.metrics]
-    colours = {f"{metric.name}/{one}" for metric in analysis.metrics if metric.both for one in ("preview", "active")}
+    series_names = {
+        f"{metric.name}/{role}" for metric in analysis.metrics if metric.both for role in ("preview", "active")
+    }
     if not names:
-        found.append(Problem((*path, "metrics"), "nothing is measured", "write at least one metric"))
+        errors.append(Problem((*path, "metrics"), "the analysis has no metrics", "add at least one metric"))
     for index, metric in enumerate(analysis.metrics):
-        here = (*path, "metrics", index)
-        found += [Problem((*here, *one.path), one.message, one.remedy) for one in metric_problems(metric)]
+        item_path = (*path, "metrics", index)
+        errors += [
+            Problem((*item_path, *problem.path), problem.message, problem.remedy) for problem in metric_problems(metric)
+        ]
         if metric.name in names[:index]:
             message = f"two metrics are named {metric.name!r}"
-            found.append(Problem((*here, "name"), message, "name each of them differently"))
-        if metric.name in colours:
-            message = f"{metric.name!r} is what one colour of another metric is called"
-            found.append(Problem((*here, "name"), message, "name it differently"))
-    return found
+            errors.append(Problem((*item_path, "name"), message, "give each a unique name"))
+        if metric.name in series_names:
+            message = f"the name {metric.name!r} is reserved for the preview or active values of another metric"
+            errors.append(Problem((*item_path, "name"), message, "choose another name"))
+    return errors
 
 
 def hook_problems(hooks: Sequence[Hook], path: Sequence[str | int]) -> list[Problem]:
-    """All that is wrong with the hooks of a policy that stands at `path`."""
-    found: list[Problem] = []
+    """Return all validation problems of a policy's hooks. `path` is their location in the manifest."""
+    errors: list[Problem] = []
     for point in HookPoint:
         seen: list[str] = []
-        for index, hook in enumerate(one for one in hooks if one.point is point):
-            here = (*path, str(point), index)
+        for index, hook in enumerate(candidate for candidate in hooks if candidate.point is point):
+            item_path = (*path, str(point), index)
             if not re.fullmatch(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?", hook.name):
-                remedy = "use lower-case letters, digits and - only, with a letter or digit at both ends"
-                found.append(Problem((*here, "name"), f"{hook.name!r} is no name for a hook", remedy))
+                remedy = "use only lower-case letters, digits and -, and start and end with a letter or digit"
+                errors.append(Problem((*item_path, "name"), f"invalid hook name {hook.name!r}", remedy))
             if hook.name in seen:
                 message = f"two hooks at {point} are named {hook.name!r}"
-                found.append(Problem((*here, "name"), message, "name each of them differently"))
+                errors.append(Problem((*item_path, "name"), message, "give each a unique name"))
             if hook.deadline_seconds > MOST:
                 message = f"{hook.deadline_seconds} is too large"
-                found.append(Problem((*here, "deadlineSeconds"), message, f"the most is {MOST}"))
+                errors.append(Problem((*item_path, "deadlineSeconds"), message, f"the maximum is {MOST}"))
             if hook.deadline_seconds < 1:
-                found.append(Problem((*here, "deadlineSeconds"), f"{hook.deadline_seconds} is too small", "at least 1"))
+                message = f"{hook.deadline_seconds} is too small"
+                errors.append(Problem((*item_path, "deadlineSeconds"), message, "the minimum is 1"))
             if point is HookPoint.ON_ABORT and hook.on_deadline is OnDeadline.HOLD:
-                message = "nothing can be held any more when a release has failed, only the next one"
-                found.append(Problem((*here, "onDeadline"), message, "write abort or continue"))
+                message = "an onAbort hook cannot hold: the release has already failed, so it would block the next one"
+                errors.append(Problem((*item_path, "onDeadline"), message, "use abort or continue"))
             seen.append(hook.name)
-    return found
+    return errors

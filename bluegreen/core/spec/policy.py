@@ -1,4 +1,4 @@
-"""The RolloutPolicy (`bluegreen.dev/v1alpha1`): what Argo's Rollout cannot say."""
+"""The RolloutPolicy (`bluegreen.dev/v1alpha1`), which holds the settings that Argo's Rollout has no fields for."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from bluegreen.core.spec.values import JSON
 
 @frozen
 class GateSpec:
-    """A gate that is installed as a plugin. `kind` picks it, `options` are its own."""
+    """The configuration of a gate plugin. `kind` selects the plugin, and `options` are passed to it."""
 
     kind: str
     name: str
@@ -21,14 +21,14 @@ class GateSpec:
 
 
 class OnFailure(StrEnum):
-    """What follows when a post-promotion gate says no: take traffic back, or stop where it is and keep both."""
+    """The response to a failed post-promotion gate: roll traffic back, or freeze it and keep both revisions."""
 
     ROLLBACK = "rollback"
     FREEZE = "freeze"
 
 
 class OnDeadline(StrEnum):
-    """What happens when a gate has not answered by its deadline."""
+    """The action to take when a gate has no result by its deadline."""
 
     ABORT = "abort"
     CONTINUE = "continue"
@@ -37,9 +37,10 @@ class OnDeadline(StrEnum):
 
 @frozen
 class ProbeSpec:
-    """How to see which revision really answers on a layer: a GET of `url`; the answer names it in `header`.
+    """An HTTP probe that checks which revision a router really sends requests to.
 
-    The preview slot is asked too where `preview_url` or `preview_headers` say how; without the first by `url`.
+    The probe sends a GET request to `url`, and reads the revision from the response header named by `header`. It also
+    checks the preview if `preview_url` or `preview_headers` is set. `preview_url` defaults to `url`.
     """
 
     url: str
@@ -50,7 +51,7 @@ class ProbeSpec:
 
 @frozen
 class RouterSpec:
-    """One traffic layer. `kind` picks the adapter (`service`, `istio`, ...), `options` are the adapter's own."""
+    """The configuration of a traffic router. `kind` selects the adapter (`service`, `istio`, ...) for `options`."""
 
     kind: str = "service"
     name: str = "service"
@@ -59,18 +60,19 @@ class RouterSpec:
 
 
 class OnHookFailure(StrEnum):
-    """What follows when a hook has failed: the release is aborted, or goes on."""
+    """The action to take when a hook fails: abort the release, or continue it."""
 
     ABORT = "abort"
     CONTINUE = "continue"
 
 
 class HookPoint(StrEnum):
-    """When a hook runs.
+    """The point in a release at which a hook runs.
 
-    `beforePreview`: before the new revision has any replica. `beforePromotion`: when every gate has said yes, just
-    before traffic moves. `afterPromotion`: when all of it has moved. `onAbort`: when the attempt has failed; traffic
-    does not wait for it on its way back.
+    - `beforePreview`: before the new revision has any replicas.
+    - `beforePromotion`: after all gates have passed, just before traffic is switched.
+    - `afterPromotion`: after all traffic has been switched.
+    - `onAbort`: after the attempt has failed. The rollback of traffic does not wait for the hook.
     """
 
     BEFORE_PREVIEW = "beforePreview"
@@ -81,12 +83,14 @@ class HookPoint(StrEnum):
 
 @frozen
 class Hook:
-    """A step beside the release: run once in an attempt, and found again after a crash.
+    """An extra step of a release, such as a migration. It runs once per attempt, and is found again after a crash.
 
-    `options` are those of its `kind`: `command` has `argv` (and may have `env`), `webhook` has `url` (and may have
-    `headers` and `body`). `{{args.NAME}}` in them stands for the secret of that name. Without an answer after
-    `deadline_seconds` it counts as `on_deadline` says, where `abort` means that it has failed. `on_failure` None: the
-    failure of a webhook after the promotion, which tells somebody, changes nothing; any other aborts.
+    `options` depend on `kind`: `command` has `argv` and optionally `env`; `webhook` has `url` and optionally `headers`
+    and `body`. In the options, `{{args.NAME}}` is replaced by the secret with that name.
+
+    `on_deadline` applies if the hook has no result after `deadline_seconds`; `abort` counts the hook as failed. If
+    `on_failure` is None, a failure aborts the release. The exception is an `afterPromotion` webhook, which is treated
+    as a notification: its failure is ignored.
     """
 
     name: str
@@ -101,13 +105,15 @@ class Hook:
 
 @frozen
 class LocalSpec:
-    """What a single machine needs to know beyond a cluster's manifest.
+    """Extra settings for running a rollout on a single machine instead of a cluster.
 
-    `command` runs a replica when the container names none; `listen` gives a Service its address, `host:port`; `hosts`
-    says where to find here what metrics are asked of elsewhere: `prometheus.monitoring:9090` to `127.0.0.1:9090`.
-    `trusted_proxies` are the addresses (or ranges, `10.0.0.0/8`) of proxies in front, whose `X-Forwarded-*` headers are
-    passed on. Relative paths count from `folder`, which is the manifest's; where it is empty, from the working
-    directory of whoever drives.
+    - `command`: the command that starts a replica if the container specifies none.
+    - `listen`: the `host:port` address of each Service.
+    - `hosts`: local replacements for addresses in metric queries, such as `127.0.0.1:9090` for
+      `prometheus.monitoring:9090`.
+    - `trusted_proxies`: addresses or ranges (`10.0.0.0/8`) of front proxies whose `X-Forwarded-*` headers are kept.
+    - `folder`: the manifest's directory, the base for relative paths. If it is empty, the working directory of the
+      process that runs the rollout is used.
     """
 
     command: tuple[str, ...] = ()
@@ -118,7 +124,7 @@ class LocalSpec:
 
 
 class PolicySource(StrEnum):
-    """Where a value of a policy comes from. What the first of them says counts."""
+    """The origin of a policy value. The members are in order of precedence, highest first."""
 
     ROLLOUT = "rollout"
     """The Rollout's own policy."""
@@ -129,16 +135,17 @@ class PolicySource(StrEnum):
 
 
 def _defaults_in(sources: Mapping[str, PolicySource]) -> Mapping[str, PolicySource]:
-    return {name: one for name, one in sources.items() if one is not PolicySource.ROLLOUT}
+    return {name: source for name, source in sources.items() if source is not PolicySource.ROLLOUT}
 
 
 @frozen
 class RolloutPolicy:
-    """All that Argo's Rollout cannot say.
+    """The settings of a rollout that Argo's Rollout has no fields for, such as routers, hooks and draining.
 
-    `drain_max_seconds` is how long a revision that is due to be scaled down waits for open connections; None: for as
-    long as there are any. `sources` has where values come from that a manifest has, by the names of
-    `policy_values`; two policies are equal wherever their own values stand.
+    `drain_max_seconds` is how long a scale-down waits for open connections to close. None means no limit.
+
+    `sources` records the origin of each value set in a manifest, keyed by the names that `policy_values` uses. Entries
+    for the rollout's own policy are ignored when two policies are compared.
     """
 
     routers: tuple[RouterSpec, ...] = (RouterSpec(),)

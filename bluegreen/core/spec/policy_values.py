@@ -1,4 +1,4 @@
-"""The values of a policy that may be a default for many rollouts, each with where it comes from."""
+"""List the policy values that can have a namespace or cluster default, with the origin of each."""
 
 from __future__ import annotations
 
@@ -19,37 +19,39 @@ _ATTRIBUTES: Final[Mapping[str, str]] = {
     "layerDeadlineSeconds": "layer_deadline_seconds",
     "onFailure": "on_failure",
 }
-_OF_METRICS: Final[Mapping[str, str]] = {"onNoData": "on_no_data", "minSamples": "min_samples"}
+_METRIC_ATTRIBUTES: Final[Mapping[str, str]] = {"onNoData": "on_no_data", "minSamples": "min_samples"}
 
 
 @frozen
 class PolicyValue:
-    """A value, and where it comes from."""
+    """An effective policy value and its origin: the rollout, a namespace or cluster default, or built in."""
 
     value: JSON
     source: PolicySource
 
 
 def policy_values(rollout: Rollout) -> dict[str, PolicyValue]:
-    """The values by their names in a manifest. A metric's are there if a policy has them, as
-    `prePromotionAnalysis/errors.onNoData`."""
+    """Return the rollout's effective policy values and their origins, keyed by manifest field name.
+
+    A metric's setting is included only if a policy sets it, under a key such as `prePromotionAnalysis/errors.onNoData`.
+    """
     policy = rollout.policy
     built_in = RolloutPolicy()
-    found = dict[str, PolicyValue]()
+    values = dict[str, PolicyValue]()
     for name, attribute in _ATTRIBUTES.items():
         value = getattr(policy, attribute)
-        own = PolicySource.BUILT_IN if value == getattr(built_in, attribute) else PolicySource.ROLLOUT
-        found[name] = PolicyValue(_plain(value), policy.sources.get(name, own))
+        fallback = PolicySource.BUILT_IN if value == getattr(built_in, attribute) else PolicySource.ROLLOUT
+        values[name] = PolicyValue(_plain(value), policy.sources.get(name, fallback))
     analyses = {PRE_ANALYSIS: rollout.strategy.pre_promotion_analysis}
     analyses[POST_ANALYSIS] = rollout.strategy.post_promotion_analysis
     for key, analysis in analyses.items():
         for metric in analysis.metrics if analysis else ():
-            for word, attribute in _OF_METRICS.items():
-                if source := policy.sources.get(name := f"{key}/{metric.name}.{word}"):
-                    found[name] = PolicyValue(_plain(getattr(metric, attribute)), source)
-    return found
+            for setting, attribute in _METRIC_ATTRIBUTES.items():
+                if source := policy.sources.get(name := f"{key}/{metric.name}.{setting}"):
+                    values[name] = PolicyValue(_plain(getattr(metric, attribute)), source)
+    return values
 
 
 def _plain(value: JSON) -> JSON:
-    """A word of an enumeration as the text that it is."""
+    """Convert a string enum member to a plain string. Return other values unchanged."""
     return str(value) if isinstance(value, str) else value

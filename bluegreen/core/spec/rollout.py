@@ -1,4 +1,4 @@
-"""The Rollout, validated and with its defaults."""
+"""The validated Rollout, with defaults applied."""
 
 from __future__ import annotations
 
@@ -22,17 +22,18 @@ if TYPE_CHECKING:
 
 @frozen
 class PodMetadata:
-    """Labels and annotations that pods have only as long as their revision is the active one, or the preview."""
+    """Labels and annotations that pods carry only while their revision is active, or while it is the preview."""
 
     labels: Mapping[str, str] = field(factory=dict[str, str])
     annotations: Mapping[str, str] = field(factory=dict[str, str])
 
 
 class ScaleDown(StrEnum):
-    """What becomes of the pods that a referenced workload runs itself.
+    """When to scale down the pods of the workload that `workloadRef` refers to.
 
-    `never`: they stay. `onsuccess`: they go once the rollout has the traffic. `progressively`: they go as far as those
-    of the first revision are available.
+    - `never`: keep them running.
+    - `onsuccess`: once the rollout receives the traffic.
+    - `progressively`: step by step, as pods of the rollout's first revision become available.
     """
 
     NEVER = "never"
@@ -42,7 +43,7 @@ class ScaleDown(StrEnum):
 
 @frozen
 class WorkloadRef:
-    """The workload whose pod template is released, in the place of one of the Rollout's own."""
+    """A reference to a workload, such as a Deployment, whose pod template the Rollout uses instead of its own."""
 
     name: str
     kind: str = "Deployment"
@@ -51,7 +52,7 @@ class WorkloadRef:
 
 @frozen
 class BlueGreen:
-    """Argo's `strategy.blueGreen`: the fields that are about deciding."""
+    """The fields of Argo's `strategy.blueGreen` that control a release."""
 
     active_service: str
     preview_service: str = ""
@@ -59,12 +60,12 @@ class BlueGreen:
     auto_promotion_enabled: bool = True
     auto_promotion_seconds: int = 0
     scale_down_delay_seconds: int = 30
-    """0 retires the previous revision as soon as the rollback window opens."""
+    """Delay before the previous revision is scaled down. 0 scales it down as soon as the rollback window opens."""
     scale_down_delay_revision_limit: int | None = None
     abort_scale_down_delay_seconds: int = 30
-    """0 keeps an aborted revision for good, as in Argo."""
+    """Delay before an aborted revision is scaled down. 0 keeps it running indefinitely, as in Argo."""
     max_unavailable: int | str = "25%"
-    """How many replicas, or what part of them, may be missing while pods are restarted. One may in any case."""
+    """The number or percentage of replicas that may be unavailable during a restart. At least one is always allowed."""
     anti_affinity: Mapping[str, JSON] | None = None
     active_metadata: PodMetadata | None = None
     preview_metadata: PodMetadata | None = None
@@ -73,12 +74,12 @@ class BlueGreen:
 
     @property
     def analyses(self) -> tuple[Analysis, ...]:
-        """Those that are declared; the one before the promotion comes first."""
-        return tuple(one for one in (self.pre_promotion_analysis, self.post_promotion_analysis) if one)
+        """The declared analyses, with the pre-promotion analysis first."""
+        return tuple(analysis for analysis in (self.pre_promotion_analysis, self.post_promotion_analysis) if analysis)
 
     @property
     def metrics(self) -> tuple[Metric, ...]:
-        """The metrics of all analyses, in this order."""
+        """The metrics of all analyses, with those of the pre-promotion analysis first."""
         return tuple(metric for analysis in self.analyses for metric in analysis.metrics)
 
 
@@ -94,7 +95,7 @@ class ServicePort:
 
 @frozen
 class Service:
-    """A Kubernetes Service, as far as a release is concerned."""
+    """The parts of a Kubernetes Service that a release needs."""
 
     name: str
     ports: tuple[ServicePort, ...] = ()
@@ -103,18 +104,20 @@ class Service:
 
 @frozen
 class Rollout:
-    """One declared rollout, whole and valid.
+    """A complete, validated rollout configuration.
 
-    Raises `SpecError` with every problem at once when it is not. `template` is the pod template as in the manifest.
-    `gates` are gates of your own, asked after those that the manifest declares; they live in code, so only their names
-    are stored with the rollout, and a process that does not have them refuses to drive it.
+    The constructor raises `SpecError` with all problems if the configuration is invalid. `template` is the pod template
+    as written in the manifest.
+
+    `gates` are custom gates, which are evaluated after those that the manifest declares. They are Python objects, so
+    only their names are stored. A process that does not have these gates refuses to run the rollout.
     """
 
     name: str
     strategy: BlueGreen
     template: Mapping[str, JSON] = field(factory=dict[str, JSON])
     workload_ref: WorkloadRef | None = None
-    """Where the template is instead, when it is not here."""
+    """The workload that provides the pod template, if `template` does not."""
     namespace: str = "default"
     replicas: int = 1
     min_ready_seconds: int = 0
@@ -123,59 +126,63 @@ class Rollout:
     rollback_window_revisions: int | None = None
     revision_history_limit: int = 10
     successful_run_history_limit: int = 5
-    """How many analysis runs of earlier attempts are kept that were successful; likewise those that were not."""
+    """The number of successful analysis runs to keep from earlier attempts. The next field limits unsuccessful runs."""
     unsuccessful_run_history_limit: int = 5
     paused: bool = False
     paused_by_hand: bool | None = None
-    """Somebody paused it, not its manifest: it stays so until somebody resumes it (False), whatever is declared
-    meanwhile. A manifest says nothing of that (None)."""
+    """Whether an operator paused the rollout manually.
+
+    True keeps it paused, whatever later manifests declare, until an operator resumes it (False). A rollout loaded from
+    a manifest has None.
+    """
     restart_at: datetime | None = None
-    """Pods that were made before this moment are to be replaced. The controller sees to it."""
+    """Pods created before this time must be replaced. The controller restarts them."""
     policy: RolloutPolicy = field(factory=RolloutPolicy)
     services: tuple[Service, ...] = ()
     gates: tuple[Gate, ...] = ()
 
     def __attrs_post_init__(self) -> None:
-        from bluegreen.core.spec.check import problems  # it knows the Rollout, which would know it
+        from bluegreen.core.spec.check import problems  # imported here because `check` refers to Rollout
 
-        if found := problems(self):
-            raise SpecError(found)
+        if errors := problems(self):
+            raise SpecError(errors)
 
     def with_image(self, image: str, container: str | None = None) -> Rollout:
-        """The same rollout with another image on its only container, or on the one named.
+        """Return a copy with a new image for the named container, or for the only container if none is named.
 
-        Raises `SpecError` when the template has no such container, or several and none is named, or stands elsewhere.
+        Raises `SpecError` if the container does not exist, if there are several and none is named, or if the pod
+        template comes from a `workloadRef`.
         """
         if self.workload_ref is not None:
-            where = f"{self.workload_ref.kind} {self.workload_ref.name}"
-            message = f"the template stands in {where}"
-            raise SpecError([Problem(("spec", "workloadRef"), message, "set the image there")])
+            workload = f"{self.workload_ref.kind} {self.workload_ref.name}"
+            message = f"the pod template is defined in {workload}"
+            raise SpecError([Problem(("spec", "workloadRef"), message, "set the image on that workload")])
         containers: list[dict[str, JSON]] = list(self.template.get("spec", {}).get("containers", ()))
-        names = [str(one.get("name", "")) for one in containers]
+        names = [str(entry.get("name", "")) for entry in containers]
         if container is None and len(containers) == 1:
             container = names[0]
         if container is None or container not in names:
             path = ("spec", "template", "spec", "containers")
             known = ", ".join(names) or "none"
-            what = f"no container named {container!r}" if container is not None else "which container's image?"
-            raise SpecError([Problem(path, f"{what} The template has: {known}", "name one of them")])
-        changed = [{**one, "image": image} if one.get("name", "") == container else one for one in containers]
+            reason = f"no container named {container!r}" if container is not None else "a container name is required"
+            raise SpecError([Problem(path, f"{reason}; the template has: {known}", "specify one of these containers")])
+        changed = [{**entry, "image": image} if entry.get("name", "") == container else entry for entry in containers]
         template = {**self.template, "spec": {**self.template["spec"], "containers": changed}}
         return evolve(self, template=template)
 
     def with_strategy(self, **changes: Any) -> Rollout:
-        """The same rollout with other fields of its strategy: `with_strategy(auto_promotion_enabled=False)`."""
+        """Return a copy with changed strategy fields, as in `with_strategy(auto_promotion_enabled=False)`."""
         return evolve(self, strategy=evolve(self.strategy, **changes))
 
     def with_template(self, template: Mapping[str, JSON]) -> Rollout:
-        """The same rollout with another pod template (an undo, for instance)."""
+        """Return a copy with a different pod template, for example to undo a release."""
         return evolve(self, template=template)
 
 
 def revision_name(template: Mapping[str, JSON]) -> RevisionId:
-    """The name of the revision that a pod template makes: ten letters of a hash of its content, the same for ever.
+    """Return the revision ID of a pod template: the first ten hex digits of a hash of its content.
 
-    For adapters whose system has no such name of its own.
+    The result is stable across versions. Use it in adapters whose platform does not name revisions itself.
     """
     text = json.dumps(template, sort_keys=True, separators=(",", ":"), ensure_ascii=False)
     return RevisionId(hashlib.sha256(text.encode()).hexdigest()[:10])

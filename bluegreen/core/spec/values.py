@@ -1,12 +1,11 @@
-"""Types that all others are made of."""
+"""Basic type aliases that the rest of the package uses."""
 
 from __future__ import annotations
 
 from typing import Any, NewType, TypeAlias
 
 RevisionId = NewType("RevisionId", str)
-"""The name of one revision of the pod template, as the workloads adapter gives it (on Kubernetes the template's
-hash)."""
+"""The ID that the workloads adapter assigns to a revision. On Kubernetes, it is the pod template hash."""
 
 JSON: TypeAlias = Any
 """A JSON value. Values inside a frozen object are never changed in place."""

@@ -1,6 +1,6 @@
-"""Analyses: from AnalysisTemplates and a Rollout's fields to `spec.Analysis`.
+"""Build a `spec.Analysis` from AnalysisTemplates and the analysis fields of a Rollout.
 
-Where to read on: `templates` (reads the documents, collects references), `args` and `substitution` (arguments into
-metrics), `metric` with `provider`, `metric_rules` (dryRun, retention, a policy's settings), `resolution` (all of it put
-together), `template_check` (a template by itself), `warnings`.
+Modules: `templates` (reads the documents and follows references), `args` and `substitution` (substitute arguments into
+metrics), `metric` and `provider` (read one metric), `metric_rules` (dryRun, retention and policy settings),
+`resolution` (combines these steps), `template_check` (validates a standalone template) and `warnings`.
 """

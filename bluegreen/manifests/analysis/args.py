@@ -1,4 +1,4 @@
-"""Reads the arguments of an analysis: declared by templates, given by a Rollout or on a command line."""
+"""Read the arguments of an analysis, which templates declare and a Rollout or the command line supplies."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from bluegreen.manifests.schema.readers import choice, name, text
 from bluegreen.manifests.syntax.scalars import repr_json
 
 NAME_MAX = 128
-"""The longest name of an argument."""
+"""Maximum length of an argument name, in characters."""
 ARGS_MAX = 100
-"""In one list."""
+"""Maximum number of arguments in one `args` list."""
 _NAME = re.compile(r"[A-Za-z0-9_]([A-Za-z0-9_.-]*[A-Za-z0-9_])?")
 _STEP = re.compile(r"""(?:\.|^)([A-Za-z0-9_-]+)|\[(?:'([^'\]]+)'|"([^"\]]+)"|([0-9]{1,4}))\]""")
 _TEMPLATE = ["spec", "template"]
@@ -24,74 +24,78 @@ _TEMPLATE = ["spec", "template"]
 
 @frozen(eq=False)
 class DeclaredArg:
-    """An argument, and its place. At most one of the others is set: a text, a path in the Rollout, or a value that is
-    known only when it is measured."""
+    """An analysis argument as written in a manifest.
+
+    At most one source is set: `value` (a string), `field_path` (a path in the Rollout) or `deferred` (resolved at
+    measurement time).
+    """
 
     at: Field
     name: str
     value: str | None = None
-    place: str = ""
-    later: Arg | None = None
+    field_path: str = ""
+    deferred: Arg | None = None
 
     @property
     def source(self) -> tuple[str | None, str, Arg | None]:
-        """Its value, or the source of it."""
-        return self.value, self.place, self.later
+        """The three possible sources of the argument's value, as a tuple that can be compared."""
+        return self.value, self.field_path, self.deferred
 
     @property
     def given(self) -> bool:
-        """Whether it has a value."""
+        """Whether the argument has a value or a source for one."""
         return self.source != (None, "", None)
 
 
 @frozen
 class Arguments:
-    """The values of placeholders: texts, and those that are known only when a metric is measured.
+    """The arguments that are available for the placeholders in a metric.
 
-    `revision`: whether `{{revision}}` is allowed, since there are revisions. `open`: those that whoever uses the
-    template gives a value; None where every argument has one by now.
+    `values` are known strings, and `deferred` arguments are resolved at measurement time. `revision` is true if
+    revisions exist, so `{{revision}}` is allowed. When a standalone template is checked, `open` names the arguments
+    that its users must supply. Otherwise it is None.
     """
 
     values: Mapping[str, str] = field(factory=dict[str, str])
-    later: Mapping[str, Arg] = field(factory=dict[str, Arg])
+    deferred: Mapping[str, Arg] = field(factory=dict[str, Arg])
     revision: bool = True
     open: frozenset[str] | None = None
 
 
 def args(at: Field) -> tuple[DeclaredArg, ...]:
-    """The arguments of a list. Raises `Unreadable` when it is none."""
+    """Read an `args` list and report duplicate names. Raises `Unreadable` if the field is not a list."""
     if at.is_mapping:
         at.type_error("a list", "write args: [{name: NAME, value: VALUE}]")
-    at.limit(ARGS_MAX, "arguments", "leave some out")
-    found = items(at, _arg)
+    at.limit(ARGS_MAX, "arguments", "remove some of them")
+    declared = items(at, _arg)
     seen = set[str]()
-    for one in found:
-        if one.name in seen:
-            one.at.child("name").error(f'the argument "{one.name}" is given twice', "keep one of them")
-        seen.add(one.name)
-    return found
+    for arg in declared:
+        if arg.name in seen:
+            arg.at.child("name").error(f'duplicate argument "{arg.name}"', "remove one of them")
+        seen.add(arg.name)
+    return declared
 
 
 def _arg(at: Field) -> DeclaredArg:
-    found = fields(at, {"name": _arg_name, "value": _value, "valueFrom": _value_from})
+    values = fields(at, {"name": _arg_name, "value": _value, "valueFrom": _value_from})
     at.require("name", "an argument needs a name")
-    if "value" in found and "valueFrom" in found:
-        at.child("valueFrom").error("it has a value already", "keep one of the two", key=True)
-    kind, value = found.get("valueFrom", ("", None))
-    argument = str(found.get("name", ""))
-    later = None
+    if "value" in values and "valueFrom" in values:
+        at.child("valueFrom").error("value and valueFrom cannot both be set", "remove one of them", key=True)
+    kind, value = values.get("valueFrom", ("", None))
+    argument = str(values.get("name", ""))
+    deferred = None
     if kind == "secretKeyRef":
-        later = Arg(argument, secret=value)
+        deferred = Arg(argument, secret=value)
     elif kind == "podTemplateHashValue":
-        later = Arg(argument, pod_template_hash=value)
-    return DeclaredArg(at, argument, found.get("value"), value if kind == "fieldRef" else "", later)
+        deferred = Arg(argument, pod_template_hash=value)
+    return DeclaredArg(at, argument, values.get("value"), value if kind == "fieldRef" else "", deferred)
 
 
 def _arg_name(at: Field) -> str:
     value = text(at)
     if len(value) > NAME_MAX or not _NAME.fullmatch(value):
         at.type_error(
-            "an argument's name", "use letters, digits, -, _ and . only, with a letter, digit or _ at both ends"
+            "a valid argument name", "use only letters, digits, -, _ and ., and start and end with a letter, digit or _"
         )
     return value
 
@@ -101,81 +105,84 @@ def _value(at: Field) -> str:
 
 
 def _value_from(at: Field) -> tuple[str, JSON]:
-    """Which of the three sources it is, and what that says."""
-    found = fields(
+    """Read a `valueFrom` field, and return the name of its single source and that source's value."""
+    values = fields(
         at,
         {"secretKeyRef": secret_key_ref, "fieldRef": _field_ref, "podTemplateHashValue": choice(PodTemplateHash)},
     )
-    if at.valid and len(found) != 1:
-        what = "more than one source of a value" if found else "missing: where the value comes from"
-        at.error(what, "write secretKeyRef, fieldRef or podTemplateHashValue")
-    if len(found) != 1:
+    if at.valid and len(values) != 1:
+        message = "only one source is allowed" if values else "missing: a source for the value is required"
+        at.error(message, "set one of secretKeyRef, fieldRef or podTemplateHashValue")
+    if len(values) != 1:
         raise Unreadable
-    return next(iter(found.items()))
+    return next(iter(values.items()))
 
 
 def secret_key_ref(at: Field) -> SecretKeyRef:
-    """One key of a Secret."""
-    required = {"name": ("the Secret is needed here", ""), "key": ("the key in the Secret is needed here", "")}
+    """Read a `secretKeyRef`, which refers to one key of a Secret."""
+    required = {"name": ("the name of the Secret is required", ""), "key": ("the key in the Secret is required", "")}
     return SecretKeyRef(**fields(at, {"name": name, "key": text}, required))
 
 
 def _field_ref(at: Field) -> str:
     path = fields(at, {"fieldPath": text}).get("fieldPath")
-    here = at.child("fieldPath")
-    if here.value is None:
-        here.type_error("a place in the Rollout", "write fieldPath: metadata.labels['app'], for instance")
+    path_field = at.child("fieldPath")
+    if path_field.value is None:
+        path_field.type_error("a field path in the Rollout", "for example, write fieldPath: metadata.labels['app']")
     if path is None:
         raise Unreadable
-    if not _steps(path):
-        here.type_error("a place in the Rollout", "write it like metadata.labels['app'] or spec.replicas")
+    if not _split_path(path):
+        path_field.type_error(
+            "a field path in the Rollout", "use a path such as metadata.labels['app'] or spec.replicas"
+        )
     return str(path)
 
 
-def _steps(path: str) -> list[str]:
-    """The steps of a path such as `metadata.labels['app']`; none if it is no path."""
+def _split_path(path: str) -> list[str]:
+    """Split a field path such as `metadata.labels['app']` into its keys. Return an empty list if it is invalid."""
     steps = list[str]()
     end = 0
-    for found in _STEP.finditer(path):
-        if found.start() != end:
+    for match in _STEP.finditer(path):
+        if match.start() != end:
             return []
-        end = found.end()
-        steps += [part for part in found.groups() if part is not None]
+        end = match.end()
+        steps += [part for part in match.groups() if part is not None]
     return steps if end == len(path) else []
 
 
 def arg_value(arg: DeclaredArg, rollout: Field | None) -> str | Arg:
-    """The argument's value, or its source if it is known only later. Raises `Unreadable` after an error.
+    """Return an argument's value, or an `Arg` if it is resolved at measurement time.
 
-    A field below `spec.template` is read when it is measured, since the image may have changed by then.
+    A field under `spec.template` is resolved at measurement time, because the image may change before then. Raises
+    `Unreadable` after reporting an error.
     """
-    if arg.later is not None:
-        return arg.later
-    if not arg.place:
+    if arg.deferred is not None:
+        return arg.deferred
+    if not arg.field_path:
         return arg.value or ""
-    here = arg.at.child("valueFrom").child("fieldRef").child("fieldPath")
+    path_field = arg.at.child("valueFrom").child("fieldRef").child("fieldPath")
     if rollout is None:
-        remedy = f"write its value, or give it: --arg {arg.name}=VALUE"
-        here.fail("there is no Rollout here to look into", remedy)
-    steps = _steps(arg.place)
-    found: JSON = rollout.value
-    for at, step in enumerate(steps):
-        below = _below(found, step)
-        if below is None and steps == ["metadata", "namespace"]:
-            below = "default"
-        if below is None:
-            there = dict.fromkeys(found) if isinstance(found, dict) else {}
-            otherwise = f"there is nothing at {'.'.join(steps[: at + 1])}"
-            here.fail("no such place in the Rollout", did_you_mean(step, there, otherwise))
-        found = below
-    if isinstance(found, dict | list):
-        here.fail("a text or a number is needed, and in the Rollout there is more", "name a place further down")
+        remedy = f"set a value, or pass --arg {arg.name}=VALUE"
+        path_field.fail("fieldRef cannot be resolved without a Rollout", remedy)
+    steps = _split_path(arg.field_path)
+    value: JSON = rollout.value
+    for index, step in enumerate(steps):
+        child = _child_value(value, step)
+        if child is None and steps == ["metadata", "namespace"]:
+            child = "default"
+        if child is None:
+            keys = dict.fromkeys(value) if isinstance(value, dict) else {}
+            otherwise = f"{'.'.join(steps[: index + 1])} is not set"
+            path_field.fail("field not found in the Rollout", did_you_mean(step, keys, otherwise))
+        value = child
+    if isinstance(value, dict | list):
+        path_field.fail("the path must select a string or a number, not a mapping or a list", "select a nested field")
     if steps[:2] == _TEMPLATE:
-        return Arg(arg.name, field=arg.place)
-    return found if isinstance(found, str) else repr_json(found)
+        return Arg(arg.name, field=arg.field_path)
+    return value if isinstance(value, str) else repr_json(value)
 
 
-def _below(value: JSON, step: str) -> JSON:
+def _child_value(value: JSON, step: str) -> JSON:
     if isinstance(value, dict):
         return value.get(step)
     if isinstance(value, list) and step.isdecimal() and int(step) < len(value):
@@ -184,14 +191,14 @@ def _below(value: JSON, step: str) -> JSON:
 
 
 def merge_args(declared: Iterable[DeclaredArg]) -> dict[str, DeclaredArg]:
-    """The arguments of several templates by name. It is an error if two of them give different values."""
-    found = dict[str, DeclaredArg]()
-    for one in declared:
-        first = found.get(one.name)
+    """Merge the arguments of several templates by name. Report an error if two templates set different values."""
+    merged = dict[str, DeclaredArg]()
+    for arg in declared:
+        first = merged.get(arg.name)
         if first is None or not first.given:
-            found[one.name] = one
-        elif one.given and one.source != first.source:
-            message = f'the argument "{one.name}" has another value in another template of this analysis'
-            here = one.at.child("value" if one.value is not None else "valueFrom")
-            here.error(message, "give it in one of them, or the same in both", key=True)
-    return found
+            merged[arg.name] = arg
+        elif arg.given and arg.source != first.source:
+            message = f'the argument "{arg.name}" has a different value in another template of this analysis'
+            value_field = arg.at.child("value" if arg.value is not None else "valueFrom")
+            value_field.error(message, "set it in only one template, or use the same value in both", key=True)
+    return merged

@@ -1,4 +1,4 @@
-"""Reads one metric, after its arguments were substituted."""
+"""Read one metric of an analysis, with its arguments substituted."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ from bluegreen.manifests.syntax.problems import Path
 from bluegreen.plugins import METRICS, installed
 
 NAME_MAX = 128
-"""The longest name of a metric."""
+"""Maximum length of a metric name, in characters."""
 _MARGIN_S = 5.0
-"""Added to the timeout of a provider that says how long it takes at most."""
-_CALLED: Mapping[str, str] = {
+"""Seconds added to a provider's own maximum duration to get the measurement timeout."""
+_ALIASES: Mapping[str, str] = {
     **dict.fromkeys(("successCriteria", "criteria", "condition", "passCondition", "expression"), "successCondition"),
     **dict.fromkeys(("failureCriteria", "failCondition", "errorCondition"), "failureCondition"),
     **dict.fromkeys(("maxFailures", "failureThreshold", "allowedFailures", "maxFailed"), "failureLimit"),
@@ -36,26 +36,28 @@ _CALLED: Mapping[str, str] = {
     **dict.fromkeys(("period", "periodSeconds", "frequency", "every", "intervalSeconds"), "interval"),
     **dict.fromkeys(("delay", "startDelay", "initialDelaySeconds"), "initialDelay"),
 }
-"""Our names for what older versions of Argo, Kubernetes' probes and other tools call otherwise."""
+"""Maps field names from older Argo versions, Kubernetes probes and other tools to the correct metric field."""
 _ELSEWHERE: Mapping[str, str] = {
-    **dict.fromkeys(("query", "address", "url", "jsonPath", "headers"), "the provider, under its name"),
-    **dict.fromkeys(("threshold", "thresholdRange", "min", "max"), "successCondition: result[0] >= 0.99, for instance"),
+    **dict.fromkeys(("query", "address", "url", "jsonPath", "headers"), "provider, under the provider's name"),
+    **dict.fromkeys(("threshold", "thresholdRange", "min", "max"), "successCondition, such as result[0] >= 0.99"),
     **dict.fromkeys(SETTINGS, "a RolloutPolicy, under metrics and this metric's name"),
-    "dryRun": "the template itself, as dryRun: [{metricName: NAME}]",
-    "measurementRetention": "the template itself, beside metrics",
-    "args": "the template itself, beside metrics",
+    "dryRun": "the template's spec, as dryRun: [{metricName: NAME}]",
+    "measurementRetention": "the template's spec, next to metrics",
+    "args": "the template's spec, next to metrics",
 }
-_NUMBERS = ("count", "interval", "failureLimit", "inconclusiveLimit", "consecutiveSuccessLimit")
-"""The fields that have to fit together."""
+_RELATED_FIELDS = ("count", "interval", "failureLimit", "inconclusiveLimit", "consecutiveSuccessLimit")
+"""The metric fields whose values must be consistent with each other."""
 
 
 @frozen(eq=False)
 class ResolvedMetric:
-    """A metric, with the places of itself and of its provider's `query`.
+    """A metric with its arguments substituted, and the manifest fields of the metric (`at`) and its `query`.
 
-    `template` is the name of the template or field that it is in, `settings` are those that policies have for it.
-    `fine`: it has no errors. `secrets` are those that its provider needs beside the ones in the query; `gives_list`: it
-    surely gives a list.
+    - `template`: the name of the template or Rollout field that contains the metric.
+    - `settings`: the policy settings that apply to it.
+    - `valid`: whether it has no errors.
+    - `secrets`: the secrets that its provider needs in addition to those in the query.
+    - `gives_list`: whether its result is known to be a list.
     """
 
     at: Field
@@ -63,78 +65,94 @@ class ResolvedMetric:
     template: str
     metric: Metric
     settings: Mapping[str, MetricSetting]
-    fine: bool
+    valid: bool
     secrets: tuple[SecretKeyRef, ...] = ()
     gives_list: bool = False
 
 
 def known_fields(at: Field) -> Field:
-    """Reports the fields that no metric has, each with its name here: without it everything might pass. Gives the
-    metric back; its values are read once arguments are substituted. Raises `Unreadable` if it is none."""
+    """Report the unknown fields of a metric, suggest the correct names, and return `at` unchanged.
+
+    An ignored field, such as a misspelled condition, could make every measurement pass. The values are read later,
+    after arguments are substituted. Raises `Unreadable` if the metric is not a mapping.
+    """
     for key in mapping(at):
-        here = at.child(key)
+        child = at.child(key)
         if key in METRIC or at.problems.full:
             continue
-        if key in _CALLED:
-            here.error("unknown field", f"it is called {_CALLED[key]} here", key=True)
+        if key in _ALIASES:
+            child.error("unknown field", f"did you mean {_ALIASES[key]}?", key=True)
         elif key in _ELSEWHERE or nearest(key, METRIC):
-            report_unknown(here, METRIC, _ELSEWHERE, siblings=at.value)
+            report_unknown(child, METRIC, _ELSEWHERE, siblings=at.value)
         elif key in installed(METRICS):
-            here.error("unknown field", f"write provider: {{{key}: ...}}", key=True)
-            at.document.reported.add((*at.path, "provider"))  # that it is missing goes without saying
+            child.error("unknown field", f"write provider: {{{key}: ...}}", key=True)
+            at.document.reported.add((*at.path, "provider"))  # do not also report the provider as missing
         else:
-            here.error("unknown field", _ALL, key=True)
+            child.error("unknown field", _VALID_FIELDS, key=True)
     return at
 
 
 def metric(at: Field, template: str, substitution: Substitution, settings: SettingsBySource) -> ResolvedMetric:
-    """The metric of a field, with its arguments substituted. Raises `Unreadable` if it is none."""
+    """Substitute arguments into a metric, then read and validate it. Raises `Unreadable` if it cannot be read."""
     at = substitution.metric(at)
-    readers = {**METRIC, **dict.fromkeys(CONDITIONS, lambda one: _condition(one, substitution.texts))}
-    required = {"name": ("a metric needs a name", ""), "provider": ("what is asked for its values?", "")}
-    found = fields(at, readers, required)
-    asked: ProviderQuery = found.pop("provider")
-    said = settings_for(settings, template, found["name"])
-    if _is_open(at, substitution, found):
-        found = {key: value for key, value in found.items() if key not in _NUMBERS}
-    values = {_NAMES[key]: value for key, value in found.items()}
-    values |= {snake_case(key): one.value for key, one in said.items()}
-    read = Metric(provider=asked.name, query=asked.query, **values)
-    if "minSamples" in said and said["minSamples"].source is not PolicySource.ROLLOUT and not read.both:
-        read = evolve(read, min_samples=min(said["minSamples"].value, read.wanted))  # it is for metrics of any count
-    if "timeoutSeconds" not in said:
-        read = evolve(read, timeout_seconds=max(read.timeout_seconds, asked.takes_s + _MARGIN_S))
-    if asked.success_condition and not (read.success_condition or read.failure_condition or read.comparison):
-        read = evolve(read, success_condition=asked.success_condition, failure_condition=asked.failure_condition)
-        _check_default_conditions(asked)
-    fine = at.valid and all(one.at.valid for one in said.values()) and _fits(at, read, said)
-    return ResolvedMetric(at, asked.at, template, read, said, fine, asked.secrets, asked.gives_list)
+    readers = {**METRIC, **dict.fromkeys(CONDITIONS, lambda condition: _condition(condition, substitution.texts))}
+    required = {"name": ("a metric needs a name", ""), "provider": ("a metric needs a provider", "")}
+    declared = fields(at, readers, required)
+    provider_query: ProviderQuery = declared.pop("provider")
+    overrides = settings_for(settings, template, declared["name"])
+    if _skip_consistency_check(at, substitution, declared):
+        declared = {key: value for key, value in declared.items() if key not in _RELATED_FIELDS}
+    values = {_ATTRIBUTES[key]: value for key, value in declared.items()}
+    values |= {snake_case(key): setting.value for key, setting in overrides.items()}
+    result = Metric(provider=provider_query.name, query=provider_query.query, **values)
+    if "minSamples" in overrides and overrides["minSamples"].source is not PolicySource.ROLLOUT and not result.both:
+        # A default applies to metrics with any count, so cap it at this metric's count.
+        result = evolve(result, min_samples=min(overrides["minSamples"].value, result.wanted))
+    if "timeoutSeconds" not in overrides:
+        result = evolve(result, timeout_seconds=max(result.timeout_seconds, provider_query.takes_s + _MARGIN_S))
+    if provider_query.success_condition and not (
+        result.success_condition or result.failure_condition or result.comparison
+    ):
+        result = evolve(
+            result,
+            success_condition=provider_query.success_condition,
+            failure_condition=provider_query.failure_condition,
+        )
+        _check_default_conditions(provider_query)
+    valid = (
+        at.valid
+        and all(setting.at.valid for setting in overrides.values())
+        and _check_consistency(at, result, overrides)
+    )
+    return ResolvedMetric(
+        at, provider_query.at, template, result, overrides, valid, provider_query.secrets, provider_query.gives_list
+    )
 
 
-def _is_open(at: Field, substitution: Substitution, found: Mapping[str, Any]) -> bool:
-    """Whether the numbers fit together cannot be said: one of them is not known, or the template is for canaries."""
-    if not substitution.open.isdisjoint(_NUMBERS):
+def _skip_consistency_check(at: Field, substitution: Substitution, declared: Mapping[str, Any]) -> bool:
+    """Return True if the counts and limits cannot be checked: one is still unknown, or the template is for canaries."""
+    if not substitution.open.isdisjoint(_RELATED_FIELDS):
         return True
-    endless = substitution.arguments.open is not None and not found.get("count") and bool(found.get("interval"))
+    endless = substitution.arguments.open is not None and not declared.get("count") and bool(declared.get("interval"))
     if endless:
-        message = "without a count it measures for ever: no blue-green release can use it"
-        at.child("count").warn(message, "write count: 5, for instance", rule="endless")
+        message = "without a count the metric is measured forever, so a blue-green release cannot use it"
+        at.child("count").warn(message, "set a count, for example count: 5", rule="endless")
     return endless
 
 
-def _fits(at: Field, metric: Metric, said: Mapping[str, MetricSetting]) -> bool:
-    """Whether its fields fit together. An error is reported where it can be corrected: here, or in the policy."""
+def _check_consistency(at: Field, metric: Metric, overrides: Mapping[str, MetricSetting]) -> bool:
+    """Validate a metric and return True if it is valid. Errors point at the metric or policy field to fix."""
     problems = metric_problems(metric)
     for problem in problems:
         key = str(problem.path[0])
         rest = problem.path[1:]
-        here = said[key].at.descend(rest) if key in said else at.child(key)
-        here.error(problem.message, problem.remedy)
+        child = overrides[key].at.descend(rest) if key in overrides else at.child(key)
+        child.error(problem.message, problem.remedy)
     return not problems
 
 
 def _condition(at: Field, texts: Mapping[Path, SubstitutedText]) -> str:
-    """A condition, compiled now, so that it does not fail when a release depends on it."""
+    """Read a condition and compile it, so that errors appear at load time and not during a release."""
     source = "" if at.value == "" else text(at).rstrip()
     if not source:
         return ""
@@ -142,51 +160,55 @@ def _condition(at: Field, texts: Mapping[Path, SubstitutedText]) -> str:
         compiled(source)
     except ConditionError as error:
         index = _index(source, error.line, error.column)
-        filled = texts.get(at.path)
-        words = " ".join(source.split())
-        shown = (
-            f" (with its arguments: {words if len(words) <= 100 else words[:99] + '…'})"
-            if filled and not filled.guessed
+        substituted = texts.get(at.path)
+        one_line = " ".join(source.split())
+        suffix = (
+            f" (after substituting arguments: {one_line if len(one_line) <= 100 else one_line[:99] + '…'})"
+            if substituted and not substituted.guessed
             else ""
         )
-        at.error(f"{error.message}{shown}", error.remedy, index=filled.origin(index) if filled else index)
+        at.error(f"{error.message}{suffix}", error.remedy, index=substituted.origin(index) if substituted else index)
     return source
 
 
 def _index(source: str, line: int, column: int) -> int:
-    """The character at a line and a column, both from 1."""
-    return sum(len(one) for one in source.splitlines(keepends=True)[: line - 1]) + max(column, 1) - 1
+    """Convert a line and a column, both starting at 1, to an offset in `source`."""
+    return sum(len(text_line) for text_line in source.splitlines(keepends=True)[: line - 1]) + max(column, 1) - 1
 
 
-def _check_default_conditions(asked: ProviderQuery) -> None:
+def _check_default_conditions(provider_query: ProviderQuery) -> None:
     try:
-        for condition in filter(None, (asked.success_condition, asked.failure_condition)):
+        for condition in filter(None, (provider_query.success_condition, provider_query.failure_condition)):
             compiled(condition)
     except ConditionError as error:
-        asked.at.error(f"its own condition cannot be used: {error.message}", "write a successCondition", key=True)
+        provider_query.at.error(
+            f"the provider's default condition is invalid: {error.message}", "set a successCondition", key=True
+        )
 
 
 def _name(at: Field) -> str:
     name = text(at)
     if len(name) > NAME_MAX:
-        at.fail(f"a name of {len(name)} characters", f"the most is {NAME_MAX}")
+        at.fail(f"the name is too long ({len(name)} characters)", f"the maximum is {NAME_MAX}")
     return name
 
 
-def _whole(at: Field) -> int:
-    """A whole number, or a text that is one."""
+def _integer(at: Field) -> int:
+    """Read an integer, which may be written as a string."""
     if isinstance(at.value, str) and re.fullmatch("-?[0-9]{1,9}", at.value):
         return int(at.value)
     return integer(at)
 
 
 def _count(at: Field) -> int | None:
-    return _whole(at) or None  # in Argo, 0 is as good as absent
+    return _integer(at) or None  # Argo treats 0 as unset
 
 
 def _duration_s(at: Field) -> float:
     if not isinstance(at.value, str):
-        at.type_error("a time", f"write {at.value}s" if type(at.value) is int else "write it like 30s, 5m or 1h30m")
+        at.type_error(
+            "a duration", f"write {at.value}s" if type(at.value) is int else "use a value such as 30s, 5m or 1h30m"
+        )
     try:
         return duration_s(at.value)
     except UnitError as error:
@@ -198,17 +220,17 @@ METRIC: Mapping[str, Reader] = {
     "interval": _duration_s,
     "initialDelay": _duration_s,
     "count": _count,
-    "failureLimit": _whole,
-    "inconclusiveLimit": _whole,
-    "consecutiveErrorLimit": _whole,
-    "consecutiveSuccessLimit": _whole,
+    "failureLimit": _integer,
+    "inconclusiveLimit": _integer,
+    "consecutiveErrorLimit": _integer,
+    "consecutiveSuccessLimit": _integer,
     **dict.fromkeys(CONDITIONS, text),  # compiled in `metric`
     "provider": provider,
 }
-_ALL = f"a metric has {', '.join(METRIC)}"
-_NAMES: Mapping[str, str] = {
+_VALID_FIELDS = f"valid metric fields: {', '.join(METRIC)}"
+_ATTRIBUTES: Mapping[str, str] = {
     **{key: snake_case(key) for key in METRIC},
     "interval": "interval_seconds",
     "initialDelay": "initial_delay_seconds",
 }
-"""The attributes of `Metric` by the names of their fields."""
+"""Maps manifest field names to the attributes of `Metric`."""

@@ -1,4 +1,4 @@
-"""Rules about metrics by name: a RolloutPolicy's `metrics`, and the `dryRun` and `measurementRetention` of analyses."""
+"""Settings that select metrics by name: a RolloutPolicy's `metrics`, `dryRun` and `measurementRetention`."""
 
 from __future__ import annotations
 
@@ -14,45 +14,45 @@ from bluegreen.manifests.schema.readers import choice, fractional_seconds, integ
 from bluegreen.manifests.syntax.problems import shortened
 
 RULES_MAX = 100
-"""In one list."""
+"""Maximum number of rules in one `dryRun` or `measurementRetention` list."""
 EVERY = "*"
-"""The key of a policy's settings for all metrics."""
+"""The key in a policy's `metrics` whose settings apply to all metrics."""
 _RETENTION = 10
-"""What a limit of 0 means, as in Argo."""
+"""The number of measurements to keep if the retention limit is 0, as in Argo."""
 
 
 @frozen(eq=False)
 class MetricRule:
-    """A pattern (RE2, as in Argo) that is searched in the names of metrics, and a setting for those that match."""
+    """A `dryRun` or `measurementRetention` rule. As in Argo, the RE2 `pattern` can match anywhere in a metric name."""
 
     at: Field
     pattern: str
     limit: int | None = None
 
     def matches(self, metric: Metric) -> bool:
-        """Whether the rule applies to this metric."""
+        """Return True if the rule's pattern matches the metric's name."""
         return compile_pattern(self.pattern).search(metric.name) is not None
 
 
 def dry_runs(at: Field) -> tuple[MetricRule, ...]:
-    """The rules of a `dryRun` list."""
+    """Read the rules of a `dryRun` list."""
     return _rules(at, {})
 
 
 def retentions(at: Field) -> tuple[MetricRule, ...]:
-    """The rules of a `measurementRetention` list."""
+    """Read the rules of a `measurementRetention` list."""
     return _rules(at, {"limit": _limit})
 
 
-def _rules(at: Field, more: Mapping[str, Reader]) -> tuple[MetricRule, ...]:
-    at.limit(RULES_MAX, "rules", "one pattern may be about many metrics")
-    required = {"metricName": ("which metrics?", "write metricName: .*, for all")}
+def _rules(at: Field, extra_readers: Mapping[str, Reader]) -> tuple[MetricRule, ...]:
+    at.limit(RULES_MAX, "rules", "use one pattern to match several metrics")
+    required = {"metricName": ("a metric name or pattern is required", "write metricName: .* to match all metrics")}
 
-    def rule(one: Field) -> MetricRule:
-        for key in more:
-            one.require(key, "how many to keep?")
-        found = fields(one, {"metricName": _pattern, **more}, required)
-        return MetricRule(one, found["metricName"], found.get("limit"))
+    def rule(item: Field) -> MetricRule:
+        for key in extra_readers:
+            item.require(key, "the number of measurements to keep is required")
+        values = fields(item, {"metricName": _pattern, **extra_readers}, required)
+        return MetricRule(item, values["metricName"], values.get("limit"))
 
     rules = items(at, rule)
     report_repeated_rules(rules)
@@ -62,7 +62,7 @@ def _rules(at: Field, more: Mapping[str, Reader]) -> tuple[MetricRule, ...]:
 def _limit(at: Field) -> int:
     number = integer(at)
     if number < 0:
-        at.error(f"{number} is too small", "write how many are kept; 0 is 10")
+        at.error(f"{number} is too small", "set the number of measurements to keep; 0 means the default of 10")
     return number
 
 
@@ -71,28 +71,31 @@ def _pattern(at: Field) -> str:
     try:
         compile_pattern(value)
     except ValueError as error:
-        at.fail(f"not a pattern: {error}", "write a metric's name, or .* for all")
+        at.fail(f"invalid regular expression: {error}", "write a metric name, or .* to match all metrics")
     return value
 
 
 def report_repeated_rules(rules: Iterable[MetricRule]) -> None:
-    """Reports a second rule with the same pattern."""
+    """Report an error for each rule that repeats the pattern of an earlier rule."""
     seen = set[str]()
     for rule in rules:
         if rule.pattern in seen:
-            message = f'a second rule for "{shortened(rule.pattern)}"'
-            rule.at.child("metricName").error(message, "keep one of them")
+            message = f'duplicate rule for "{shortened(rule.pattern)}"'
+            rule.at.child("metricName").error(message, "remove one of them")
         seen.add(rule.pattern)
 
 
 def apply_rules(
     metrics: Sequence[Metric], dry_run: Sequence[MetricRule], retention: Sequence[MetricRule]
 ) -> Iterator[Metric]:
-    """The metrics with the rules applied. Of several for retention the last counts; one without a match is an error."""
+    """Yield the metrics with the dry-run and retention rules applied.
+
+    If several retention rules match a metric, the last one wins. A rule that matches no metric is reported as an error.
+    """
     for rule in (*dry_run, *retention):
         if not any(rule.matches(metric) for metric in metrics):
             names = shortened(", ".join(metric.name for metric in metrics[:10]), 100)
-            rule.at.child("metricName").error("no metric of this analysis has such a name", f"there are: {names}")
+            rule.at.child("metricName").error("matches no metric of this analysis", f"available: {names}")
     for metric in metrics:
         kept = [rule.limit or _RETENTION for rule in retention if rule.matches(metric)]
         dry = metric.dry_run or any(rule.matches(metric) for rule in dry_run)
@@ -101,8 +104,7 @@ def apply_rules(
 
 @frozen(eq=False)
 class MetricSettings:
-    """A RolloutPolicy's settings for every metric (`*`), for one (`METRIC`), or for one of a template
-    (`TEMPLATE/METRIC`)."""
+    """One entry of a RolloutPolicy's `metrics`. Its key is `*` (all metrics), `METRIC` or `TEMPLATE/METRIC`."""
 
     at: Field
     fields: Mapping[str, Any]
@@ -110,46 +112,48 @@ class MetricSettings:
 
 SettingsByMetric = Mapping[str, MetricSettings]
 SettingsBySource = Mapping[PolicySource, SettingsByMetric]
-"""The settings of all policies that count for a rollout: its own, and the defaults."""
+"""The metric settings of all policies that apply to a rollout: its own policy and the defaults."""
 
 
 def metric_settings(at: Field) -> dict[str, MetricSettings]:
-    """The `metrics` of a policy, by their keys. Raises `Unreadable` when this is no mapping."""
+    """Read the `metrics` field of a policy. Raises `Unreadable` if it is not a mapping."""
     return _settings(at, SETTINGS)
 
 
 def default_metric_settings(at: Field) -> dict[str, MetricSettings]:
-    """The `metrics` of a policy that is a default."""
-    elsewhere = dict.fromkeys(SETTINGS, "the policy of the rollout that measures it")
-    found = _settings(at, NO_DATA_RULES, elsewhere)
-    for one in found.values():
-        if one.fields.get("minSamples", 0) < 0:
-            one.at.child("minSamples").error(f"{one.fields['minSamples']} is too small", "the least is 0")
-    return found
+    """Read the `metrics` field of a namespace or cluster default policy, which allows fewer settings."""
+    elsewhere = dict.fromkeys(SETTINGS, "the policy of the rollout that uses the metric")
+    settings = _settings(at, NO_DATA_RULES, elsewhere)
+    for entry in settings.values():
+        if entry.fields.get("minSamples", 0) < 0:
+            entry.at.child("minSamples").error(f"{entry.fields['minSamples']} is too small", "the minimum is 0")
+    return settings
 
 
 def _settings(
     at: Field, readers: Mapping[str, Reader], elsewhere: Mapping[str, str] | None = None
 ) -> dict[str, MetricSettings]:
-    def read(one: Field) -> MetricSettings:
-        return MetricSettings(one, fields(one, readers, elsewhere=elsewhere))
+    def read(entry: Field) -> MetricSettings:
+        return MetricSettings(entry, fields(entry, readers, elsewhere=elsewhere))
 
     return fields(at, dict.fromkeys(mapping(at), read))
 
 
-def merge_settings(several: Iterable[SettingsByMetric]) -> SettingsByMetric:
-    """The settings of several policies. It is an error if two of them differ about a metric."""
-    found = dict[str, MetricSettings]()
-    for one in several:
-        for key, settings in one.items():
-            if found.setdefault(key, settings).fields != settings.fields:
-                settings.at.error("another policy says something else of this metric", "keep one of the two", key=True)
-    return found
+def merge_settings(policies: Iterable[SettingsByMetric]) -> SettingsByMetric:
+    """Merge the metric settings of several policies. Report an error if two policies disagree about a metric."""
+    merged = dict[str, MetricSettings]()
+    for by_metric in policies:
+        for key, settings in by_metric.items():
+            if merged.setdefault(key, settings).fields != settings.fields:
+                settings.at.error(
+                    "another policy has different settings for this metric", "remove one of them", key=True
+                )
+    return merged
 
 
 @frozen(eq=False)
 class MetricSetting:
-    """One setting that counts for a metric: its value, its place, and whose policy has it."""
+    """One effective setting of a metric: its value, its manifest field, and the kind of policy that sets it."""
 
     value: Any
     at: Field
@@ -157,30 +161,33 @@ class MetricSetting:
 
 
 def settings_for(settings: SettingsBySource, template: str, metric: str) -> dict[str, MetricSetting]:
-    """The settings for a metric, by their names. The rollout's own go first, then those of a default; in one policy
-    those with the template's name, then those with the metric's."""
-    found = dict[str, MetricSetting]()
+    """Return the effective settings of a metric, by setting name.
+
+    The rollout's own policy overrides the defaults. Within a policy, `TEMPLATE/METRIC` overrides `METRIC`, which
+    overrides `*`.
+    """
+    effective = dict[str, MetricSetting]()
     keys = (EVERY, metric, f"{template}/{metric}")
     for source in reversed(PolicySource):
-        said = settings.get(source, {})
-        passes = any(said[key].fields.get("onNoData") is OnNoData.PASS for key in keys if key in said)
-        if passes:  # so it needs no samples, whatever a policy says that counts less
-            found.pop("minSamples", None)
+        entries = settings.get(source, {})
+        passes = any(entries[key].fields.get("onNoData") is OnNoData.PASS for key in keys if key in entries)
+        if passes:  # `onNoData: pass` needs no samples, so drop any minSamples from a lower-priority policy
+            effective.pop("minSamples", None)
         for key in keys:
-            if key in said:
-                at = said[key].at
-                fields = said[key].fields
-                found |= {name: MetricSetting(value, at.child(name), source) for name, value in fields.items()}
-    return found
+            if key in entries:
+                at = entries[key].at
+                fields = entries[key].fields
+                effective |= {name: MetricSetting(value, at.child(name), source) for name, value in fields.items()}
+    return effective
 
 
 def _comparison(at: Field) -> Comparison:
-    return Comparison(**fields(at, {"direction": choice(Direction), "tolerance": _share, "confidence": _share}))
+    return Comparison(**fields(at, {"direction": choice(Direction), "tolerance": _fraction, "confidence": _fraction}))
 
 
-def _share(at: Field) -> float:
+def _fraction(at: Field) -> float:
     if isinstance(at.value, bool) or not isinstance(at.value, int | float):
-        at.type_error("a number", "0.25 is a quarter" if at.path[-1] == "tolerance" else "0.98 is usual")
+        at.type_error("a number", "0.25 means 25%" if at.path[-1] == "tolerance" else "a typical value is 0.98")
     return float(at.value)
 
 
@@ -191,4 +198,4 @@ SETTINGS: Mapping[str, Reader] = {
     **dict.fromkeys(("timeoutSeconds", "errorBackoffSeconds", "errorTotalSeconds"), fractional_seconds),
 }
 NO_DATA_RULES: Mapping[str, Reader] = {key: SETTINGS[key] for key in ("onNoData", "minSamples")}
-"""The settings that may be a default for many rollouts."""
+"""The metric settings that a namespace or cluster default policy can set."""

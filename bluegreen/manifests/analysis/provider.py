@@ -1,4 +1,4 @@
-"""Finds the provider of a metric, and lets it check its query."""
+"""Look up the provider of a metric, and have it validate the metric's query."""
 
 from __future__ import annotations
 
@@ -17,25 +17,26 @@ from bluegreen.manifests.syntax.problems import shortened
 from bluegreen.plugins import METRICS, NoSuchPlugin, check_of, find, installed, secret_refs_of
 
 FUNCTION = "function"
-"""The provider of programs that import the library; it has no plugin."""
+"""The name of the provider that calls a Python function in a program that imports bluegreen. It has no plugin."""
 _JOB = "job"
 _PREFIX = "bluegreen/"
-_INSTEAD: Mapping[str, str] = {
-    "kayenta": "compare both revisions: give the metric a comparison in a RolloutPolicy",
-    "newRelic": "ask its NerdGraph API by web, with method: POST",
-    "skywalking": "ask its GraphQL API by web, with method: POST",
-    "wavefront": "ask its REST API by web",
+_ALTERNATIVES: Mapping[str, str] = {
+    "kayenta": "to compare both revisions, set a comparison for the metric in a RolloutPolicy",
+    "newRelic": "query its NerdGraph API with the web provider and method: POST",
+    "skywalking": "query its GraphQL API with the web provider and method: POST",
+    "wavefront": "query its REST API with the web provider",
 }
-"""What to use for those of Argo's providers that are not there."""
+"""The suggested alternative for each unsupported Argo provider."""
 
 
 @frozen(eq=False)
 class ProviderQuery:
-    """A provider's name, and the place of its query.
+    """The provider of a metric, and the manifest field that holds its query.
 
-    `success_condition` and `failure_condition` are the provider's defaults, or empty; `takes_s` is the longest time of
-    one measurement in seconds, where the provider can tell. `secrets` have to be there, though the query does not name
-    them as `secretKeyRef`. `gives_list`: the provider says that the result is a list for sure.
+    - `success_condition` and `failure_condition`: the provider's default conditions, or empty.
+    - `takes_s`: the maximum duration of one measurement in seconds, if the provider knows it.
+    - `secrets`: required secrets that the query does not list as a `secretKeyRef`.
+    - `gives_list`: whether the provider guarantees that the result is a list.
     """
 
     at: Field
@@ -48,65 +49,65 @@ class ProviderQuery:
 
     @property
     def query(self) -> dict[str, JSON]:
-        """What the provider is asked."""
+        """The provider's configuration, as written in the metric."""
         query: dict[str, JSON] = self.at.value
         return query
 
 
 def provider(at: Field) -> ProviderQuery:
-    """The provider of a metric. Raises `Unreadable` when there is no such one, or it cannot be asked this."""
-    here = _single_field(at, "a metric has one provider", "write prometheus: {...}, for instance")
-    name = str(here.path[-1])
+    """Read a metric's `provider` field. Raises `Unreadable` if the provider is unknown or the field is malformed."""
+    query = _single_field(at, "expected exactly one provider", "for example, write prometheus: {...}")
+    name = str(query.path[-1])
     if name == "plugin":
-        here = _single_field(here, "a plugin has one name", f"write {_PREFIX}load: {{...}}, for instance")
-        name = str(here.path[-1]).removeprefix(_PREFIX)
-    there = sorted(installed(METRICS))
-    if name not in (*there, FUNCTION):
-        _refuse(here, name, there)
-    mapping(here)
+        query = _single_field(query, "expected exactly one plugin", f"for example, write {_PREFIX}load: {{...}}")
+        name = str(query.path[-1]).removeprefix(_PREFIX)
+    available = sorted(installed(METRICS))
+    if name not in (*available, FUNCTION):
+        _reject_provider(query, name, available)
+    mapping(query)
     if name == FUNCTION:
-        return ProviderQuery(here, name)
+        return ProviderQuery(query, name)
     try:
         plugin = find(METRICS, name)
     except NoSuchPlugin as error:
-        here.fail(str(error), "install what it needs", key=True)
-    success, failure = (str(getattr(plugin, f"{one}_CONDITION", "")) for one in ("SUCCESS", "FAILURE"))
-    return _checked(ProviderQuery(here, name, success, failure), plugin)
+        query.fail(str(error), "install the provider's dependencies", key=True)
+    success, failure = (str(getattr(plugin, f"{outcome}_CONDITION", "")) for outcome in ("SUCCESS", "FAILURE"))
+    return _validate_query(ProviderQuery(query, name, success, failure), plugin)
 
 
-def _refuse(here: Field, name: str, there: Sequence[str]) -> NoReturn:
-    if name in _INSTEAD:
-        here.fail("this provider of Argo's is not supported", _INSTEAD[name], key=True)
-    otherwise = f"there are: {', '.join(there)}"
+def _reject_provider(query: Field, name: str, available: Sequence[str]) -> NoReturn:
+    if name in _ALTERNATIVES:
+        query.fail("this Argo provider is not supported", _ALTERNATIVES[name], key=True)
+    otherwise = f"available: {', '.join(available)}"
     if "/" in name:
-        here.fail("no such plugin is installed, and Argo's own, programs in Go, cannot be used", otherwise, key=True)
-    here.fail("no such provider is installed", did_you_mean(name, dict.fromkeys(there), otherwise), key=True)
+        query.fail("no such plugin is installed, and Argo's Go plugins are not supported", otherwise, key=True)
+    query.fail("no such provider is installed", did_you_mean(name, dict.fromkeys(available), otherwise), key=True)
 
 
 def _single_field(at: Field, message: str, remedy: str) -> Field:
-    """The only field of a mapping."""
+    """Return the only field of a mapping. Report an error and raise `Unreadable` if there is not exactly one."""
     keys = list(mapping(at))
     if len(keys) != 1:
-        named = f"this names {shortened(', '.join(keys[:10]), 100)}" if keys else "this names none"
-        at.fail(f"{message}, and {named}", remedy, key=True)
+        named = shortened(", ".join(keys[:10]), 100) if keys else "none"
+        at.fail(f"{message}, found {named}", remedy, key=True)
     return at.child(keys[0])
 
 
 def _with_samples(value: JSON) -> JSON:
-    """The value with a 1 for each placeholder, which fits wherever a text does."""
+    """Replace every placeholder with `1`, which is valid in any string field."""
     if isinstance(value, dict):
-        return {key: _with_samples(one) for key, one in value.items()}
+        return {key: _with_samples(child) for key, child in value.items()}
     if isinstance(value, list):
-        return [_with_samples(one) for one in value]
+        return [_with_samples(child) for child in value]
     return re.sub(r"\{\{[^{}]*\}\}", "1", value) if isinstance(value, str) else value
 
 
-def _checked(asked: ProviderQuery, plugin: Any) -> ProviderQuery:
-    """Lets the provider check its query, and adds what it knows of one that is fine."""
-    if asked.name == _JOB:
+def _validate_query(provider_query: ProviderQuery, plugin: Any) -> ProviderQuery:
+    """Run the provider's validation. If the query is valid, add its duration, secrets and result type."""
+    if provider_query.name == _JOB:
         with suppress(Unreadable):
-            job(evolve(asked.at, value=_with_samples(asked.at.value)))
-    at = asked.at
+            job(evolve(provider_query.at, value=_with_samples(provider_query.at.value)))
+    at = provider_query.at
     takes_s = getattr(plugin, "takes_s", None)
     gives_list = getattr(plugin, "gives_list", None)
     check = check_of(plugin)
@@ -115,11 +116,15 @@ def _checked(asked: ProviderQuery, plugin: Any) -> ProviderQuery:
             at.descend(problem.path).error(problem.message, problem.remedy)
         if at.valid:
             return evolve(
-                asked,
+                provider_query,
                 takes_s=float(takes_s(at.value)) if takes_s else 0.0,
                 secrets=tuple(ref for ref, needed in secret_refs_of(plugin, at.value).items() if needed),
                 gives_list=bool(gives_list and gives_list(at.value)),
             )
     except Exception as error:
-        at.error(f"the provider could not check this: {error}", "tell those who made it", key=True)
-    return asked
+        at.error(
+            f"the provider failed while validating this query: {error}",
+            "report this to the provider's authors",
+            key=True,
+        )
+    return provider_query

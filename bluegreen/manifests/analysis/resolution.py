@@ -1,4 +1,4 @@
-"""Resolves an analysis: collects its templates, substitutes arguments, checks every metric, applies the rules."""
+"""Resolve an analysis: collect its templates, substitute arguments, validate the metrics and apply the rules."""
 
 from __future__ import annotations
 
@@ -25,17 +25,21 @@ from bluegreen.manifests.schema.fields import Field, Unreadable
 from bluegreen.manifests.syntax.problems import ProblemList, shortened
 
 METRICS_MAX = 100
-"""In one analysis."""
+"""Maximum number of metrics in one analysis."""
 _VISIBLE: Mapping[str, tuple[str, ...]] = {"command": ("argv", "cwd"), "job": ("metadata", "spec")}
-"""The parts of a query that others can read during a measurement: on the machine, or in the cluster."""
-_IN_A_JOB = ("in the cluster", "write valueFrom: {secretKeyRef: {name: NAME, key: KEY}} in its env")
+"""For each provider, the query fields that other users of the machine or cluster can see during a measurement."""
+_JOB_SECRET_ADVICE = (
+    "in the cluster",
+    "set it in the container's env with valueFrom: {secretKeyRef: {name: NAME, key: KEY}}",
+)
 
 
 @frozen(eq=False)
 class ResolvedAnalysis:
-    """An analysis, and what it was made of. `analysis` is None when it has errors, which were reported.
+    """An analysis, with the metrics and templates that it was built from.
 
-    `complete`: every metric could be read, so that all their names are known.
+    `analysis` is None if errors were reported. `complete` is true if every metric could be read, so all metric names
+    are known.
     """
 
     analysis: Analysis | None = None
@@ -47,106 +51,110 @@ class ResolvedAnalysis:
 def resolve_analysis(
     declared: DeclaredAnalysis, collector: TemplateCollector, rollout: Field, settings: SettingsBySource
 ) -> ResolvedAnalysis:
-    """The analysis of a Rollout's field. Its errors are reported. `collector` is new."""
+    """Resolve a Rollout's pre- or post-promotion analysis, and report its errors. `collector` must be unused."""
     collector.collect(declared.templates)
     templates = tuple(collector.templates)
     if not collector.complete or not _valid(declared, templates):
         return ResolvedAnalysis(templates=templates)
-    known = merge_args(arg for one in templates for arg in one.analysis.args)
-    given = _given(declared, known, rollout)
-    if missing := [name for name, one in known.items() if name not in given and not one.given]:
-        who = f"argument {missing[0]} has" if len(missing) == 1 else f"arguments {', '.join(missing)} have"
-        message = f"missing: the {who} no value, here or in a template"
+    known = merge_args(arg for template in templates for arg in template.analysis.args)
+    given = _rollout_args(declared, known, rollout)
+    if missing := [name for name, arg in known.items() if name not in given and not arg.given]:
+        subject = f"argument {missing[0]} has" if len(missing) == 1 else f"arguments {', '.join(missing)} have"
+        message = f"missing: the {subject} no value in the Rollout or in a template"
         declared.at.child("args").error(message, f"write args: [{{name: {missing[0]}, value: ...}}]", key=True)
     arguments = _arguments({**_defaults(known, given, rollout), **given})
     if missing or not _valid(declared, templates):
         return ResolvedAnalysis(templates=templates)
-    own = (str(declared.at.path[-1]), declared)
-    return _resolve([*((one.name, one.analysis) for one in templates), own], templates, arguments, settings)
+    inline = (str(declared.at.path[-1]), declared)
+    return _resolve(
+        [*((template.name, template.analysis) for template in templates), inline], templates, arguments, settings
+    )
 
 
 def resolve_templates(
     templates: Sequence[DeclaredTemplate], args: Mapping[str, str], settings: SettingsBySource, problems: ProblemList
 ) -> ResolvedAnalysis:
-    """The analysis of all these templates for no rollout, with arguments from a command line."""
+    """Resolve these templates into one analysis without a rollout. `args` come from the command line."""
     collector = TemplateCollector(templates_by_name(templates), "")
-    for one in templates:
-        if not any(one is other for other in collector.templates):
-            collector.namespace = one.namespace or "default"
-            collector.templates.append(one)
-            collector.collect(one.analysis.templates, (one,))
-    found = tuple(collector.templates)
-    if not collector.complete or not all(one.analysis.valid for one in found):
-        return ResolvedAnalysis(templates=found)
-    known = merge_args(arg for one in found for arg in one.analysis.args)
+    for template in templates:
+        if not any(template is other for other in collector.templates):
+            collector.namespace = template.namespace or "default"
+            collector.templates.append(template)
+            collector.collect(template.analysis.templates, (template,))
+    collected = tuple(collector.templates)
+    if not collector.complete or not all(template.analysis.valid for template in collected):
+        return ResolvedAnalysis(templates=collected)
+    known = merge_args(arg for template in collected for arg in template.analysis.args)
     _check_command_line(args, known, problems)
     for name, arg in known.items():
-        remedy = f"write its value, or give it: --arg {name}=VALUE"
+        remedy = f"set a value, or pass --arg {name}=VALUE"
         if name not in args and not arg.given:
             arg.at.child("name").error("this argument has no value", remedy)
-        elif name not in args and arg.later and arg.later.pod_template_hash:
-            arg.at.child("valueFrom").error("there are no revisions here", remedy)
+        elif name not in args and arg.deferred and arg.deferred.pod_template_hash:
+            arg.at.child("valueFrom").error("podTemplateHashValue cannot be resolved without a Rollout", remedy)
     arguments = _arguments({**_defaults(known, args, None), **args}, revision=False)
-    if not all(one.analysis.valid for one in found) or problems.failed:
-        return ResolvedAnalysis(templates=found)
-    resolved = _resolve([(one.name, one.analysis) for one in found], found, arguments, settings)
+    if not all(template.analysis.valid for template in collected) or problems.failed:
+        return ResolvedAnalysis(templates=collected)
+    resolved = _resolve([(template.name, template.analysis) for template in collected], collected, arguments, settings)
     if resolved.complete:
         _report_unused_settings(settings, resolved)
     return resolved
 
 
-def resolve_by_itself(one: DeclaredTemplate, collector: TemplateCollector) -> ResolvedAnalysis:
-    """The analysis of one template's own metrics, for any rollout. Its errors are reported; `collector` is new.
+def resolve_by_itself(template: DeclaredTemplate, collector: TemplateCollector) -> ResolvedAnalysis:
+    """Resolve a template's own metrics independently of any rollout, and report errors. `collector` must be unused.
 
-    An argument without a value may have any. Other templates may be used beside this one, and declare more arguments
-    or have the metrics that its rules are about.
+    An argument without a value is assumed to accept any value. A rollout may combine this template with others, which
+    can declare more arguments or contain the metrics that this template's rules match.
     """
-    collector.templates.append(one)
-    collector.collect(one.analysis.templates, (one,))
-    found = tuple(collector.templates)
-    if not all(each.analysis.valid for each in found):
-        return ResolvedAnalysis(templates=found)
-    known = merge_args(arg for each in found for arg in each.analysis.args)
-    open_ = frozenset(name for name, arg in known.items() if arg.place or not arg.given)
+    collector.templates.append(template)
+    collector.collect(template.analysis.templates, (template,))
+    collected = tuple(collector.templates)
+    if not all(other.analysis.valid for other in collected):
+        return ResolvedAnalysis(templates=collected)
+    known = merge_args(arg for other in collected for arg in other.analysis.args)
+    open_ = frozenset(name for name, arg in known.items() if arg.field_path or not arg.given)
     arguments = evolve(_arguments(_defaults(known, open_, None)), open=open_)
-    return _resolve([(one.name, evolve(one.analysis, dry_run=(), retention=()))], found, arguments, {})
+    return _resolve([(template.name, evolve(template.analysis, dry_run=(), retention=()))], collected, arguments, {})
 
 
 def _check_command_line(args: Mapping[str, str], known: Mapping[str, DeclaredArg], problems: ProblemList) -> None:
     for name in args:
         arg = known.get(name)
         if arg is None:
-            otherwise = f"there are: {', '.join(known)}" if known else "there are none"
-            message = f'no template here has an argument "{name}"'
+            otherwise = f"available: {', '.join(known)}" if known else "the templates declare no arguments"
+            message = f'no template declares the argument "{name}"'
             problems.whole_file("--arg", message, did_you_mean(name, known, otherwise))
-        elif arg.later is not None and (ref := arg.later.secret):
-            message = f'the argument "{name}" is a secret, and everybody on the machine can read a command line'
-            problems.whole_file("--arg", message, f"write it to DIRECTORY/{ref.name}/{ref.key}: --secrets DIRECTORY")
+        elif arg.deferred is not None and (ref := arg.deferred.secret):
+            message = f'the argument "{name}" is a secret, and all users of the machine can see the command line'
+            problems.whole_file(
+                "--arg", message, f"save it in DIRECTORY/{ref.name}/{ref.key} and pass --secrets DIRECTORY"
+            )
 
 
-def _report_unused_settings(settings: SettingsBySource, found: ResolvedAnalysis) -> None:
-    """A policy may have settings for metrics that are elsewhere, but for these templates only for those they have."""
-    templates = {one.name for one in found.templates}
-    names = dict.fromkeys(f"{one.template}/{one.metric.name}" for one in found.metrics)
+def _report_unused_settings(settings: SettingsBySource, resolved: ResolvedAnalysis) -> None:
+    """Report `TEMPLATE/METRIC` settings whose template lacks the metric. Other keys may apply to other files."""
+    templates = {template.name for template in resolved.templates}
+    names = dict.fromkeys(f"{entry.template}/{entry.metric.name}" for entry in resolved.metrics)
     for key, setting in settings.get(PolicySource.ROLLOUT, {}).items():
         if key not in names and key.partition("/")[0] in templates and "/" in key and not setting.at.problems.full:
-            remedy = did_you_mean(key, names, f"there are: {shortened(', '.join(list(names)[:10]), 200)}")
+            remedy = did_you_mean(key, names, f"available: {shortened(', '.join(list(names)[:10]), 200)}")
             setting.at.error("the template has no such metric", remedy, key=True)
 
 
 def _valid(declared: DeclaredAnalysis, templates: Sequence[DeclaredTemplate]) -> bool:
-    return declared.valid and all(one.analysis.valid for one in templates)
+    return declared.valid and all(template.analysis.valid for template in templates)
 
 
-def _given(declared: DeclaredAnalysis, known: Mapping[str, DeclaredArg], rollout: Field) -> dict[str, str | Arg]:
-    """The Rollout's arguments. For metrics of its own they need not be declared."""
-    own = {name for at in declared.metrics for name in placeholder_names(at.value)}
+def _rollout_args(declared: DeclaredAnalysis, known: Mapping[str, DeclaredArg], rollout: Field) -> dict[str, str | Arg]:
+    """Return the values of the Rollout's arguments. Arguments used by its inline metrics need no declaration."""
+    used_inline = {name for at in declared.metrics for name in placeholder_names(at.value)}
     given = dict[str, str | Arg]()
     for arg in declared.args:
-        if arg.name not in known and arg.name not in own:
+        if arg.name not in known and arg.name not in used_inline:
             _report_undeclared(arg, known)
         elif not arg.given:
-            arg.at.child("name").error("this argument has no value", "write value: ... beside it")
+            arg.at.child("name").error("this argument has no value", "add value: ... to the argument")
         else:
             with suppress(Unreadable):
                 given[arg.name] = arg_value(arg, rollout)
@@ -154,34 +162,34 @@ def _given(declared: DeclaredAnalysis, known: Mapping[str, DeclaredArg], rollout
 
 
 def _report_undeclared(arg: DeclaredArg, known: Mapping[str, DeclaredArg]) -> None:
-    """An argument that no template declares is left out, as in Argo; one that is nearly declared was meant to be."""
-    message = "no template of this analysis has such an argument"
-    here = arg.at.child("name")
-    if near := nearest(arg.name, known):
-        here.error(message, f"did you mean {near}?")
+    """Warn about an undeclared argument, which is ignored as in Argo. A likely misspelling is an error instead."""
+    message = "no template of this analysis declares this argument"
+    name_field = arg.at.child("name")
+    if suggestion := nearest(arg.name, known):
+        name_field.error(message, f"did you mean {suggestion}?")
     else:
         names = ", ".join(list(known)[:10])
-        here.warn(
-            f"{message}, so it changes nothing",
-            f"they have: {names}" if names else "they have none",
+        name_field.warn(
+            f"{message}, so it has no effect",
+            f"available: {names}" if names else "the templates declare no arguments",
             rule="unused-argument",
         )
 
 
 def _defaults(known: Mapping[str, DeclaredArg], given: Iterable[str], rollout: Field | None) -> dict[str, str | Arg]:
-    """The templates' own values, for arguments that are not given."""
-    found = dict[str, str | Arg]()
+    """Return the templates' default values for the arguments that are not in `given`."""
+    values = dict[str, str | Arg]()
     for name, arg in known.items():
         if name not in given and arg.given:
             with suppress(Unreadable):
-                found[name] = arg_value(arg, rollout)
-    return found
+                values[name] = arg_value(arg, rollout)
+    return values
 
 
-def _arguments(found: Mapping[str, str | Arg], *, revision: bool = True) -> Arguments:
+def _arguments(values: Mapping[str, str | Arg], *, revision: bool = True) -> Arguments:
     return Arguments(
-        {name: value for name, value in found.items() if isinstance(value, str)},
-        {name: value for name, value in found.items() if isinstance(value, Arg)},
+        {name: value for name, value in values.items() if isinstance(value, str)},
+        {name: value for name, value in values.items() if isinstance(value, Arg)},
         revision,
     )
 
@@ -192,59 +200,63 @@ def _resolve(
     arguments: Arguments,
     settings: SettingsBySource,
 ) -> ResolvedAnalysis:
-    """The metrics of all parts, in their order, with the rules of all parts applied to all of them."""
-    places = [(name, at) for name, one in parts for at in one.metrics]
-    if len(places) > METRICS_MAX:
-        places[METRICS_MAX][1].error(f"more than {METRICS_MAX} metrics in one analysis", "leave some out")
+    """Build an analysis from the metrics of all parts, in order. Each part's rules apply to all metrics."""
+    metric_fields = [(name, at) for name, part in parts for at in part.metrics]
+    if len(metric_fields) > METRICS_MAX:
+        metric_fields[METRICS_MAX][1].error(f"more than {METRICS_MAX} metrics in one analysis", "remove some of them")
         return ResolvedAnalysis(templates=templates)
-    found = list[ResolvedMetric]()
+    resolved = list[ResolvedMetric]()
     used = set[str]()
-    for name, at in places:
+    for name, at in metric_fields:
         substitution = Substitution(arguments)
         with suppress(Unreadable):
-            found.append(metric(at, name, substitution, settings))
+            resolved.append(metric(at, name, substitution, settings))
             used |= substitution.used
-    hidden = [_hides_secrets(one, arguments) for one in found]
-    complete = len(found) == len(places)
-    fine = _differ_in_name(found) and complete and all(one.fine for one in found) and all(hidden)
-    dry_run = [rule for _, one in parts for rule in one.dry_run]
-    retention = [rule for _, one in parts for rule in one.retention]
+    secrets_safe = [_check_secret_exposure(entry, arguments) for entry in resolved]
+    complete = len(resolved) == len(metric_fields)
+    valid = _check_unique_names(resolved) and complete and all(entry.valid for entry in resolved) and all(secrets_safe)
+    dry_run = [rule for _, part in parts for rule in part.dry_run]
+    retention = [rule for _, part in parts for rule in part.retention]
     report_repeated_rules(dry_run)
     report_repeated_rules(retention)
-    metrics = tuple(apply_rules([one.metric for one in found], dry_run, retention)) if complete else ()
-    fine = fine and check_result_types(zip(found, metrics, strict=False))
-    args = (*(arg for name, arg in arguments.later.items() if name in used), *_secrets_in_queries(found))
-    analysis = Analysis(metrics, args, tuple(one.name for one in templates), arguments.values)
-    rules_fine = all(rule.at.valid for rule in (*dry_run, *retention))
-    return ResolvedAnalysis(analysis if fine and rules_fine else None, tuple(found), templates, complete)
+    metrics = tuple(apply_rules([entry.metric for entry in resolved], dry_run, retention)) if complete else ()
+    valid = valid and check_result_types(zip(resolved, metrics, strict=False))
+    args = (*(arg for name, arg in arguments.deferred.items() if name in used), *_secrets_in_queries(resolved))
+    analysis = Analysis(metrics, args, tuple(template.name for template in templates), arguments.values)
+    rules_valid = all(rule.at.valid for rule in (*dry_run, *retention))
+    return ResolvedAnalysis(analysis if valid and rules_valid else None, tuple(resolved), templates, complete)
 
 
-def _hides_secrets(one: ResolvedMetric, arguments: Arguments) -> bool:
-    """Whether no secret is where others can read it."""
-    places = [one.query.child(key) for key in _VISIBLE.get(one.metric.provider, ())]
-    visible = [below for at in places for below in (at.children() if at.is_list else (at,))]
-    secrets = {name for name, arg in arguments.later.items() if arg.secret is not None}
-    bare = [at for at in visible if not secrets.isdisjoint(placeholder_names(at.value))]
-    for at in bare:
-        where, remedy = ("on the machine", "put it in env") if one.metric.provider == "command" else _IN_A_JOB
-        at.error(f"a secret in it could be read by everybody {where}", remedy)
-    return not bare
+def _check_secret_exposure(entry: ResolvedMetric, arguments: Arguments) -> bool:
+    """Report secrets in query fields that other users can see. Return True if there are none."""
+    places = [entry.query.child(key) for key in _VISIBLE.get(entry.metric.provider, ())]
+    visible = [child for at in places for child in (at.children() if at.is_list else (at,))]
+    secrets = {name for name, arg in arguments.deferred.items() if arg.secret is not None}
+    exposed = [at for at in visible if not secrets.isdisjoint(placeholder_names(at.value))]
+    for at in exposed:
+        scope, remedy = (
+            ("on the machine", "pass it in env") if entry.metric.provider == "command" else _JOB_SECRET_ADVICE
+        )
+        at.error(f"a secret in this field would be visible to other users {scope}", remedy)
+    return not exposed
 
 
-def _secrets_in_queries(several: Sequence[ResolvedMetric]) -> Iterator[Arg]:
-    """The secrets that a provider reads itself, or that the cluster gives to a Job: never substituted, but masked in
-    what comes back."""
-    fine = [one for one in several if one.fine]
-    for ref in dict.fromkeys(ref for one in fine for ref in (*secret_refs(one.metric.query), *one.secrets)):
+def _secrets_in_queries(metrics: Sequence[ResolvedMetric]) -> Iterator[Arg]:
+    """Yield the secrets that a provider reads itself or that the cluster passes to a Job.
+
+    They are never substituted into the query, but they are masked in the results.
+    """
+    valid = [entry for entry in metrics if entry.valid]
+    for ref in dict.fromkeys(ref for entry in valid for ref in (*secret_refs(entry.metric.query), *entry.secrets)):
         yield Arg(f"{ref.name}/{ref.key}", secret=ref)
 
 
-def _differ_in_name(several: Sequence[ResolvedMetric]) -> bool:
+def _check_unique_names(metrics: Sequence[ResolvedMetric]) -> bool:
     first = dict[str, ResolvedMetric]()
-    for one in several:
-        if first.setdefault(one.metric.name, one) is not one:
-            other = first[one.metric.name].template
-            where = f", the other in {other}" if other != one.template else ""
-            message = f'two metrics of this analysis are named "{one.metric.name}"{where}'
-            one.at.child("name").error(message, "name each of them differently")
-    return len(first) == len(several)
+    for entry in metrics:
+        if first.setdefault(entry.metric.name, entry) is not entry:
+            other = first[entry.metric.name].template
+            suffix = f" (the other is in {other})" if other != entry.template else ""
+            message = f'two metrics of this analysis are named "{entry.metric.name}"{suffix}'
+            entry.at.child("name").error(message, "give each a unique name")
+    return len(first) == len(metrics)

@@ -1,4 +1,4 @@
-"""Checks whether conditions fit what their provider gives."""
+"""Check that a metric's conditions match the result type of its provider."""
 
 from __future__ import annotations
 
@@ -10,27 +10,30 @@ from bluegreen.manifests.analysis.metric import ResolvedMetric
 from bluegreen.manifests.analysis.substitution import CONDITIONS
 
 
-def check_result_types(found: Iterable[tuple[ResolvedMetric, Metric]]) -> bool:
-    """Whether no condition wants a single value where the provider gives a list: that can never be evaluated.
+def check_result_types(metrics: Iterable[tuple[ResolvedMetric, Metric]]) -> bool:
+    """Report conditions that expect a single value where the provider returns a list. Return True if none is an error.
 
-    `found`: each metric as it was read, and as it will be measured. Of a dry run it is only a warning.
+    Such a condition can never be evaluated. For a dry-run metric it is only a warning. `metrics` pairs each metric as
+    it was read with its final form, after the rules were applied.
     """
-    judged = [(one, metric) for one, metric in found if one.fine and one.gives_list and not metric.both]
-    fits = [_fits(one, metric) for one, metric in judged]  # all of them, so that each is reported
-    return all(fits)
+    list_metrics = [
+        (resolved, metric) for resolved, metric in metrics if resolved.valid and resolved.gives_list and not metric.both
+    ]
+    results = [_check_metric(resolved, metric) for resolved, metric in list_metrics]  # a list, to report every error
+    return all(results)
 
 
-def _fits(one: ResolvedMetric, metric: Metric) -> bool:
+def _check_metric(resolved: ResolvedMetric, metric: Metric) -> bool:
     sources = (metric.success_condition, metric.failure_condition)
     wrong = [key for key, source in zip(CONDITIONS, sources, strict=True) if source and compiled(source).list_fault]
     for key in wrong:
-        here = one.at.child(key)
+        condition = resolved.at.child(key)
         remedy = "write result[0] instead of result"
         if metric.dry_run:
-            here.warn(_MESSAGE, remedy, rule="list-for-value")
+            condition.warn(_MESSAGE, remedy, rule="list-for-value")
         else:
-            here.error(_MESSAGE, remedy)
+            condition.error(_MESSAGE, remedy)
     return metric.dry_run or not wrong
 
 
-_MESSAGE = "the query gives a list, and this condition wants a single value"
+_MESSAGE = "the query returns a list, but the condition expects a single value"

@@ -1,4 +1,4 @@
-"""Substitutes arguments for the placeholders in a metric. A value is not searched for placeholders again."""
+"""Substitute arguments for the placeholders in a metric. Substituted values are not scanned for placeholders."""
 
 from __future__ import annotations
 
@@ -16,18 +16,19 @@ from bluegreen.manifests.schema.fields import Field, Unreadable
 from bluegreen.manifests.syntax.problems import Path, shortened
 
 CONDITIONS = ("successCondition", "failureCondition")
-_WRITE = "write {{args.NAME}}, with the name of an argument"
+_PLACEHOLDER_REMEDY = "write {{args.NAME}}, where NAME is the name of an argument"
 _SAMPLES = ("1", "true", "1h", "==")
-"""What an argument in a condition may be: a number, a condition, a length of time, a sign."""
+"""Sample values for an unknown argument in a condition: a number, a boolean, a duration and an operator."""
 _TRIES = 16
-"""So many choices of samples are tried in one condition: all of two arguments."""
+"""Maximum combinations of sample values to try in one condition. This covers all combinations for two arguments."""
 
 
 @frozen
 class SubstitutedText:
-    """A text after substitution. `parts`: index in it, index in the original, and whether it was substituted.
+    """A string after substitution, with a map back to positions in the original string.
 
-    `guessed`: the arguments in it whose values are not known; samples stand for them.
+    Each item of `parts` describes a segment: its offset in `text`, its offset in the original, and whether it is a
+    substituted value. `guessed` names the arguments with unknown values, for which samples were substituted.
     """
 
     text: str
@@ -35,15 +36,18 @@ class SubstitutedText:
     guessed: frozenset[str] = frozenset()
 
     def origin(self, index: int) -> int:
-        """The index in the original of a character; in a substituted value that of the placeholder."""
-        begin, original, foreign = max(part for part in self.parts if part[0] <= max(index, 0))
-        return original if foreign else original + index - begin
+        """Map an offset in `text` to the original string. A substituted value maps to the start of its placeholder."""
+        begin, original, substituted = max(part for part in self.parts if part[0] <= max(index, 0))
+        return original if substituted else original + index - begin
 
 
 @define(eq=False)
 class Substitution:
-    """Substitutes in one metric. `texts`: those that changed, by path; `used`: arguments that are known only later;
-    `open`: the fields whose values are not known, since one of their arguments has none yet."""
+    """Substitutes arguments into one metric, and records the results.
+
+    `texts` holds the changed strings by path. `used` names the deferred arguments that the metric uses. `open` names
+    the fields whose values are unknown because an argument has no value yet.
+    """
 
     arguments: Arguments
     texts: dict[Path, SubstitutedText] = field(factory=dict[Path, SubstitutedText])
@@ -52,102 +56,108 @@ class Substitution:
     _samples: Mapping[str, str] = field(factory=dict[str, str])
 
     def metric(self, at: Field) -> Field:
-        """The metric after substitution. An unknown placeholder is reported, and left as it is.
+        """Return the metric with its arguments substituted. An unknown placeholder is reported and left unchanged.
 
-        A condition that is not known has samples in it with which it can be used, if there are such; the name is as it
-        was written, and any other field that is not known is left out.
+        If an argument has no value yet, a condition gets sample values that make it compile, if there are any. The
+        name stays as written, and any other field that uses the argument is omitted.
         """
         return evolve(at, value={key: self._field(at.child(key)) for key in at.value})
 
     def _field(self, at: Field) -> JSON:
         key = str(at.path[-1])
-        found = self._substitute(at, later=key == "provider")
+        value = self._substitute(at, allow_deferred=key == "provider")
         if (text := self.texts.get(at.path)) is None or not text.guessed:
-            return found
+            return value
         if key not in CONDITIONS:
             self.open.add(key)
             return at.value if key == "name" else None
         for samples in islice(product(_SAMPLES, repeat=len(text.guessed)), _TRIES):
             self._samples = dict(zip(text.guessed, samples, strict=True))
-            if _usable(tried := self._substitute(at, later=False)):
+            if _compiles(tried := self._substitute(at, allow_deferred=False)):
                 return tried
         self._samples = {}
-        return self._substitute(at, later=False)
+        return self._substitute(at, allow_deferred=False)
 
-    def _substitute(self, at: Field, *, later: bool) -> JSON:
+    def _substitute(self, at: Field, *, allow_deferred: bool) -> JSON:
         if isinstance(at.value, str):
-            return self._text(at, at.value, later=later) if "{{" in at.value else at.value
+            return self._text(at, at.value, allow_deferred=allow_deferred) if "{{" in at.value else at.value
         if at.is_mapping:
             for key in at.value:
                 if "{{" in key:
-                    at.child(key).error("the name of a field cannot hold a placeholder", "write it out", key=True)
-            return {key: self._substitute(at.child(key), later=later) for key in at.value}
-        return [self._substitute(one, later=later) for one in at.children()] if at.is_list else at.value
+                    at.child(key).error(
+                        "a field name cannot contain a placeholder", "write the name literally", key=True
+                    )
+            return {key: self._substitute(at.child(key), allow_deferred=allow_deferred) for key in at.value}
+        return (
+            [self._substitute(item, allow_deferred=allow_deferred) for item in at.children()]
+            if at.is_list
+            else at.value
+        )
 
-    def _text(self, at: Field, original: str, *, later: bool) -> str:
+    def _text(self, at: Field, original: str, *, allow_deferred: bool) -> str:
         parts = [(0, 0, False)]
-        shown = ""
+        output = ""
         end = 0
-        left = list[str]()
+        remaining = list[str]()
         guessed = set[str]()
         try:
-            for one in placeholders(original):
-                value = self._value(at, one.name, one.begin, later=later)
-                if value is None and later:
-                    left.append(one.name)
+            for placeholder in placeholders(original):
+                value = self._value(at, placeholder.name, placeholder.begin, allow_deferred=allow_deferred)
+                if value is None and allow_deferred:
+                    remaining.append(placeholder.name)
                     continue
                 if value is None:
-                    value = self._samples.get(one.name, _SAMPLES[0])
-                    guessed.add(one.name)
-                shown += original[end : one.begin]
-                parts += [(len(shown), one.begin, True), (len(shown) + len(value), one.end, False)]
-                shown = shown + value
-                end = one.end
+                    value = self._samples.get(placeholder.name, _SAMPLES[0])
+                    guessed.add(placeholder.name)
+                output += original[end : placeholder.begin]
+                parts += [(len(output), placeholder.begin, True), (len(output) + len(value), placeholder.end, False)]
+                output = output + value
+                end = placeholder.end
         except PlaceholderError as error:
-            at.error(str(error), _WRITE, index=error.index)
+            at.error(str(error), _PLACEHOLDER_REMEDY, index=error.index)
             return original
         except Unreadable:
             return original
-        text = SubstitutedText(shown + original[end:], tuple(parts), frozenset(guessed))
+        text = SubstitutedText(output + original[end:], tuple(parts), frozenset(guessed))
         self.texts[at.path] = text
-        if later and _remaining_placeholders(text.text) != left:
-            at.error("an argument's value makes a placeholder of this text", "a value cannot hold {{ here")
+        if allow_deferred and _remaining_placeholders(text.text) != remaining:
+            at.error("substituting an argument creates a new placeholder", "remove {{ from the argument's value")
         return text.text
 
-    def _value(self, at: Field, name: str, index: int, *, later: bool) -> str | None:
-        """The value of a placeholder; None if it is not known yet. Raises `Unreadable` after an error."""
+    def _value(self, at: Field, name: str, index: int, *, allow_deferred: bool) -> str | None:
+        """Return a placeholder's value, or None if it is not known yet. Raises `Unreadable` after an error."""
         argument = name.removeprefix("args.")
         known = self.arguments
         if at.problems.full:
             raise Unreadable
         if name == "revision":
-            if later and known.revision:
+            if allow_deferred and known.revision:
                 return None
-            remedy = "remove it" if known.revision else "give the revision's name as an argument"
-            message = "{{revision}} stands for what is measured: it can stand in provider only"
-            at.error(message if known.revision else "there are no revisions here", remedy, index=index)
+            remedy = "remove it" if known.revision else "pass the revision's name as an argument"
+            message = "{{revision}} is the revision being measured, so it can only be used in provider"
+            at.error(message if known.revision else "{{revision}} needs a Rollout", remedy, index=index)
         elif argument in known.values:
             return known.values[argument]
         elif argument in (known.open or ()):
             return None
-        elif argument not in known.later:
-            names = dict.fromkeys((*known.values, *known.later, *(known.open or ())))
+        elif argument not in known.deferred:
+            names = dict.fromkeys((*known.values, *known.deferred, *(known.open or ())))
             if known.open is not None and not nearest(argument, names):
-                message = f'no argument "{shortened(argument)}" is declared here'
+                message = f'the argument "{shortened(argument)}" is not declared in this template'
                 at.warn(message, "declare it in args", rule="not-in-files")
                 return None
             remedy = did_you_mean(argument, names, "declare it in args")
-            at.error(f'there is no argument "{shortened(argument)}"', remedy, index=index)
-        elif later:
+            at.error(f'unknown argument "{shortened(argument)}"', remedy, index=index)
+        elif allow_deferred:
             self.used.add(argument)
             return None
         else:
-            message = f"{{{{{shortened(name)}}}}} is known only when it is measured: it can stand in provider only"
-            at.error(message, "write the value itself, or give the argument a value", index=index)
+            message = f"{{{{{shortened(name)}}}}} is resolved at measurement time, so it can only be used in provider"
+            at.error(message, "use a literal, or give the argument a fixed value", index=index)
         raise Unreadable
 
 
-def _usable(condition: JSON) -> bool:
+def _compiles(condition: JSON) -> bool:
     try:
         compiled(str(condition).rstrip())
     except ConditionError:
@@ -156,20 +166,20 @@ def _usable(condition: JSON) -> bool:
 
 
 def _remaining_placeholders(text: str) -> list[str] | None:
-    """The placeholders of a text; None if it has something that is none."""
+    """Return the names of the placeholders in a string, or None if a placeholder is malformed."""
     try:
-        return [one.name for one in placeholders(text)]
+        return [placeholder.name for placeholder in placeholders(text)]
     except PlaceholderError:
         return None
 
 
 def placeholder_names(value: JSON) -> Iterator[str]:
-    """The names of the arguments in a value's placeholders, as far as they can be read."""
+    """Yield the argument names used in the placeholders of a JSON value. Malformed strings are skipped."""
     if isinstance(value, str) and "{{" in value:
-        yield from (one.removeprefix("args.") for one in _remaining_placeholders(value) or () if one != "revision")
+        yield from (name.removeprefix("args.") for name in _remaining_placeholders(value) or () if name != "revision")
     elif isinstance(value, Mapping):
-        for one in value.values():
-            yield from placeholder_names(one)
+        for child in value.values():
+            yield from placeholder_names(child)
     elif isinstance(value, list):
-        for one in value:
-            yield from placeholder_names(one)
+        for child in value:
+            yield from placeholder_names(child)

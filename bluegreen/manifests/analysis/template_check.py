@@ -1,4 +1,4 @@
-"""Checks a template by itself: for no rollout, or for all that use it."""
+"""Validate an AnalysisTemplate independently of the rollouts that use it."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from bluegreen.manifests.analysis.warnings import warn_of_metrics
 
 
 def check_template(template: DeclaredTemplate, collector: TemplateCollector) -> None:
-    """Reports the errors and warnings of a template, whatever values its arguments will have.
+    """Report the errors and warnings that a template has for any values of its arguments.
 
-    `collector` is new. Templates that this one names are checked only as far as they belong to it: their arguments.
+    `collector` must be unused. In the templates that this one refers to, only the arguments are checked.
     """
     resolved = resolve_by_itself(template, collector)
     if resolved.analysis is not None:

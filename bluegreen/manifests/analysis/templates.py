@@ -1,4 +1,4 @@
-"""Reads AnalysisTemplates, AnalysisRuns and a Rollout's analysis fields, and collects the templates that they name."""
+"""Read AnalysisTemplates, AnalysisRuns and a Rollout's analysis fields, and collect the templates they refer to."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ from bluegreen.manifests.schema.readers import boolean, name, seconds, string_ma
 from bluegreen.manifests.syntax.problems import shortened
 
 TEMPLATES_MAX = 100
-"""In one analysis."""
+"""Maximum number of templates in one analysis."""
 
 
 @frozen(eq=False)
 class TemplateRef:
-    """A reference to a template by its name."""
+    """A reference to an AnalysisTemplate, or to a ClusterAnalysisTemplate if `cluster` is true."""
 
     at: Field
     name: str
@@ -29,13 +29,13 @@ class TemplateRef:
 
     @property
     def kind(self) -> str:
-        """The kind of the template."""
+        """The Kubernetes kind of the referenced template."""
         return "ClusterAnalysisTemplate" if self.cluster else "AnalysisTemplate"
 
 
 @frozen(eq=False)
 class DeclaredAnalysis:
-    """The spec of a template, or an analysis field of a Rollout: nothing is resolved yet."""
+    """The spec of a template, or an analysis field of a Rollout, before references and arguments are resolved."""
 
     at: Field
     metrics: Sequence[Field] = ()
@@ -46,13 +46,13 @@ class DeclaredAnalysis:
 
     @property
     def valid(self) -> bool:
-        """Whether its arguments and template references have no errors."""
+        """Whether the arguments and template references have no errors."""
         return self.at.child("args").valid and self.at.child("templates").valid
 
 
 @frozen(eq=False)
 class DeclaredTemplate:
-    """An AnalysisTemplate, or a ClusterAnalysisTemplate, whose namespace is empty."""
+    """An AnalysisTemplate or ClusterAnalysisTemplate as read from a manifest. The latter has an empty namespace."""
 
     at: Field
     kind: str
@@ -62,74 +62,79 @@ class DeclaredTemplate:
 
 
 def template(at: Field, kind: str) -> DeclaredTemplate:
-    """The template of a document. Its errors are reported."""
+    """Read an AnalysisTemplate, ClusterAnalysisTemplate or AnalysisRun document, and report its errors."""
     name, namespace = name_and_namespace(at)
     spec = at.child("spec")
     analysis = DeclaredAnalysis(spec)
     if spec.value is None:
-        spec.error("missing: what is measured", "write spec: with args and metrics")
+        spec.error("missing: a spec is required", "add spec: with args and metrics")
     try:
-        analysis = _analysis(spec, fields(spec, RUN if kind == "AnalysisRun" else TEMPLATE, elsewhere=_OF_A_METRIC))
+        analysis = _analysis(
+            spec, fields(spec, RUN if kind == "AnalysisRun" else TEMPLATE, elsewhere=_MISPLACED_FIELDS)
+        )
     except Unreadable:
         pass
     else:
         if not spec.child("metrics").value and not spec.child("templates").value and spec.valid:
-            spec.child("metrics").error("missing: nothing is measured", "write at least one metric")
+            spec.child("metrics").error("missing: the analysis has no metrics", "add at least one metric")
     return DeclaredTemplate(at, kind, name, "" if kind.startswith("Cluster") else namespace, analysis)
 
 
 def rollout_analysis(at: Field) -> DeclaredAnalysis:
-    """A Rollout's prePromotionAnalysis or postPromotionAnalysis. Raises `Unreadable` when it is none."""
-    found = fields(at, {**TEMPLATE, "analysisRunMetadata": _run_metadata}, elsewhere=_OF_A_METRIC)
+    """Read a Rollout's prePromotionAnalysis or postPromotionAnalysis. Raises `Unreadable` if it is not a mapping."""
+    values = fields(at, {**TEMPLATE, "analysisRunMetadata": _run_metadata}, elsewhere=_MISPLACED_FIELDS)
     if not at.child("templates").value and not at.child("metrics").value and at.valid:
-        at.error("missing: nothing is measured", "write templates: [{templateName: NAME}]", key=True)
-    return _analysis(at, found)
+        at.error(
+            "missing: the analysis has no templates or metrics", "write templates: [{templateName: NAME}]", key=True
+        )
+    return _analysis(at, values)
 
 
 def _run_metadata(at: Field) -> None:
-    """Only checked: the controller reads it from the Rollout object when it creates an AnalysisRun."""
+    """Validate `analysisRunMetadata`. The controller reads it from the Rollout object to create an AnalysisRun."""
     fields(at, {"labels": string_map, "annotations": string_map})
 
 
-def _analysis(at: Field, found: Mapping[str, Any]) -> DeclaredAnalysis:
+def _analysis(at: Field, values: Mapping[str, Any]) -> DeclaredAnalysis:
     names = {"measurementRetention": "retention", "dryRun": "dry_run"}
-    return DeclaredAnalysis(at, **{names.get(key, key): value for key, value in found.items() if key in TEMPLATE})
+    return DeclaredAnalysis(at, **{names.get(key, key): value for key, value in values.items() if key in TEMPLATE})
 
 
 def _reference(at: Field) -> TemplateRef:
     if isinstance(at.value, str):
         at.type_error("a mapping", f"write {{templateName: {shortened(at.value)}}}")
-    required = {"templateName": ("which template?", "write templateName: NAME")}
-    found = fields(at, {"templateName": name, "clusterScope": boolean}, required)
-    return TemplateRef(at.child("templateName"), found["templateName"], found.get("clusterScope", False))
+    required = {"templateName": ("a template name is required", "write templateName: NAME")}
+    values = fields(at, {"templateName": name, "clusterScope": boolean}, required)
+    return TemplateRef(at.child("templateName"), values["templateName"], values.get("clusterScope", False))
 
 
-def _not_ended(at: Field) -> None:
+def _reject_terminate(at: Field) -> None:
     if boolean(at):
-        at.error("this run is to be ended, so there is nothing to measure", "remove it")
+        at.error("the run is set to terminate, so there is nothing to measure", "remove it")
 
 
 TemplatesByName = Mapping[tuple[str, str, str], DeclaredTemplate]
-"""Templates by kind, namespace (empty for those of the cluster) and name."""
+"""Templates keyed by kind, namespace (empty for a ClusterAnalysisTemplate) and name."""
 
 
 def templates_by_name(templates: Sequence[DeclaredTemplate]) -> TemplatesByName:
-    """The templates by their names. Two with one name are an error."""
-    found = dict[tuple[str, str, str], DeclaredTemplate]()
-    for one in templates:
-        if not one.name:
+    """Index templates by kind, namespace and name, and report duplicates as errors."""
+    by_name = dict[tuple[str, str, str], DeclaredTemplate]()
+    for declared in templates:
+        if not declared.name:
             continue
-        if found.setdefault((one.kind, one.namespace, one.name), one) is not one:
-            here = one.at.child("metadata").child("name")
-            here.error(f'two {one.kind}s are named "{one.name}"', "keep one of them")
-    return found
+        if by_name.setdefault((declared.kind, declared.namespace, declared.name), declared) is not declared:
+            name_field = declared.at.child("metadata").child("name")
+            name_field.error(f'two {declared.kind}s are named "{declared.name}"', "remove one of them")
+    return by_name
 
 
 @define(eq=False)
 class TemplateCollector:
-    """Collects referenced templates, each once, in the order of the references. `complete`: none is missing.
+    """Collects the templates that an analysis refers to, once each, in order of reference.
 
-    `quiet`: a missing one is not reported; `elsewhere`: it is a warning, since it may be declared in other manifests.
+    `complete` stays true while every reference is resolved. A missing template is normally an error. With `quiet` it is
+    not reported. With `elsewhere` it is a warning, because it may be declared in other manifests.
     """
 
     known: TemplatesByName
@@ -139,36 +144,36 @@ class TemplateCollector:
     templates: list[DeclaredTemplate] = field(factory=list[DeclaredTemplate])
     complete: bool = True
 
-    def collect(self, references: Sequence[TemplateRef], above: tuple[DeclaredTemplate, ...] = ()) -> None:
-        """Adds the templates of these references, and those that they refer to. `above` are the referring ones."""
+    def collect(self, references: Sequence[TemplateRef], ancestors: tuple[DeclaredTemplate, ...] = ()) -> None:
+        """Add the referenced templates recursively. `ancestors` are the referring templates, to detect cycles."""
         for reference in references:
             key = (reference.kind, "" if reference.cluster else self.namespace, reference.name)
-            found = self.known.get(key)
-            if found is None:
-                self._missing(reference)
-            elif any(one is found for one in above):
-                self._cycle(reference, found, above)
+            target = self.known.get(key)
+            if target is None:
+                self._report_missing(reference)
+            elif any(other is target for other in ancestors):
+                self._report_cycle(reference, target, ancestors)
             elif len(self.templates) >= TEMPLATES_MAX:
-                reference.at.error(f"more than {TEMPLATES_MAX} templates in one analysis", "leave some out")
+                reference.at.error(f"more than {TEMPLATES_MAX} templates in one analysis", "remove some of them")
                 self.complete = False
                 return
-            elif not any(one is found for one in self.templates):
-                self.templates.append(found)
-                self.collect(found.analysis.templates, (*above, found))
+            elif not any(other is target for other in self.templates):
+                self.templates.append(target)
+                self.collect(target.analysis.templates, (*ancestors, target))
 
-    def _missing(self, reference: TemplateRef) -> None:
+    def _report_missing(self, reference: TemplateRef) -> None:
         self.complete = False
         if self.quiet or reference.at.problems.full:
             return
-        same = [one for one in self.known.values() if one.name == reference.name]
+        same = [other for other in self.known.values() if other.name == reference.name]
         message = f"no {reference.kind} {reference.name}"
         message += "" if reference.cluster else f" in namespace {self.namespace}"
-        if any(one.kind != reference.kind for one in same):
-            remedy = "remove clusterScope" if reference.cluster else "write clusterScope: true beside it"
+        if any(other.kind != reference.kind for other in same):
+            remedy = "remove clusterScope" if reference.cluster else "add clusterScope: true to the reference"
         elif same:
             remedy = f"it is in namespace {same[0].namespace}"
         else:
-            names = [one.name for one in self.known.values() if one.kind == reference.kind]
+            names = [other.name for other in self.known.values() if other.kind == reference.kind]
             message = f"{reference.kind} {reference.name} is not in these files"
             remedy = meant_object(reference.name, names, TOGETHER)
         if self.elsewhere:
@@ -176,18 +181,20 @@ class TemplateCollector:
         else:
             reference.at.error(message, remedy)
 
-    def _cycle(self, reference: TemplateRef, found: DeclaredTemplate, above: tuple[DeclaredTemplate, ...]) -> None:
+    def _report_cycle(
+        self, reference: TemplateRef, target: DeclaredTemplate, ancestors: tuple[DeclaredTemplate, ...]
+    ) -> None:
         self.complete = False
-        begin = next(at for at, one in enumerate(above) if one is found)
-        names = [one.name for one in (*above[begin:], found)]
-        shown = names if len(names) <= 12 else [*names[:6], "...", *names[-5:]]
-        reference.at.error(f"a template that names itself: {' -> '.join(shown)}", "remove one of these names")
+        begin = next(index for index, other in enumerate(ancestors) if other is target)
+        names = [other.name for other in (*ancestors[begin:], target)]
+        chain = names if len(names) <= 12 else [*names[:6], "...", *names[-5:]]
+        reference.at.error(f"circular template reference: {' -> '.join(chain)}", "remove one of these references")
 
 
 TTL = ("secondsAfterCompletion", "secondsAfterSuccess", "secondsAfterFailure")
-"""When a finished run is deleted. The last two override the first."""
-_OF_A_METRIC: Mapping[str, str] = {
-    **dict.fromkeys(METRIC, "metrics, in each of them"),
+"""The `ttlStrategy` fields, which set when a finished AnalysisRun is deleted. The last two override the first."""
+_MISPLACED_FIELDS: Mapping[str, str] = {
+    **dict.fromkeys(METRIC, "an item of metrics"),
     **dict.fromkeys(("templateName", "clusterScope"), "templates: [{templateName: NAME}]"),
 }
 TEMPLATE: Mapping[str, Reader] = {
@@ -199,6 +206,6 @@ TEMPLATE: Mapping[str, Reader] = {
 }
 RUN: Mapping[str, Reader] = {
     **{key: reader for key, reader in TEMPLATE.items() if key != "templates"},
-    "terminate": _not_ended,
+    "terminate": _reject_terminate,
     "ttlStrategy": lambda at: fields(at, dict.fromkeys(TTL, seconds)),
 }

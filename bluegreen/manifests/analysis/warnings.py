@@ -1,4 +1,4 @@
-"""Warnings about an analysis that is valid, but perhaps not what was meant."""
+"""Warnings about analyses that are valid but probably do not do what the user intended."""
 
 from __future__ import annotations
 
@@ -15,77 +15,77 @@ from bluegreen.manifests.analysis.substitution import placeholder_names
 from bluegreen.manifests.analysis.templates import DeclaredAnalysis
 from bluegreen.manifests.schema.fields import Field
 
-_TEXT = re.compile(r""""(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'""")
+_STRING_LITERAL = re.compile(r""""(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'""")
 _RESULT = re.compile(r"(?<![\w.])result\b")
 
 
 def warn_of_analysis(
     declared: DeclaredAnalysis, resolved: ResolvedAnalysis, strategy: BlueGreen, namespace: str
 ) -> None:
-    """Reports the warnings about an analysis without errors."""
+    """Report the warnings for a Rollout's analysis. The analysis must have no errors."""
     before = declared.at.path[-1] == PRE_ANALYSIS
     wrong = strategy.active_service
     right = strategy.preview_service
-    what = "active Service, and not yet the new revision's"
+    reason = "active Service, which does not route to the new revision yet"
     if not before:
         wrong, right = right, wrong
-        what = "preview Service, and what was promoted is behind the active one"
-    _dry_runs(declared, resolved)
+        reason = "preview Service, but the promoted revision is behind the active Service"
+    _warn_all_dry_run(declared, resolved)
     warn_of_metrics(resolved)
-    for found in resolved.metrics:
-        if wrong and not found.metric.both:
-            remedy = f"write {right}" if right else "measure the new revision: podTemplateHashValue: Latest names it"
-            message = f"{declared.at.path[-1]} asks about {wrong}: that is the {what}"
-            for here in _places_that_name(_host_names(wrong, namespace), found, declared):
-                here.warn(message, remedy, rule="other-service")
+    for entry in resolved.metrics:
+        if wrong and not entry.metric.both:
+            remedy = f"use {right}" if right else "select the new revision with podTemplateHashValue: Latest"
+            message = f"{declared.at.path[-1]} queries {wrong}, the {reason}"
+            for target in _fields_naming_host(_host_pattern(wrong, namespace), entry, declared):
+                target.warn(message, remedy, rule="other-service")
 
 
 def warn_of_metrics(resolved: ResolvedAnalysis) -> None:
-    """Reports the warnings about metrics by themselves, whatever rollout they are for."""
-    for found in resolved.metrics:
-        _function(found)
-        _limits(found)
-        _conditions(found)
+    """Report the metric warnings that do not depend on a rollout."""
+    for entry in resolved.metrics:
+        _warn_function_provider(entry)
+        _warn_failure_limit(entry)
+        _warn_conditions(entry)
 
 
-def _dry_runs(declared: DeclaredAnalysis, resolved: ResolvedAnalysis) -> None:
+def _warn_all_dry_run(declared: DeclaredAnalysis, resolved: ResolvedAnalysis) -> None:
     if resolved.analysis is not None and all(metric.dry_run for metric in resolved.analysis.metrics):
-        here = declared.at.child("dryRun")
-        where = here if here.value is not None else declared.at
-        message = "every metric is a dry run: nothing that is measured matters"
-        where.warn(message, "leave one out of dryRun", key=True, rule="all-dry-run")
+        target = declared.at.child("dryRun")
+        location = target if target.value is not None else declared.at
+        message = "every metric is in dry-run mode, so the analysis cannot fail"
+        location.warn(message, "remove at least one metric from dryRun", key=True, rule="all-dry-run")
 
 
-def _function(found: ResolvedMetric) -> None:
-    if found.metric.provider == FUNCTION:
-        message = "only a program that imports the library has one"
-        found.query.warn(message, "write command: {argv: [PROGRAM]}", key=True, rule="needs-program")
+def _warn_function_provider(entry: ResolvedMetric) -> None:
+    if entry.metric.provider == FUNCTION:
+        message = "the function provider only works in a Python program that imports bluegreen"
+        entry.query.warn(message, "use command: {argv: [PROGRAM]} instead", key=True, rule="needs-program")
 
 
-def _limits(found: ResolvedMetric) -> None:
-    metric = found.metric
+def _warn_failure_limit(entry: ResolvedMetric) -> None:
+    metric = entry.metric
     if metric.count and metric.failure_limit >= metric.wanted and not metric.consecutive_success_limit:
-        message = f"failureLimit is as much as count ({metric.wanted}): one success is enough, whatever else fails"
-        found.at.child("failureLimit").warn(message, "lower it", rule="hardly-fails")
+        message = f"failureLimit is not less than count ({metric.wanted}), so a single success passes the metric"
+        entry.at.child("failureLimit").warn(message, "lower failureLimit", rule="hardly-fails")
 
 
-def _conditions(found: ResolvedMetric) -> None:
-    metric = found.metric
+def _warn_conditions(entry: ResolvedMetric) -> None:
+    metric = entry.metric
     for key, source in (("successCondition", metric.success_condition), ("failureCondition", metric.failure_condition)):
-        if source and not _RESULT.search(_TEXT.sub("", compiled(source).cel)):
-            here = found.at.child(key)
-            # A condition of the provider's own is no matter of the manifest's author.
-            if here.value is not None:
-                message = "this does not depend on what is measured"
-                here.warn(message, "write a condition on result", rule="nothing-judged")
+        if source and not _RESULT.search(_STRING_LITERAL.sub("", compiled(source).cel)):
+            target = entry.at.child(key)
+            # Do not warn about a provider's default condition, which the manifest's author did not write.
+            if target.value is not None:
+                message = "the condition does not depend on the measured result"
+                target.warn(message, "use result in the condition", rule="nothing-judged")
     if not metric.success_condition and not metric.failure_condition and metric.comparison is None:
-        message = "nothing is judged: whatever is measured is a success"
-        found.at.child("name").warn(message, "write a successCondition or a failureCondition", rule="nothing-judged")
+        message = "the metric has no conditions, so every measurement succeeds"
+        entry.at.child("name").warn(message, "add a successCondition or a failureCondition", rule="nothing-judged")
 
 
-def _places_that_name(host: re.Pattern[str], found: ResolvedMetric, declared: DeclaredAnalysis) -> Iterator[Field]:
-    """The places where a query asks a host: the argument that names it, or else the query's text."""
-    for at in _texts(found.at.child("provider")):
+def _fields_naming_host(host: re.Pattern[str], entry: ResolvedMetric, declared: DeclaredAnalysis) -> Iterator[Field]:
+    """Yield the fields that put a matching host into a query: the argument that supplies it, or the query itself."""
+    for at in _string_fields(entry.at.child("provider")):
         if not host.search(str(at.value)):
             continue
         original = _original(at.document.value, at.path)
@@ -93,25 +93,27 @@ def _places_that_name(host: re.Pattern[str], found: ResolvedMetric, declared: De
             yield at
         else:
             used = set(placeholder_names(original))
-            bringing = [
-                one.at.child("value")
-                for one in declared.args
-                if one.name in used and one.value and one.value in at.value
+            sources = [
+                arg.at.child("value")
+                for arg in declared.args
+                if arg.name in used and arg.value and arg.value in at.value
             ]
-            yield from bringing or (at,)
+            yield from sources or (at,)
 
 
-def _host_names(service: str, namespace: str) -> re.Pattern[str]:
-    """What finds a Service's host names in a text: in a URL, or with `svc`. Elsewhere the same word may be the value of
-    a label, a namespace, or part of a path."""
+def _host_pattern(service: str, namespace: str) -> re.Pattern[str]:
+    """Build a pattern that matches a Service's host name in a URL, or anywhere if it includes `.svc`.
+
+    In other positions the same word could be a label value, a namespace or part of a path.
+    """
     short = re.escape(service)
-    inside = rf"{re.escape(service)}\.{re.escape(namespace)}"
-    whole = rf"{inside}\.svc(?:\.[a-z0-9-]+)*"
-    return re.compile(rf"(?:://(?:[^\s/?#@]*@)?(?:{whole}|{inside}|{short})|(?<![\w.-]){whole})(?![\w.-])")
+    namespaced = rf"{re.escape(service)}\.{re.escape(namespace)}"
+    qualified = rf"{namespaced}\.svc(?:\.[a-z0-9-]+)*"
+    return re.compile(rf"(?:://(?:[^\s/?#@]*@)?(?:{qualified}|{namespaced}|{short})|(?<![\w.-]){qualified})(?![\w.-])")
 
 
 def _original(value: object, path: tuple[str | int, ...]) -> object:
-    """The value at a path, before substitution."""
+    """Return the value at `path` in the original document, before arguments were substituted."""
     for part in path:
         if isinstance(value, dict):
             value = value.get(part)
@@ -120,8 +122,8 @@ def _original(value: object, path: tuple[str | int, ...]) -> object:
     return value
 
 
-def _texts(at: Field) -> Iterator[Field]:
+def _string_fields(at: Field) -> Iterator[Field]:
     if isinstance(at.value, str):
         yield at
-    for one in at.children():
-        yield from _texts(one)
+    for child in at.children():
+        yield from _string_fields(child)

@@ -1,4 +1,4 @@
-"""Reads a RolloutPolicy, which has the settings that Argo's Rollout lacks."""
+"""Read a RolloutPolicy, which has the settings that Argo's Rollout lacks."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ ROUTERS_MAX = 100
 
 
 class DefaultFor(StrEnum):
-    """Which rollouts a policy is the default for: those of its namespace, or all that its controller has."""
+    """The scope of a default policy: the rollouts in its namespace, or all rollouts that the controller manages."""
 
     NAMESPACE = "namespace"
     CLUSTER = "cluster"
@@ -50,9 +50,9 @@ class DefaultFor(StrEnum):
 
 @frozen(eq=False)
 class DeclaredPolicy:
-    """A policy as far as it could be read: the place of its spec, and its fields with their values.
+    """A policy as read from a manifest. `at` is its spec, and `fields` holds the values that could be read.
 
-    It is for one rollout, whose name is empty after an error, or the default for many.
+    It applies either to one `rollout` (empty after an error) or, with `default_for`, to a namespace or the cluster.
     """
 
     at: Field
@@ -64,66 +64,66 @@ class DeclaredPolicy:
 
     @property
     def metrics(self) -> SettingsByMetric:
-        """Its settings for metrics, which become part of the analyses."""
-        found: SettingsByMetric = self.fields.get("metrics", {})
-        return found
+        """The policy's metric settings, which are merged into the analyses."""
+        settings: SettingsByMetric = self.fields.get("metrics", {})
+        return settings
 
 
 def policy(at: Field) -> DeclaredPolicy:
-    """The policy of a document. Its errors are reported."""
+    """Read a RolloutPolicy document, and report its errors."""
     name, namespace = name_and_namespace(at)
     spec = at.child("spec")
     is_default = spec.is_mapping and spec.child("defaultFor").value is not None
-    elsewhere = dict.fromkeys(POLICY, "the policy of one rollout: this one is for many") if is_default else None
+    elsewhere = dict.fromkeys(POLICY, "the policy of a single rollout, not in a default") if is_default else None
     try:
-        found = fields(spec, {**_FOR, **(DEFAULT if is_default else POLICY)}, elsewhere=elsewhere)
+        values = fields(spec, {**_FOR, **(DEFAULT if is_default else POLICY)}, elsewhere=elsewhere)
     except Unreadable:
         return DeclaredPolicy(spec, name=name, namespace=namespace)
-    rollout = found.pop("rolloutRef", "")
-    default_for = found.pop("defaultFor", None)
+    rollout = values.pop("rolloutRef", "")
+    default_for = values.pop("defaultFor", None)
     if is_default and spec.child("rolloutRef").value is not None:
-        spec.child("rolloutRef").error("a policy is for one rollout, or the default for many", "leave one of them out")
+        spec.child("rolloutRef").error("rolloutRef and defaultFor cannot both be set", "remove one of them")
     elif not is_default:
-        spec.require("rolloutRef", "which rollout is this policy for?", "write rolloutRef: {name: NAME}")
-    return DeclaredPolicy(spec, found, name, namespace, rollout, default_for)
+        spec.require("rolloutRef", "a policy must refer to a rollout", "write rolloutRef: {name: NAME}")
+    return DeclaredPolicy(spec, values, name, namespace, rollout, default_for)
 
 
 def inline_policy(at: Field) -> DeclaredPolicy:
-    """The policy that a Rollout carries in `spec.policy`. Raises `Unreadable` when it is none."""
-    return DeclaredPolicy(at, fields(at, POLICY, elsewhere=dict.fromkeys(_FOR, "a RolloutPolicy of its own")))
+    """Read a Rollout's `spec.policy`. Raises `Unreadable` if it is not a mapping."""
+    return DeclaredPolicy(at, fields(at, POLICY, elsewhere=dict.fromkeys(_FOR, "a separate RolloutPolicy")))
 
 
 def _rollout_ref(at: Field) -> str:
-    return str(fields(at, {"name": name}, {"name": ("the rollout's name is needed here", "")})["name"])
+    return str(fields(at, {"name": name}, {"name": ("the name of the rollout is required", "")})["name"])
 
 
 def _routers(at: Field) -> tuple[RouterSpec, ...]:
-    at.limit(ROUTERS_MAX, "routers", "a promotion goes through them one by one: leave some out")
-    found = items(at, _router)
-    if len(found) < len(at.value):
-        at.document.reported.add(at.path)  # places in what is left of the list are not places in the manifest
-    return found
+    at.limit(ROUTERS_MAX, "routers", "remove some of them: a promotion switches them one at a time")
+    routers = items(at, _router)
+    if len(routers) < len(at.value):
+        at.document.reported.add(at.path)  # items were dropped, so later errors would have the wrong index
+    return routers
 
 
 def _router(at: Field) -> RouterSpec:
-    own: Mapping[str, Reader] = {"name": text, "probe": _probe}
-    kinds = [key for key in mapping(at) if key not in own]
-    known = {"service": None, **own}
+    common: Mapping[str, Reader] = {"name": text, "probe": _probe}
+    kinds = [key for key in mapping(at) if key not in common]
+    known = {"service": None, **common}
     misspelt = [key for key in kinds if key not in known and nearest(key, known)]
     for key in misspelt:
         report_unknown(at.child(key), known, {}, siblings=at.value)
     if len(kinds) != 1 and not misspelt:
-        named = f"it names {', '.join(kinds)}" if kinds else "it names none"
-        at.error(f"a router has one adapter, and {named}", "write service: {}, for instance")
-    found = fields(at, {**own, **dict.fromkeys(kinds, mapping)})
+        named = ", ".join(kinds) if kinds else "none"
+        at.error(f"expected exactly one router type, found {named}", "for example, write service: {}")
+    values = fields(at, {**common, **dict.fromkeys(kinds, mapping)})
     if misspelt or len(kinds) != 1:
         raise Unreadable
     kind = kinds[0]
-    return RouterSpec(kind, found.get("name", kind), found.get(kind, {}), found.get("probe"))
+    return RouterSpec(kind, values.get("name", kind), values.get(kind, {}), values.get("probe"))
 
 
 def _probe(at: Field) -> ProbeSpec:
-    required = {"url": ("the probe's URL", "write url: http://HOST:PORT/PATH")}
+    required = {"url": ("a probe needs a URL", "write url: http://HOST:PORT/PATH")}
     readers = {"url": http_url, "header": header_name, "previewUrl": http_url, "previewHeaders": headers}
     return ProbeSpec(**{snake_case(key): value for key, value in fields(at, readers, required).items()})
 
@@ -145,7 +145,7 @@ def _network(at: Field) -> str:
     try:
         return str(ip_network(text(at), strict=False))
     except ValueError:
-        at.type_error("an IP address or a range of them", "write it like 10.0.0.5 or 10.0.0.0/8")
+        at.type_error("an IP address or a CIDR range", "use a value such as 10.0.0.5 or 10.0.0.0/8")
 
 
 def _listen(at: Field) -> dict[str, str]:
@@ -155,7 +155,7 @@ def _listen(at: Field) -> dict[str, str]:
 def _hosts(at: Field) -> dict[str, str]:
     for key in mapping(at):
         if not _is_address(key):
-            at.child(key).error("expected host:port here", "write it like prometheus.monitoring:9090", key=True)
+            at.child(key).error("expected host:port", "use a key such as prometheus.monitoring:9090", key=True)
     return _listen(at)
 
 
@@ -164,7 +164,7 @@ def _address(at: Field) -> str:
         at.type_error("host:port", f"write 127.0.0.1:{at.value}")
     value = text(at)
     if not _is_address(value):
-        at.type_error("host:port", "write it like 127.0.0.1:8080")
+        at.type_error("host:port", "use a value such as 127.0.0.1:8080")
     return value
 
 
@@ -175,17 +175,17 @@ def _is_address(text: str) -> bool:
 
 
 def _gates(at: Field) -> tuple[GateSpec, ...]:
-    """A list; an empty mapping declares nothing."""
+    """Read the list of gate plugins. An empty mapping is accepted as an empty list."""
     return () if at.value == {} else items(at, _gate)
 
 
 def _gate(at: Field) -> GateSpec:
     kinds = [key for key in mapping(at) if key != "name"]
     if len(kinds) != 1:
-        named = f"this names {', '.join(kinds)}" if kinds else "this names none"
-        at.fail(f"a gate is one plugin, and {named}", "write officeHours: {...}, for instance", key=True)
-    found = fields(at, {"name": text, kinds[0]: mapping})
-    spec = GateSpec(kinds[0], found.get("name", kinds[0]), found.get(kinds[0], {}))
+        named = ", ".join(kinds) if kinds else "none"
+        at.fail(f"expected exactly one gate plugin, found {named}", "for example, write officeHours: {...}", key=True)
+    values = fields(at, {"name": text, kinds[0]: mapping})
+    spec = GateSpec(kinds[0], values.get("name", kinds[0]), values.get(kinds[0], {}))
     try:
         make_gate(spec)
     except SpecError as error:
@@ -210,16 +210,16 @@ DEFAULT: Mapping[str, Reader] = {
     **{key: POLICY[key] for key in ("settleSeconds", "drain", "layerDeadlineSeconds", "onFailure")},
     "metrics": default_metric_settings,
 }
-"""The fields of a policy that is the default for many rollouts."""
+"""The readers for the fields that a namespace or cluster default policy can set."""
 _FOR: Mapping[str, Reader] = {"rolloutRef": _rollout_ref, "defaultFor": choice(DefaultFor)}
 
 
 def check_listen(declared: DeclaredPolicy, services: Sequence[str]) -> None:
-    """Checks that each address of `local.listen` is for one of the rollout's Services."""
+    """Report each key of `local.listen` that is not one of the rollout's Services."""
     local: LocalSpec = declared.fields.get("local", LocalSpec())
-    for here in declared.at.child("local").child("listen").children():
-        key = str(here.path[-1])
+    for entry in declared.at.child("local").child("listen").children():
+        key = str(entry.path[-1])
         if key in local.listen and key not in services:
-            otherwise = f"this rollout's are {', '.join(services)}" if services else ""
+            otherwise = f"the rollout's Services: {', '.join(services)}" if services else ""
             remedy = did_you_mean(key, dict.fromkeys(services), otherwise)
-            here.error("not a Service of this rollout", remedy, key=True)
+            entry.error("not a Service of this rollout", remedy, key=True)

@@ -1,4 +1,4 @@
-"""Reads a Rollout with strategy blueGreen. A field of Argo's that is not honoured is an error."""
+"""Read a Rollout with the blueGreen strategy. Argo fields that are not supported are errors."""
 
 from __future__ import annotations
 
@@ -33,10 +33,10 @@ WORKLOADS = ("Deployment", "ReplicaSet", "PodTemplate")
 
 @frozen(eq=False)
 class DeclaredRollout:
-    """A Rollout's parts, and its place. `values`: the simple fields, by the names of `Rollout`'s attributes.
+    """A Rollout as read from a manifest, before it is linked to other objects.
 
-    `pod` is None after an error, `policy` if there is none. `analyses` are not resolved yet; by the names of their
-    fields.
+    `values` holds the simple fields, keyed by `Rollout` attribute name. `analyses` holds the unresolved analyses, keyed
+    by field name. `pod` is None after an error, and `policy` is None without a `spec.policy`.
     """
 
     at: Field
@@ -50,57 +50,57 @@ class DeclaredRollout:
 
 
 def rollout(at: Field, *, own_group: bool) -> DeclaredRollout:
-    """The Rollout of a document. Its errors are reported.
+    """Read a Rollout document, and report its errors.
 
-    `own_group`: its apiVersion is ours, not Argo's, so that it may have `spec.policy`.
+    `own_group` is true if its API group is bluegreen.dev instead of Argo's. Only then is `spec.policy` allowed.
     """
     name, namespace = name_and_namespace(at)
     spec = at.child("spec")
     if spec.value is None:
-        spec.error("missing: what is wanted", "write spec: with selector, template and strategy")
+        spec.error("missing: a spec is required", "add spec: with selector, template and strategy")
     readers = SPEC if own_group else {key: reader for key, reader in SPEC.items() if key != "policy"}
-    found: dict[str, Any] = {}
+    values: dict[str, Any] = {}
     template: PodTemplate | None = None
     try:
-        found = fields(spec, readers, elsewhere=_ELSEWHERE)
+        values = fields(spec, readers, elsewhere=_ELSEWHERE)
     except Unreadable:
         pass
     else:
         _check_parts(spec)
-        template = found.pop("template", None)
-        if "workloadRef" not in found or spec.child("selector").value is not None:
+        template = values.pop("template", None)
+        if "workloadRef" not in values or spec.child("selector").value is not None:
             check_selector(spec.child("selector"), template.labels if template else None)
-    strategy: dict[str, Any] = {"activeService": "", **found.pop("strategy", {})}
+    strategy: dict[str, Any] = {"activeService": "", **values.pop("strategy", {})}
     analyses = {key: strategy.pop(key) for key in (PRE_ANALYSIS, POST_ANALYSIS) if key in strategy}
-    policy = found.pop("policy", None)
-    found |= found.pop("analysis", {})
-    if window := found.pop("rollbackWindow", None):
-        found["rollback_window_revisions"] = window.get("revisions")
-    found.pop("selector", None)
+    policy = values.pop("policy", None)
+    values |= values.pop("analysis", {})
+    if window := values.pop("rollbackWindow", None):
+        values["rollback_window_revisions"] = window.get("revisions")
+    values.pop("selector", None)
     return DeclaredRollout(
-        at, name, namespace, BlueGreen(**_snake(strategy)), template, policy, analyses, _snake(found)
+        at, name, namespace, BlueGreen(**_snake(strategy)), template, policy, analyses, _snake(values)
     )
 
 
 def _check_parts(spec: Field) -> None:
-    """Reports the parts that are missing, or there twice."""
+    """Report a missing template or strategy, and a template that is combined with `workloadRef`."""
     if spec.child("template").value is not None and spec.child("workloadRef").value is not None:
-        message = "the template stands here and in the workload that workloadRef names"
-        remedy = "keep one of them: the template must be empty for workload reference rollouts"  # Argo's words
+        message = "template and workloadRef cannot both be set"
+        remedy = "remove one of them: the template must be empty for workload reference rollouts"  # Argo's wording
         spec.child("workloadRef").error(message, remedy, key=True)
     for key in ("template", "strategy"):
-        here = spec.child(key)
-        if here.value is None and not (key == "template" and spec.child("workloadRef").value is not None):
+        child = spec.child(key)
+        if child.value is None and not (key == "template" and spec.child("workloadRef").value is not None):
             with suppress(Unreadable):
-                SPEC[key](here)
+                SPEC[key](child)
 
 
 def _workload_ref(at: Field) -> WorkloadRef:
     remedies = {"kind": "write kind: Deployment", "name": "write the Deployment's name"}
-    required = {key: ("which workload has the template?", remedy) for key, remedy in remedies.items()}
+    required = {key: ("workloadRef needs a kind and a name", remedy) for key, remedy in remedies.items()}
     readers = {"apiVersion": text, "kind": _workload_kind, "name": name, "scaleDown": choice(ScaleDown)}
-    found = fields(at, readers, required)
-    return WorkloadRef(found["name"], found["kind"], found.get("scaleDown", ScaleDown.NEVER))
+    values = fields(at, readers, required)
+    return WorkloadRef(values["name"], values["kind"], values.get("scaleDown", ScaleDown.NEVER))
 
 
 def _workload_kind(at: Field) -> str:
@@ -116,40 +116,42 @@ def _metadata(at: Field) -> PodMetadata:
 def _strategy(at: Field) -> dict[str, Any]:
     if at.value is None:
         at.type_error("a strategy", "write strategy: {blueGreen: {activeService: NAME}}")
-    found = fields(at, {"blueGreen": _blue_green, "canary": _canary}, elsewhere=_ELSEWHERE)
-    at.require("blueGreen", "the strategy", "write blueGreen: {activeService: NAME}")
-    strategy: dict[str, Any] = found.get("blueGreen", {})
+    values = fields(at, {"blueGreen": _blue_green, "canary": _canary}, elsewhere=_ELSEWHERE)
+    at.require("blueGreen", "the blueGreen strategy is required", "write blueGreen: {activeService: NAME}")
+    strategy: dict[str, Any] = values.get("blueGreen", {})
     return strategy
 
 
 def _canary(at: Field) -> None:
-    at.error("not honoured yet by this version: blueGreen is", "write blueGreen: {activeService: NAME}", key=True)
-    at.document.reported.add((*at.path[:-1], "blueGreen"))  # that it is missing goes without saying
+    at.error("this version supports only the blueGreen strategy", "write blueGreen: {activeService: NAME}", key=True)
+    at.document.reported.add((*at.path[:-1], "blueGreen"))  # do not also report blueGreen as missing
 
 
 def _blue_green(at: Field) -> dict[str, Any]:
-    for key, said in _OF_CANARY.items():
+    for key, advice in _CANARY_FIELDS.items():
         if key in mapping(at):
-            at.child(key).error(*said, key=True)
+            at.child(key).error(*advice, key=True)
     return fields(at, BLUE_GREEN, elsewhere=_ELSEWHERE)
 
 
-def _snake(found: Mapping[str, Any]) -> dict[str, Any]:
-    return {snake_case(key): value for key, value in found.items()}
+def _snake(values: Mapping[str, Any]) -> dict[str, Any]:
+    return {snake_case(key): value for key, value in values.items()}
 
 
 def _anti_affinity(at: Field) -> dict[str, JSON]:
     preferred, required = (f"{word}DuringSchedulingIgnoredDuringExecution" for word in ("preferred", "required"))
-    found = fields(at, {preferred: _weighted, required: mapping})
+    values = fields(at, {preferred: _weighted, required: mapping})
     if len(mapping(at)) != 1:
-        at.error("exactly one of the two is needed", f"write {preferred}: {{weight: 100}}, or {required}: {{}}")
-    return found
+        at.error(
+            "exactly one anti-affinity rule is required", f"write {preferred}: {{weight: 100}}, or {required}: {{}}"
+        )
+    return values
 
 
 def _weighted(at: Field) -> dict[str, JSON]:
     weight = fields(at, {"weight": integer}).get("weight")
     if weight is None or not 1 <= weight <= 100:
-        at.child("weight").error("a weight from 1 to 100 is needed here")
+        at.child("weight").error("a weight between 1 and 100 is required")
     return mapping(at)
 
 
@@ -169,17 +171,17 @@ BLUE_GREEN: Mapping[str, Reader] = {
     PRE_ANALYSIS: rollout_analysis,
     POST_ANALYSIS: rollout_analysis,
 }
-_WAIT = "autoPromotionEnabled: false waits for a person, autoPromotionSeconds: 60 for a minute"
-_OF_CANARY: Mapping[str, tuple[str, str]] = {
-    "pause": ("blueGreen has no pause", _WAIT),
-    "steps": ("blueGreen has no steps, since all traffic moves at once", f"before it moves, {_WAIT}"),
-    "maxSurge": ("blueGreen has no maxSurge: a new revision starts beside the old one", "write previewReplicaCount"),
-    "canaryService": ("blueGreen has no canaryService", "write previewService"),
-    "stableService": ("blueGreen has no stableService", "write activeService"),
-    "analysis": ("blueGreen has two analyses", "write prePromotionAnalysis, or postPromotionAnalysis"),
-    "trafficRouting": ("blueGreen has no trafficRouting", "write routers in a RolloutPolicy"),
+_PAUSE_REMEDY = "set autoPromotionEnabled: false to wait for approval, or autoPromotionSeconds: 60 to wait a minute"
+_CANARY_FIELDS: Mapping[str, tuple[str, str]] = {
+    "pause": ("blueGreen has no pause field", _PAUSE_REMEDY),
+    "steps": ("blueGreen has no steps, because all traffic moves at once", f"to pause first, {_PAUSE_REMEDY}"),
+    "maxSurge": ("blueGreen has no maxSurge: the new revision runs alongside the old one", "use previewReplicaCount"),
+    "canaryService": ("blueGreen has no canaryService", "use previewService"),
+    "stableService": ("blueGreen has no stableService", "use activeService"),
+    "analysis": ("blueGreen has no analysis field", "use prePromotionAnalysis or postPromotionAnalysis"),
+    "trafficRouting": ("blueGreen has no trafficRouting", "use routers in a RolloutPolicy"),
 }
-"""Fields of the strategy canary: what to say, and which field of blueGreen does that job."""
+"""The error message and the blueGreen alternative for each field of the canary strategy."""
 SPEC: Mapping[str, Reader] = {
     "replicas": integer,
     "selector": anything,
@@ -200,5 +202,5 @@ _ELSEWHERE: Mapping[str, str] = {
     **dict.fromkeys(POLICY, "the spec of a RolloutPolicy"),
     **dict.fromkeys((key for key in SPEC if key not in ("policy", "template")), "the Rollout's spec"),
     **dict.fromkeys(BLUE_GREEN, "spec.strategy.blueGreen"),
-    "policy": "a RolloutPolicy (a Rollout carries it only under apiVersion bluegreen.dev/v1alpha1)",
+    "policy": "a RolloutPolicy (spec.policy requires apiVersion bluegreen.dev/v1alpha1)",
 }

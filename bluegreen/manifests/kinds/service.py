@@ -1,4 +1,4 @@
-"""Reads a v1 Service, as far as a release needs it."""
+"""Read the parts of a v1 Service that a release needs."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from bluegreen.manifests.schema.readers import (
 
 @frozen(eq=False)
 class DeclaredService:
-    """A Service, and where it was declared."""
+    """A Service as read from a manifest, with its namespace and source location."""
 
     at: Field
     namespace: str
@@ -35,53 +35,59 @@ class DeclaredService:
 
 
 def service(at: Field) -> DeclaredService:
-    """The Service of a document. Its errors are reported."""
+    """Read a Service document, and report its errors."""
     name, namespace = name_and_namespace(at, host_name)
-    found: dict[str, Any] = {}
+    values: dict[str, Any] = {}
     with suppress(Unreadable):
-        found = fields(at.child("spec"), _SPEC)
-    ports = tuple(port for port in found.get("ports", ()) if port is not None)
+        values = fields(at.child("spec"), _SPEC)
+    ports = tuple(port for port in values.get("ports", ()) if port is not None)
     for (number, protocol), times in Counter((port.port, port.protocol) for port in ports).items():
         if times > 1:
-            what = f"the port {number}" if protocol == "TCP" else f"the {protocol} port {number}"
-            at.child("spec").child("ports").error(f"{what} is given twice", "keep one of them")
-    chosen = {key: value for key, value in found.get("selector", {}).items() if key != HASH_LABEL}
-    return DeclaredService(at, namespace, Service(name, ports, chosen))
+            label = f"port {number}" if protocol == "TCP" else f"{protocol} port {number}"
+            at.child("spec").child("ports").error(f"duplicate {label}", "remove one of them")
+    selector = {key: value for key, value in values.get("selector", {}).items() if key != HASH_LABEL}
+    return DeclaredService(at, namespace, Service(name, ports, selector))
 
 
 def check_service(declared: DeclaredService, pod: PodTemplate, role: Mapping[str, str]) -> None:
-    """Checks that the Service selects these pods and their ports. `role`: labels that pods have only behind it."""
+    """Check that a Service's selector and target ports match the pod template.
+
+    `role` holds the labels that pods have only while this Service routes to them.
+    """
     name = declared.service.name
     spec = declared.at.child("spec")
     if spec.child("type").value == "ExternalName":
-        spec.child("type").error(f"Service {name} has no pods behind it, so it cannot be switched", "use ClusterIP")
+        spec.child("type").error(f"Service {name} selects no pods, so it cannot be switched", "use ClusterIP")
     for key, value in declared.service.selector.items():
         if pod.labels.get(key) != value and role.get(key) == value:
-            message = "pods get this label once the Service leads to them: with each promotion it has none for a moment"
+            message = (
+                "pods get this label only after the Service routes to them, "
+                "so it briefly has no endpoints at each promotion"
+            )
             spec.child("selector").child(key).warn(
-                message, "select only labels of the rollout's template", rule="selects-role"
+                message, "select only labels from the rollout's pod template", rule="selects-role"
             )
         elif pod.labels.get(key) != value:
-            has = f"{key}: {pod.labels[key]}" if key in pod.labels else f"no label {key}"
-            message = f"selects {key}: {value}, but the rollout's pods have {has}"
-            spec.child("selector").child(key).error(message, "write the same here and in the template's labels")
+            actual = f"{key}: {pod.labels[key]}" if key in pod.labels else f"no label {key}"
+            message = f"selects {key}: {value}, but the rollout's pods have {actual}"
+            spec.child("selector").child(key).error(message, "make the selector match the pod template's labels")
     for index, port in enumerate(declared.service.ports):
         target = port.target_port
         if isinstance(target, str) and target not in pod.ports:
             known = dict.fromkeys(pod.ports)
-            otherwise = f"the containers name {', '.join(sorted(known))}" if known else "give the number of the port"
-            here = spec.child("ports").child(index).child("targetPort")
-            here.error(f'no container has a port named "{target}"', did_you_mean(target, known, otherwise))
+            otherwise = f"named container ports: {', '.join(sorted(known))}" if known else "use the port number"
+            target_field = spec.child("ports").child(index).child("targetPort")
+            target_field.error(f'no container has a port named "{target}"', did_you_mean(target, known, otherwise))
 
 
 def _port(at: Field) -> ServicePort | None:
-    found = fields(at, _PORT)
-    if "port" not in found:
-        at.child("port").error("missing: a port is needed here")
+    values = fields(at, _PORT)
+    if "port" not in values:
+        at.child("port").error("missing: a port is required")
         return None
-    target = found.get("targetPort", found["port"])
-    name = found.get("name", "")
-    return ServicePort(found["port"], target, name, found.get("protocol", "TCP"))
+    target = values.get("targetPort", values["port"])
+    name = values.get("name", "")
+    return ServicePort(values["port"], target, name, values.get("protocol", "TCP"))
 
 
 def _protocol(at: Field) -> str:

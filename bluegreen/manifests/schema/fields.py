@@ -1,7 +1,7 @@
-"""Fields of a manifest, each with its place. What is wrong with one is reported, and the others are read all the same.
+"""Manifest fields that know their location. An error in one field is reported, and reading continues with the others.
 
-A reader is a function that takes a `Field` and returns its value, checked. `readers` has those for single values; the
-modules named by an object (`rollout`, `service` ...) have a table each, from the names of fields to their readers.
+A reader is a function that takes a `Field` and returns its validated value. The `readers` module has the readers for
+single values. Each module in `kinds` has a table that maps field names to readers.
 """
 
 from __future__ import annotations
@@ -21,17 +21,17 @@ from bluegreen.manifests.syntax.scalars import repr_json
 from bluegreen.manifests.syntax.values import Document
 
 T = TypeVar("T")
-TOGETHER = "name all files that belong together: -f FILE -f FILE"
-"""The remedy for an object that is in none of the manifests."""
+TOGETHER = "pass all related files: -f FILE -f FILE"
+"""The remedy for a referenced object that is not in any of the manifests."""
 
 
 class Unreadable(Exception):
-    """The value is not as it should be, which has been reported."""
+    """Raised to stop reading an invalid value, after its error has been reported."""
 
 
 @frozen(eq=False)
 class Field:
-    """The value at a path of a document; None where there is nothing."""
+    """A value in a manifest document, with its path and methods to report errors. `value` is None if it is absent."""
 
     document: Document
     path: Path
@@ -39,23 +39,23 @@ class Field:
     problems: ProblemList
 
     def child(self, key: str | int) -> Field:
-        """The field (or item) of this name below this one."""
-        below: JSON = None
+        """Return the child field with this key, or the list item with this index."""
+        value: JSON = None
         if self.is_mapping:
-            below = self.value.get(key)
+            value = self.value.get(key)
         elif self.is_list and isinstance(key, int) and key < len(self.value):
-            below = self.value[key]
-        return evolve(self, path=(*self.path, key), value=below)
+            value = self.value[key]
+        return evolve(self, path=(*self.path, key), value=value)
 
     def descend(self, path: Iterable[str | int]) -> Field:
-        """The field at a path below this one."""
-        below = self
+        """Return the nested field at `path`, relative to this field."""
+        current = self
         for key in path:
-            below = below.child(key)
-        return below
+            current = current.child(key)
+        return current
 
     def children(self) -> Iterator[Field]:
-        """What a list or a mapping holds; nothing if this is neither."""
+        """Yield the fields of a mapping or the items of a list. Yield nothing for other values."""
         if self.is_mapping:
             yield from (self.child(key) for key in self.value)
         elif self.is_list:
@@ -73,52 +73,54 @@ class Field:
 
     @property
     def valid(self) -> bool:
-        """Whether no error has been reported here or below."""
+        """Whether this field and all fields under it are free of reported errors."""
         return not any(path[: len(self.path)] == self.path for path in self.document.reported)
 
     def error(self, message: str, remedy: str = "", *, key: bool = False, index: int | None = None) -> None:
-        """Reports an error of the value, of its character `index`, or (`key`) of the field itself.
+        """Report an error in this field. Only the first error of each field is kept.
 
-        Only the first error of a field is kept.
+        The error points at the value, at its character `index`, or at the field's name if `key` is true.
         """
         if self.path in self.document.reported:
             return
         self.document.reported.add(self.path)
-        inside = index is not None and not self.problems.full
-        mark = self.document.within(self.path, index or 0) if inside else self.document.mark(self.path, key=key)
+        at_character = index is not None and not self.problems.full
+        mark = self.document.within(self.path, index or 0) if at_character else self.document.mark(self.path, key=key)
         self.problems.add(self.document.source, self.path, mark, message, remedy)
 
     def warn(self, message: str, remedy: str = "", *, key: bool = False, rule: str = "") -> None:
-        """Reports a warning: this is legal, and perhaps not what was meant. `rule` is its name in `bluegreen.lint`, by
-        which it may have been allowed."""
+        """Report a warning about a value that is valid but may be a mistake.
+
+        `rule` is the name of the lint rule. The warning is dropped if a `bluegreen.dev/allow` annotation allows it.
+        """
         if not rule or not self.problems.allowances.allow(rule, self.document.value):
             mark = self.document.mark(self.path, key=key)
             self.problems.warn(self.document.source, self.path, mark, message, remedy, rule)
 
     def fail(self, message: str, remedy: str = "", *, key: bool = False) -> NoReturn:
-        """Reports an error, and raises `Unreadable`."""
+        """Report an error in this field, and raise `Unreadable`."""
         self.error(message, remedy, key=key)
         raise Unreadable
 
     def type_error(self, expected: str, remedy: str = "") -> NoReturn:
-        """Reports that the value is missing or of another type, and raises `Unreadable`."""
+        """Report that the value is missing or is not what `expected` describes, and raise `Unreadable`."""
         if self.value is None:
-            self.fail(f"missing: {expected} is needed here", remedy, key=True)
-        if isinstance(self.value, str) and (found := copied(self.value)):
-            message, remedy, index = found
+            self.fail(f"missing: {expected} is required", remedy, key=True)
+        if isinstance(self.value, str) and (artifact := copied(self.value)):
+            message, remedy, index = artifact
             self.error(message, remedy, index=index)
             raise Unreadable
         self.fail(f"expected {expected}, found {_type_of(self.value)}", remedy)
 
     def require(self, key: str, message: str, remedy: str = "") -> None:
-        """Reports an error if the field `key` is missing."""
-        if (below := self.child(key)).value is None:
-            below.error(f"missing: {message}", remedy)
+        """Report an error if the child field `key` is missing."""
+        if (child := self.child(key)).value is None:
+            child.error(f"missing: {message}", remedy)
 
-    def limit(self, most: int, what: str, remedy: str) -> None:
-        """Reports a list of more than so many items, and raises `Unreadable`."""
-        if self.is_list and len(self.value) > most:
-            self.fail(f"more than {most} {what}", remedy)
+    def limit(self, maximum: int, noun: str, remedy: str) -> None:
+        """Report an error and raise `Unreadable` if this field is a list of more than `maximum` items."""
+        if self.is_list and len(self.value) > maximum:
+            self.fail(f"more than {maximum} {noun}", remedy)
 
 
 Reader = Callable[[Field], Any]
@@ -130,40 +132,42 @@ def fields(
     required: Mapping[str, tuple[str, str]] | None = None,
     elsewhere: Mapping[str, str] | None = None,
 ) -> dict[str, Any]:
-    """The fields of a mapping that are there and readable, each through its reader. A null is as good as absent.
+    """Read each field of a mapping with its reader, and return the values that could be read.
 
-    `required`: what to say, and the remedy, where one of these is missing. `elsewhere`: the place of fields that do not
-    belong here. Raises `Unreadable` when this is no mapping, or has not all that is required.
+    A null counts as absent. Unknown fields are reported. `required` maps each required field to the message and remedy
+    to use if it is missing. `elsewhere` maps commonly misplaced fields to where they belong.
+
+    Raises `Unreadable` if the value is not a mapping, or if a required field is missing or invalid.
     """
-    found: dict[str, Any] = {}
+    values: dict[str, Any] = {}
     for key in mapping(at):
-        here = at.child(key)
+        child = at.child(key)
         if key in readers:
-            if here.value is not None:
+            if child.value is not None:
                 with suppress(Unreadable):
-                    found[key] = readers[key](here)
+                    values[key] = readers[key](child)
         elif not at.problems.full:
-            report_unknown(here, readers, elsewhere or {}, siblings=at.value)
-    for key, (what, remedy) in (required or {}).items():
-        at.require(key, what, remedy)
-    if any(key not in found for key in required or ()):
+            report_unknown(child, readers, elsewhere or {}, siblings=at.value)
+    for key, (message, remedy) in (required or {}).items():
+        at.require(key, message, remedy)
+    if any(key not in values for key in required or ()):
         raise Unreadable
-    return found
+    return values
 
 
 def items(at: Field, reader: Callable[[Field], T]) -> tuple[T, ...]:
-    """The readable items of a list. Raises `Unreadable` when this is no list."""
+    """Read each item of a list, and skip those that cannot be read. Raises `Unreadable` if it is not a list."""
     if not at.is_list:
-        at.type_error("a list", "write it as a list: [one, another]" if isinstance(at.value, str) else "")
-    found: list[T] = []
-    for here in at.children():
+        at.type_error("a list", "write it as a list: [first, second]" if isinstance(at.value, str) else "")
+    values: list[T] = []
+    for child in at.children():
         with suppress(Unreadable):
-            found.append(reader(here))
-    return tuple(found)
+            values.append(reader(child))
+    return tuple(values)
 
 
 def mapping(at: Field) -> dict[str, JSON]:
-    """A mapping."""
+    """Return the field's value if it is a mapping. Otherwise report an error and raise `Unreadable`."""
     if not at.is_mapping:
         at.type_error("a mapping")
     value: dict[str, JSON] = at.value
@@ -173,31 +177,31 @@ def mapping(at: Field) -> dict[str, JSON]:
 def report_unknown(
     at: Field, known: Mapping[str, object], elsewhere: Mapping[str, str], siblings: Container[str]
 ) -> None:
-    """Reports a field that has no place here. `siblings`: the fields beside it."""
+    """Report an unknown field, and suggest a correct name or location. `siblings` are the keys of its mapping."""
     key = str(at.path[-1])
     if key.startswith("//"):
-        return at.error("a comment cannot begin with //", "begin it with #", key=True)
-    near = nearest(key, known)
+        return at.error("YAML comments cannot start with //", "use # instead", key=True)
+    suggestion = nearest(key, known)
     if key in elsewhere:
         remedy = f"it belongs in {elsewhere[key]}"
-    elif near:
-        remedy = f"did you mean {near}?"
+    elif suggestion:
+        remedy = f"did you mean {suggestion}?"
     else:
-        far = nearest(key, elsewhere)
-        remedy = f"did you mean {far}? It belongs in {elsewhere[far]}" if far else "remove it"
+        misplaced = nearest(key, elsewhere)
+        remedy = f"did you mean {misplaced}? It belongs in {elsewhere[misplaced]}" if misplaced else "remove it"
     at.error("unknown field", remedy, key=True)
-    if near and near not in siblings:
-        at.document.reported.add((*at.path[:-1], near))  # that it is missing goes without saying
+    if suggestion and suggestion not in siblings:
+        at.document.reported.add((*at.path[:-1], suggestion))  # do not also report the intended field as missing
 
 
 def meant_object(name: str, others: Iterable[str], otherwise: str = "") -> str:
-    """A remedy for an object that is missing. Names that differ in a number are those of different objects."""
+    """Suggest a similar name for a missing object. Names with different digits are assumed to be other objects."""
     digits = re.sub("[^0-9]", "", name)
-    return did_you_mean(name, {one: one for one in others if re.sub("[^0-9]", "", one) == digits}, otherwise)
+    return did_you_mean(name, {other: other for other in others if re.sub("[^0-9]", "", other) == digits}, otherwise)
 
 
 def snake_case(name: str) -> str:
-    """The name of a manifest's field as an attribute: `minReadySeconds` is `min_ready_seconds`."""
+    """Convert a manifest field name to an attribute name: `minReadySeconds` becomes `min_ready_seconds`."""
     return re.sub("[A-Z]", lambda letter: f"_{letter[0].lower()}", name)
 
 
@@ -205,7 +209,7 @@ def _type_of(value: JSON) -> str:
     if isinstance(value, dict | list):
         return "a mapping" if isinstance(value, dict) else "a list"
     if value == "":
-        return "an empty text"
+        return "an empty string"
     if isinstance(value, str):
-        return f'the text "{value}"' if len(value) <= 60 else f'the text "{value[:60]}…"'
+        return f'the string "{value}"' if len(value) <= 60 else f'the string "{value[:60]}…"'
     return repr_json(value) if isinstance(value, bool) else f"the number {value}"

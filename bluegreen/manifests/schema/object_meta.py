@@ -1,4 +1,4 @@
-"""Reads the metadata of Kubernetes objects, and checks label selectors."""
+"""Read the metadata of Kubernetes objects, and check label selectors."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from bluegreen.manifests.schema.fields import Field, Reader, Unreadable, fields
 from bluegreen.manifests.schema.readers import anything, host_name, name, string_map, text, texts, unchecked
 
 HASH_LABEL = "rollouts-pod-template-hash"
-"""The label by which a controller tells revisions apart. It is not declared in a manifest."""
+"""The label that the controller adds to distinguish revisions. Manifests do not declare it."""
 
 METADATA: Mapping[str, Reader] = {
     **unchecked("annotations creationTimestamp deletionGracePeriodSeconds deletionTimestamp finalizers generateName"),
@@ -20,62 +20,63 @@ METADATA: Mapping[str, Reader] = {
 _TOP = unchecked("apiVersion kind metadata spec status")
 
 
-def name_and_namespace(at: Field, named: Reader = name) -> tuple[str, str]:
-    """The object's name (empty after an error), as `named` reads it, and its namespace, or else that of its source."""
+def name_and_namespace(at: Field, name_reader: Reader = name) -> tuple[str, str]:
+    """Read an object's name and namespace.
+
+    The name is read with `name_reader`, and is empty after an error. The namespace defaults to that of the source.
+    """
     fields(at, _TOP)
     default = at.document.source.namespace
-    here = at.child("metadata")
+    metadata = at.child("metadata")
     try:
-        if here.value is None:
-            here.error("missing: who is this?", "write metadata: {name: NAME}")
-        found = fields(here, {**METADATA, "name": named})
+        if metadata.value is None:
+            metadata.error("missing: metadata is required", "write metadata: {name: NAME}")
+        parsed = fields(metadata, {**METADATA, "name": name_reader})
     except Unreadable:
         return "", default
-    if "name" not in found:
-        remedy = "generateName is for a cluster to fill in" if "generateName" in found else ""
-        here.child("name").error("missing: a name is needed here", remedy)
-    return found.get("name", ""), found.get("namespace", default)
+    if "name" not in parsed:
+        remedy = "generateName only works on an API server: set name instead" if "generateName" in parsed else ""
+        metadata.child("name").error("missing: a name is required", remedy)
+    return parsed.get("name", ""), parsed.get("namespace", default)
 
 
 def check_selector(at: Field, labels: Mapping[str, str] | None) -> None:
-    """Checks that a label selector selects pods with these labels; None if they could not be read."""
+    """Check that a label selector matches the pod template's `labels`, which are None if they could not be read."""
     if not at.value:
-        words = ", ".join(f"{key}: {value}" for key, value in (labels or {}).items()) or "app: NAME"
-        at.error("missing: what selects this rollout's pods", f"write selector: {{matchLabels: {{{words}}}}}")
+        example = ", ".join(f"{key}: {value}" for key, value in (labels or {}).items()) or "app: NAME"
+        at.error("missing: a selector is required", f"write selector: {{matchLabels: {{{example}}}}}")
         return
     readers: Mapping[str, Reader] = {"matchLabels": string_map, "matchExpressions": anything}
     try:
-        found = fields(at, readers)
+        parsed = fields(at, readers)
     except Unreadable:
         return
     if labels is None:
         return
-    for key, value in found.get("matchLabels", {}).items():
+    for key, value in parsed.get("matchLabels", {}).items():
         if labels.get(key) != value:
-            has = f"{key}: {labels[key]}" if key in labels else f"no label {key}"
-            message = f"selects {key}: {value}, but the template's pods have {has}"
-            at.child("matchLabels").child(key).error(
-                message, "write the same here and in spec.template.metadata.labels"
-            )
+            actual = f"{key}: {labels[key]}" if key in labels else f"no label {key}"
+            message = f"selects {key}: {value}, but the template's pods have {actual}"
+            at.child("matchLabels").child(key).error(message, "make the selector match spec.template.metadata.labels")
     for expression in at.child("matchExpressions").children():
         with suppress(Unreadable):
             _expression(expression, labels)
 
 
 def _expression(at: Field, labels: Mapping[str, str]) -> None:
-    found = fields(at, {"key": text, "operator": text, "values": texts})
-    value = labels.get(found.get("key", ""))
-    values = found.get("values", ())
-    match found.get("operator"):
+    parsed = fields(at, {"key": text, "operator": text, "values": texts})
+    value = labels.get(parsed.get("key", ""))
+    values = parsed.get("values", ())
+    match parsed.get("operator"):
         case "In":
-            holds = value in values
+            matches = value in values
         case "NotIn":
-            holds = value not in values
+            matches = value not in values
         case "Exists":
-            holds = value is not None
+            matches = value is not None
         case "DoesNotExist":
-            holds = value is None
+            matches = value is None
         case _:
             at.child("operator").type_error("In, NotIn, Exists or DoesNotExist")
-    if not holds:
-        at.error("does not select the template's pods", "change it, or spec.template.metadata.labels")
+    if not matches:
+        at.error("selector does not match template labels", "change the expression or spec.template.metadata.labels")

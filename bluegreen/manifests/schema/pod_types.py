@@ -1,14 +1,14 @@
-"""Kubernetes' published types, as far as a Job and its pod template reach, and the check of a manifest against them.
+"""Validate Jobs and pod templates against the Kubernetes API schema.
 
-What an API server checks beyond types is in `pod_rules`.
+The API server's checks that go beyond types are in `pod_rules`.
 
-`pod_types.json` has them, with the version that they are of. `make types` writes it, from what an API server says of
-itself. A type is written as
+`pod_types.json` holds the schema and its Kubernetes version. `make types` generates it from an API server's published
+schema. Types are written as follows:
 
-    string, int32, Quantity ...     a single value
-    =Always|Never                   one of these words
-    []TYPE, {}TYPE                  a list; a mapping with names that people choose
-    Container                       an object, whose fields stand under this name
+    string, int32, Quantity ...     a scalar
+    =Always|Never                   an enumeration
+    []TYPE, {}TYPE                  a list; a mapping with arbitrary keys
+    Container                       an object, whose fields are listed under this name
 """
 
 from __future__ import annotations
@@ -32,8 +32,8 @@ from bluegreen.manifests.syntax.problems import dotted
 
 FILE: Final = Path(__file__).with_suffix(".json")
 _UNKNOWN_MAX: Final = 20
-"""So many unknown fields of one object are looked into."""
-_SINGLE: Final[Mapping[str, Reader]] = {
+"""Maximum number of unknown fields to report for one object."""
+_SCALAR_READERS: Final[Mapping[str, Reader]] = {
     "IntOrString": port_or_name,
     "Quantity": amount,
     "boolean": boolean,
@@ -46,7 +46,7 @@ _SINGLE: Final[Mapping[str, Reader]] = {
 
 @frozen
 class PodTypes:
-    """The types of one version of Kubernetes: each object's fields with their types, and those that it must have."""
+    """The schema of one Kubernetes version: the field types and the required fields of each object type."""
 
     version: str
     fields: Mapping[str, Mapping[str, str]]
@@ -55,7 +55,7 @@ class PodTypes:
 
 @frozen
 class _Object:
-    """An object that a field stands in, and its type."""
+    """An object that encloses the field being checked, with the types of the object's fields."""
 
     at: Field
     fields: Mapping[str, str]
@@ -63,103 +63,110 @@ class _Object:
 
 @cache
 def pod_types() -> PodTypes:
-    """The types, read when they are first needed."""
+    """Load the Kubernetes schema from `pod_types.json` on first use."""
     return PodTypes(**json.loads(FILE.read_text()))
 
 
-def check_type(at: Field, kind: str, within: tuple[_Object, ...] = ()) -> None:
-    """Reports what is not of this type: another type, a missing field, a misspelt one.
+def check_type(at: Field, kind: str, ancestors: tuple[_Object, ...] = ()) -> None:
+    """Validate a value against the Kubernetes type `kind`. Report wrong types, and missing or misspelled fields.
 
-    A field that is like none of Kubernetes' is a warning, since Kubernetes grows. A null is as good as absent.
-    `within`: the objects around this value, the nearest first. Raises `Unreadable` when the value itself has another
-    type.
+    An unknown field that is not a likely misspelling is only a warning, because newer Kubernetes versions add fields.
+    A null counts as absent. `ancestors` are the enclosing objects, innermost first. Raises `Unreadable` if the value
+    itself has the wrong type.
     """
     if at.value is None or at.problems.full:
         return
     if kind.startswith("="):
-        _check_word(at, kind[1:].split("|"))
+        _check_enum(at, kind[1:].split("|"))
     elif kind.startswith("[]"):
-        items(at, lambda one: check_type(one if one.value is not None else _nothing(one, kind[2:]), kind[2:], within))
+        items(
+            at,
+            lambda item: check_type(
+                item if item.value is not None else _null_as_empty(item, kind[2:]), kind[2:], ancestors
+            ),
+        )
     elif kind.startswith("{}"):
         for key in mapping(at):
             with suppress(Unreadable):
-                check_type(at.child(key), kind[2:], within)
-    elif kind in _SINGLE:
+                check_type(at.child(key), kind[2:], ancestors)
+    elif kind in _SCALAR_READERS:
         is_duration = kind != "string" and isinstance(at.value, str) and str(at.path[-1]).endswith("Seconds")
-        (seconds if is_duration else _SINGLE[kind])(at)
+        (seconds if is_duration else _SCALAR_READERS[kind])(at)
     else:
-        _check_object(at, kind, within)
+        _check_object(at, kind, ancestors)
 
 
-def _nothing(at: Field, kind: str) -> Field:
-    """A null in a list, where it stands for an object without fields."""
+def _null_as_empty(at: Field, kind: str) -> Field:
+    """Treat a null list item as an empty object, if `kind` is an object type."""
     return evolve(at, value={}) if kind in pod_types().fields else at
 
 
-def _check_word(at: Field, words: list[str]) -> None:
-    """An empty word is as good as none: a server writes its default there."""
-    if at.value != "" and at.value not in words:
-        at.type_error(" or ".join(words), did_you_mean(str(at.value), dict.fromkeys(words)))
+def _check_enum(at: Field, allowed: list[str]) -> None:
+    """Check that a value is one of `allowed`. An empty string is accepted, because the API server applies a default."""
+    if at.value != "" and at.value not in allowed:
+        at.type_error(" or ".join(allowed), did_you_mean(str(at.value), dict.fromkeys(allowed)))
 
 
-def _check_object(at: Field, kind: str, within: tuple[_Object, ...]) -> None:
+def _check_object(at: Field, kind: str, ancestors: tuple[_Object, ...]) -> None:
     known = pod_types().fields[kind]
     if isinstance(at.value, str) and "name" in known:
-        at.fail("expected a mapping, found a text", "write {name: ...}")
-    within = (_Object(at, known), *within)
+        at.fail("expected a mapping, found a string", "write {name: ...}")
+    ancestors = (_Object(at, known), *ancestors)
     for key in mapping(at):
         if key in known:
             with suppress(Unreadable):
-                check_type(at.child(key), known[key], within)
+                check_type(at.child(key), known[key], ancestors)
     for key in islice((key for key in at.value if key not in known), _UNKNOWN_MAX):
-        _report_unknown(at.child(key), key, within)
+        _report_unknown(at.child(key), key, ancestors)
     for key in (*pod_types().required.get(kind, ()), *filter(None, [REQUIRED.get(kind)])):
         if at.value.get(key) in (None, "", []):
-            what = "at least one is needed here" if known[key].startswith("[]") else "Kubernetes requires it"
-            at.child(key).error(f"missing: {what}")
-    _check_choice(at, kind, known)
+            reason = "at least one item is required" if known[key].startswith("[]") else "this field is required"
+            at.child(key).error(f"missing: {reason}")
+    _check_one_of(at, kind, known)
     if kind in RULES:
         RULES[kind](at)
 
 
-def _check_choice(at: Field, kind: str, known: Mapping[str, str]) -> None:
-    """Reports an object that is not one of several things, as a probe is. What only a later version knows counts."""
-    choices = [key for key, its in known.items() if its in pod_types().fields]
+def _check_one_of(at: Field, kind: str, known: Mapping[str, str]) -> None:
+    """Check that only one alternative, such as a probe's handler, is set. Unknown mappings count as alternatives."""
+    choices = [key for key, field_type in known.items() if field_type in pod_types().fields]
     given = [key for key, value in at.value.items() if key in choices or (key not in known and isinstance(value, dict))]
     given = [key for key in given if at.value[key] is not None]
     if len(given) > 1 and kind in (*ONE_OF, "Volume"):
-        at.child(given[1]).error(f"beside {given[0]}, and only one of them is possible", "keep one", key=True)
+        at.child(given[1]).error(f"may not be specified together with {given[0]}", "remove one of them", key=True)
     elif not given and kind in ONE_OF:
-        at.error(f"one of {', '.join(choices)} is needed here", key=True)
+        at.error(f"must specify one of {', '.join(choices)}", key=True)
 
 
-def _report_unknown(at: Field, key: str, within: tuple[_Object, ...]) -> None:
-    near = nearest(key, within[0].fields)
-    if near and _is_misspelt(key, near):
-        at.error("unknown field", f"did you mean {near}?", key=True)
-        at.document.reported.add((*at.path[:-1], near))  # that it is missing goes without saying
+def _report_unknown(at: Field, key: str, ancestors: tuple[_Object, ...]) -> None:
+    suggestion = nearest(key, ancestors[0].fields)
+    if suggestion and _is_misspelt(key, suggestion):
+        at.error("unknown field", f"did you mean {suggestion}?", key=True)
+        at.document.reported.add((*at.path[:-1], suggestion))  # do not also report the intended field as missing
         return
-    remedy = f"did you mean {near}?" if near else _where_else(key, within)
-    message = f"Kubernetes {pod_types().version} has no such field here; passed on as it is"
+    remedy = f"did you mean {suggestion}?" if suggestion else _location_remedy(key, ancestors)
+    message = f"Kubernetes {pod_types().version} does not know this field; it is passed on unchanged"
     at.warn(message, remedy, key=True, rule="unknown-field")
 
 
 def _is_misspelt(key: str, known: str) -> bool:
-    """Whether one was meant that is known, rather than one that a later version has: those have names like
-    `restartPolicyRules` beside `restartPolicy`, too."""
+    """Return True if `key` is probably a misspelling of `known`, and not a field of a newer Kubernetes version.
+
+    New fields can have similar names too, such as `restartPolicyRules` next to `restartPolicy`.
+    """
     key = key.lower()
     known = known.lower()
     same = sum(block.size for block in SequenceMatcher(None, key, known, autojunk=False).get_matching_blocks())
     return known.startswith(key) or max(len(key), len(known)) - same <= 2
 
 
-def _where_else(key: str, within: tuple[_Object, ...]) -> str:
-    """A remedy for a field that has a place in an object around this one, or in one beside it."""
-    for one in within:
-        if key in one.fields:
-            return f"it belongs in {dotted(one.at.path)}"
-    for one in within:
-        for beside, kind in one.fields.items():
+def _location_remedy(key: str, ancestors: tuple[_Object, ...]) -> str:
+    """Suggest where a misplaced field belongs: in an enclosing object, or in a direct child of one."""
+    for ancestor in ancestors:
+        if key in ancestor.fields:
+            return f"it belongs in {dotted(ancestor.at.path)}"
+    for ancestor in ancestors:
+        for sibling, kind in ancestor.fields.items():
             if key in pod_types().fields.get(kind, ()):
-                return f"it belongs in {dotted((*one.at.path, beside))}"
+                return f"it belongs in {dotted((*ancestor.at.path, sibling))}"
     return ""

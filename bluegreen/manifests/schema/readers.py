@@ -1,4 +1,4 @@
-"""Readers for single values: each takes a `Field` and returns its value, or reports what is wrong with it."""
+"""Readers for single values. Each takes a `Field` and returns its value, or reports an error and raises."""
 
 from __future__ import annotations
 
@@ -29,95 +29,95 @@ N = TypeVar("N", int, float)
 
 
 def unchecked(names: str) -> dict[str, Reader]:
-    """Readers for fields, named in one text, whose values are taken as they are."""
+    """Return readers that accept any value, for the space-separated field names in `names`."""
     return dict.fromkeys(names.split(), anything)
 
 
 def anything(at: Field) -> JSON:
-    """The value as it is."""
+    """Return the field's value without validating it."""
     return at.value
 
 
 def text(at: Field) -> str:
-    """A text that is not empty."""
+    """Read a non-empty string."""
     if isinstance(at.value, str) and at.value:
         return at.value
     if isinstance(at.value, bool | int | float):
-        # Of 1.10, which is written so, 1.1 is left.
-        plain = "put it in quotes" if isinstance(at.value, float) else f'write "{repr_json(at.value)}" in quotes'
-        at.type_error("a text", plain)
-    at.type_error("a text")
+        # Do not suggest the parsed form of a float, because 1.10 has become 1.1.
+        remedy = "put it in quotes" if isinstance(at.value, float) else f'write "{repr_json(at.value)}" in quotes'
+        at.type_error("a string", remedy)
+    at.type_error("a string")
 
 
 def any_text(at: Field) -> str:
-    """A text, which may be empty. It may be a secret, so a number that stands there is not shown."""
+    """Read a string that may be empty. Errors do not show a numeric value, because it may be a secret."""
     if isinstance(at.value, str):
         return at.value
     if isinstance(at.value, bool | int | float):
-        found = repr_json(at.value) if isinstance(at.value, bool) else "a number"
-        at.fail(f"expected a text, found {found}", "put it in quotes")
-    at.type_error("a text")
+        actual = repr_json(at.value) if isinstance(at.value, bool) else "a number"
+        at.fail(f"expected a string, found {actual}", "put it in quotes")
+    at.type_error("a string")
 
 
 def texts(at: Field) -> tuple[str, ...]:
-    """A list of texts."""
+    """Read a list of non-empty strings."""
     return items(at, text)
 
 
 def string_map(at: Field) -> dict[str, str]:
-    """A mapping of texts, such as labels."""
-    found: dict[str, str] = {}
+    """Read a mapping with string values, such as labels."""
+    values: dict[str, str] = {}
     for key in mapping(at):
-        here = at.child(key)
+        child = at.child(key)
         with suppress(Unreadable):
-            found[key] = "" if here.value == "" else text(here)
-    return found
+            values[key] = "" if child.value == "" else text(child)
+    return values
 
 
 def name(at: Field) -> str:
-    """A name that Kubernetes takes (and that is safe as a file's)."""
+    """Read a Kubernetes object name (a DNS subdomain). Such a name is also safe as a file name."""
     value = text(at)
     if not _NAME.fullmatch(value):
-        plain = re.sub("[^a-z0-9.-]+", "-", value.lower())[:60].strip("-.")
-        remedy = "use lower-case letters, digits, - and . only, with a letter or digit at both ends"
-        at.type_error("a name", f"write {plain}" if _NAME.fullmatch(plain) else remedy)
-    return _short_enough(at, value, _NAME_MAX)
+        suggestion = re.sub("[^a-z0-9.-]+", "-", value.lower())[:60].strip("-.")
+        remedy = "use only lower-case letters, digits, - and ., and start and end with a letter or digit"
+        at.type_error("a valid name", f"write {suggestion}" if _NAME.fullmatch(suggestion) else remedy)
+    return _check_length(at, value, _NAME_MAX)
 
 
 def host_name(at: Field) -> str:
-    """The name of a Service or a namespace, which is part of a host's name, where each part is shorter."""
+    """Read a Service or namespace name. It is used in host names, so each part is limited to 63 characters."""
     value = name(at)
-    _short_enough(at, max(value.split("."), key=len), _HOST_PART_MAX)
+    _check_length(at, max(value.split("."), key=len), _HOST_PART_MAX)
     return value
 
 
 def dns_label(at: Field) -> str:
-    """The name of a container or a volume: a short name without points."""
-    value = _short_enough(at, name(at), _HOST_PART_MAX)
+    """Read a container or volume name, which must be a DNS label: at most 63 characters, without dots."""
+    value = _check_length(at, name(at), _HOST_PART_MAX)
     if "." in value:
-        at.type_error("a name without points", f"write {value.replace('.', '-')}")
+        at.type_error("a name without dots", f"write {value.replace('.', '-')}")
     return value
 
 
-def _short_enough(at: Field, value: str, most: int) -> str:
-    if len(value) > most:
-        at.fail(f"a name of {len(value)} letters, and {most} are the most here", "write a shorter one")
+def _check_length(at: Field, value: str, maximum: int) -> str:
+    if len(value) > maximum:
+        at.fail(f"must be no more than {maximum} characters, found {len(value)}", "use a shorter name")
     return value
 
 
 def boolean(at: Field) -> bool:
-    """True or false."""
+    """Read a boolean."""
     if isinstance(at.value, bool):
         return at.value
-    asked = str(at.value).lower()
-    at.type_error("true or false", f"write {asked}, without quotes" if asked in ("true", "false") else "")
+    lowered = str(at.value).lower()
+    at.type_error("true or false", f"write {lowered}, without quotes" if lowered in ("true", "false") else "")
 
 
-def choice(words: type[E]) -> Callable[[Field], E]:
-    """A reader for one of the words of an enumeration."""
+def choice(enum: type[E]) -> Callable[[Field], E]:
+    """Return a reader that accepts the values of a string enum."""
 
     def read(at: Field) -> E:
-        known = {str(one): one for one in words}
+        known = {str(member): member for member in enum}
         if not isinstance(at.value, str) or at.value not in known:
             at.type_error(" or ".join(known), did_you_mean(str(at.value), known))
         return known[at.value]
@@ -126,33 +126,33 @@ def choice(words: type[E]) -> Callable[[Field], E]:
 
 
 def integer(at: Field) -> int:
-    """A whole number of 32 bits."""
+    """Read a 32-bit integer."""
     if isinstance(at.value, bool) or not isinstance(at.value, int):
-        at.type_error("a whole number", _unquoted(at.value))
+        at.type_error("an integer", _unquote_remedy(at.value))
     return _within_int32(at, at.value)
 
 
 def seconds(at: Field) -> int:
-    """A whole number of seconds."""
-    return integer(_unit_free(at))
+    """Read an integer number of seconds, without a unit."""
+    return integer(_reject_duration(at))
 
 
 def fractional_seconds(at: Field) -> float:
-    """A number of seconds, which need not be whole."""
-    at = _unit_free(at)
+    """Read a number of seconds, which may have a fraction."""
+    at = _reject_duration(at)
     if isinstance(at.value, bool) or not isinstance(at.value, int | float):
-        at.type_error("a number of seconds", _unquoted(at.value))
+        at.type_error("a number of seconds", _unquote_remedy(at.value))
     return _within_int32(at, at.value)
 
 
 def _within_int32(at: Field, value: N) -> N:
     if abs(value) > _INT32_MAX:
-        at.fail(f"{value} is too large", f"the most is {_INT32_MAX}")
+        at.fail(f"{value} is too large", f"the maximum is {_INT32_MAX}")
     return value
 
 
-def _unit_free(at: Field) -> Field:
-    """Refuses a duration where a plain number of seconds is wanted, and says which number it is."""
+def _reject_duration(at: Field) -> Field:
+    """Reject a duration such as `5m` in a field that takes seconds, and suggest the equivalent number."""
     if isinstance(at.value, str):
         try:
             plain = duration_s(at.value)
@@ -162,40 +162,40 @@ def _unit_free(at: Field) -> Field:
     return at
 
 
-def _unquoted(value: JSON) -> str:
+def _unquote_remedy(value: JSON) -> str:
     plain = isinstance(value, str) and re.fullmatch("-?[0-9]{1,9}", value)
     return f"write {value}, without quotes" if plain else ""
 
 
 def port_number(at: Field) -> int:
-    """A port, 1 to 65535."""
+    """Read a port number between 1 and 65535."""
     number = integer(at)
     if not 1 <= number <= 65535:
-        at.fail(f"{number} is no port", "ports are 1 to 65535")
+        at.fail(f"invalid port {number}", "use a port between 1 and 65535")
     return number
 
 
 def port_or_name(at: Field) -> int | str:
-    """A port, by its number or its name."""
+    """Read a port number or a port name."""
     if type(at.value) is int:
         return port_number(at)
     if not isinstance(at.value, str) or not at.value:
-        at.type_error("a port's number or name")
+        at.type_error("a port number or name")
     if at.value.isdigit():
-        at.type_error("a port's number or name", f"write {at.value}, without quotes")
+        at.type_error("a port number or name", f"write {at.value}, without quotes")
     return port_name(at)
 
 
 def port_name(at: Field) -> str:
-    """The name of a port."""
+    """Read a port name, following the Kubernetes naming rules."""
     value = text(at)
     if not _PORT_NAME.fullmatch(value) or "--" in value:
-        at.type_error("the name of a port", "use up to 15 lower-case letters, digits and -, with a letter among them")
+        at.type_error("a valid port name", "use up to 15 lower-case letters, digits and -, with at least one letter")
     return value
 
 
 def amount(at: Field) -> Decimal:
-    """A quantity, such as 500m or 512Mi."""
+    """Read a Kubernetes quantity, such as 500m or 512Mi."""
     try:
         return quantity(at.value.strip() if isinstance(at.value, str) else at.value)
     except UnitError as error:
@@ -203,16 +203,16 @@ def amount(at: Field) -> Decimal:
 
 
 def timestamp(at: Field) -> datetime:
-    """A time with its time zone, to the second, as Kubernetes keeps them."""
+    """Read a timestamp with a time zone. It is truncated to seconds, as in Kubernetes."""
     with suppress(ValueError):
-        found = datetime.fromisoformat(text(at)).replace(microsecond=0)
-        if found.tzinfo is not None:
-            return found
-    at.type_error("a moment", "write it like 2030-01-31T09:30:00Z")
+        parsed = datetime.fromisoformat(text(at)).replace(microsecond=0)
+        if parsed.tzinfo is not None:
+            return parsed
+    at.type_error("a timestamp with a time zone", "use a value such as 2030-01-31T09:30:00Z")
 
 
 def http_url(at: Field) -> str:
-    """The URL of something that answers to HTTP."""
+    """Read an HTTP or HTTPS URL."""
     value = text(at)
     try:
         parts = urlsplit(value)
@@ -220,25 +220,27 @@ def http_url(at: Field) -> str:
     except ValueError:
         good = False
     if not good or re.search(r"\s", value):
-        # It may hold a password: it is not repeated here.
-        at.fail("not the URL of something that answers to HTTP", "write it like http://127.0.0.1:8080/healthz")
+        # The URL may contain a password, so the message does not show it.
+        at.fail("not a valid HTTP or HTTPS URL", "use a URL such as http://127.0.0.1:8080/healthz")
     return value
 
 
 def header_name(at: Field) -> str:
-    """The name of a header."""
+    """Read an HTTP header name."""
     value = text(at)
     if not _HEADER.fullmatch(value):
-        at.type_error("a header's name", "write it like X-Revision")
+        at.type_error("a valid header name", "use a name such as X-Revision")
     return value
 
 
 def headers(at: Field) -> dict[str, str]:
-    """Headers with their values."""
-    found = string_map(at)
-    for key, value in found.items():
+    """Read a mapping of HTTP header names to values."""
+    values = string_map(at)
+    for key, value in values.items():
         if not _HEADER.fullmatch(key):
-            at.child(key).error("not a header's name", "write it like X-Preview", key=True)
+            at.child(key).error("invalid header name", "use a name such as X-Preview", key=True)
         elif not value.isprintable():
-            at.child(key).error("a header's value is one line of plain text", "leave the other characters out")
-    return found
+            at.child(key).error(
+                "a header value must be one line of printable text", "remove line breaks and control characters"
+            )
+    return values

@@ -1,1 +1,1 @@
-"""Parses YAML and JSON into nodes that know their source position."""
+"""Parse YAML and JSON into nodes that know their source position."""

@@ -1,4 +1,4 @@
-"""Which warnings the objects of the manifests allow, and which allowances were needed."""
+"""Track which warnings the manifests suppress, and which suppressions were used."""
 
 from __future__ import annotations
 
@@ -9,23 +9,23 @@ from bluegreen.lint import Allowance, Part, allowances_of
 
 
 class Allowances:
-    """The allowances of all objects, by the annotation `bluegreen.dev/allow` of each."""
+    """The `bluegreen.dev/allow` entries of all objects in the manifests."""
 
     def __init__(self) -> None:
         self._known: dict[int, tuple[Mapping[str, JSON], list[Allowance]]] = {}
         self.rollout: Mapping[str, JSON] | None = None
-        """The Rollout object that warnings are about for the time being, wherever they stand."""
+        """The Rollout being checked. Its entries also apply to warnings in the objects related to it."""
 
-    def of(self, one: Mapping[str, JSON]) -> list[Allowance]:
-        """Those of one object, always the same ones."""
-        if id(one) not in self._known:
-            self._known[id(one)] = one, list(allowances_of(Part(one)))
-        return self._known[id(one)][1]
+    def of(self, obj: Mapping[str, JSON]) -> list[Allowance]:
+        """Return the allow entries of an object. They are cached, so their `used` flags persist."""
+        if id(obj) not in self._known:
+            self._known[id(obj)] = obj, list(allowances_of(Part(obj)))
+        return self._known[id(obj)][1]
 
-    def allow(self, rule: str, one: Mapping[str, JSON]) -> bool:
-        """Whether a warning about this object is allowed, there or on the Rollout. What allows it was needed."""
-        objects = [one] if self.rollout is None or self.rollout is one else [one, self.rollout]
-        found = [each for owner in objects for each in self.of(owner) if each.rule == rule and each.reason]
-        for each in found:
-            each.used = True
-        return bool(found)
+    def allow(self, rule: str, obj: Mapping[str, JSON]) -> bool:
+        """Return True if the object or the current Rollout allows the rule, and mark the matching entries as used."""
+        objects = [obj] if self.rollout is None or self.rollout is obj else [obj, self.rollout]
+        matching = [entry for owner in objects for entry in self.of(owner) if entry.rule == rule and entry.reason]
+        for entry in matching:
+            entry.used = True
+        return bool(matching)

@@ -1,11 +1,11 @@
-"""What a text brings along from where it was copied: characters that nobody sees, and placeholders."""
+"""Detect copy-and-paste artifacts in a manifest: invisible characters and unsubstituted placeholders."""
 
 from __future__ import annotations
 
 import re
 import unicodedata
 
-# Control characters, what web pages and word processors write for a space, and characters without a width.
+# Control characters, special spaces from web pages and word processors, and zero-width characters.
 _HIDDEN = "\0-\x08\x0b\x0c\x0e-\x1f\x7f\u00a0\u00ad\u2000-\u200b\u200e\u200f\u2028\u2029\u202f\u205f\u2060\u3000"
 HIDDEN = re.compile(f"[{_HIDDEN}]")
 HIDDEN_AT_AN_END = re.compile(rf"\A[{_HIDDEN}]|[{_HIDDEN}]\Z")
@@ -16,18 +16,18 @@ _PLACEHOLDER = re.compile(
 _SEARCHED_MAX = 300
 
 
-def hidden_character(found: re.Match[str]) -> tuple[str, str]:
-    """Message and remedy for a character that nobody sees."""
-    name = unicodedata.name(found[0], "character").lower().replace("no-break", "non-breaking")
-    return f"a {name} (U+{ord(found[0]):04X}) stands here, which nobody sees", "delete it, or write a plain space"
+def hidden_character(match: re.Match[str]) -> tuple[str, str]:
+    """Return the error message and remedy for a matched invisible character."""
+    name = unicodedata.name(match[0], "character").lower().replace("no-break", "non-breaking")
+    return f"invisible {name} (U+{ord(match[0]):04X})", "delete it, or replace it with a normal space"
 
 
 def copied(text: str) -> tuple[str, str, int] | None:
-    """Message, remedy and place in a text that cannot be what was wanted, if it was copied from elsewhere."""
+    """Find an invisible character or a placeholder in an invalid value. Return (message, remedy, offset) or None."""
     text = text[:_SEARCHED_MAX]
-    if found := HIDDEN.search(text):
-        return *hidden_character(found), found.start()
-    if found := _PLACEHOLDER.search(text):
-        remedy = "fill it in first, as with envsubst < FILE | bluegreen lint -f -"
-        return f"{found[0]} is a placeholder that nobody filled in", remedy, found.start()
+    if match := HIDDEN.search(text):
+        return *hidden_character(match), match.start()
+    if match := _PLACEHOLDER.search(text):
+        remedy = "substitute it first, for example with envsubst < FILE | bluegreen lint -f -"
+        return f"the placeholder {match[0]} was not substituted", remedy, match.start()
     return None

@@ -1,4 +1,4 @@
-"""Letters that JSON writes as two escapes (`\\ud83d\\ude80`, from Python's `json.dumps`), which YAML does not know."""
+"""Support JSON's escaped surrogate pairs (`\\ud83d\\ude80`, as from `json.dumps`), which YAML parsers reject."""
 
 from __future__ import annotations
 
@@ -7,33 +7,34 @@ from collections.abc import Callable
 from typing import Final
 
 PAIR: Final = re.compile(r"\\u([dD][89abAB][0-9a-fA-F]{2})\\u([dD][c-fC-F][0-9a-fA-F]{2})")
-# Behind an even number of backslashes: behind an odd one, its own would be written, and begin nothing.
-_WRITTEN: Final = re.compile(rf"(?<!\\)((?:\\\\)*){PAIR.pattern}")
+# A pair after an even number of backslashes. After an odd number, its own backslash is escaped and starts no escape.
+_UNESCAPED_PAIR: Final = re.compile(rf"(?<!\\)((?:\\\\)*){PAIR.pattern}")
 _STAND_INS: Final = range(0x10FFFD, 0x10F000, -1)
-"""Characters without a meaning, which hardly any text has."""
+"""Private-use code points, which rarely occur in real text. One temporarily replaces the backslashes of each pair."""
 
 
 def hide_pairs(text: str) -> tuple[str, Callable[[str, str], str]]:
-    """The text as the YAML parser can take it, with each character where it was, and what puts the pairs back.
+    """Hide surrogate pairs from the YAML parser without moving any character. Return the text and a restore function.
 
-    That takes a scalar and its style. Only double quotes have escapes: elsewhere a pair is what is written.
+    The function takes a scalar and its style. It decodes pairs only in double-quoted scalars, because other styles have
+    no escapes.
     """
-    if not _WRITTEN.search(text):
+    if not _UNESCAPED_PAIR.search(text):
         return text, lambda word, style: word
-    there = set(text)
-    sign = next((chr(code) for code in _STAND_INS if chr(code) not in there), None)
-    if sign is None:
+    used = set(text)
+    marker = next((chr(code) for code in _STAND_INS if chr(code) not in used), None)
+    if marker is None:
         return text, lambda word, style: word
-    hidden = re.compile(f"{sign}u(....){sign}u(....)")
+    hidden = re.compile(f"{marker}u(....){marker}u(....)")
 
-    def shown(word: str, style: str) -> str:
+    def restore(word: str, style: str) -> str:
         if style == '"':
             word = hidden.sub(lambda pair: character(pair[1], pair[2]), word)
-        return word.replace(sign, "\\")
+        return word.replace(marker, "\\")
 
-    return _WRITTEN.sub(rf"\1{sign}u\2{sign}u\3", text), shown
+    return _UNESCAPED_PAIR.sub(rf"\1{marker}u\2{marker}u\3", text), restore
 
 
 def character(high: str, low: str) -> str:
-    """The character that two halves make, each as four hexadecimal digits."""
+    """Decode a surrogate pair, given as two strings of four hex digits, into one character."""
     return chr(0x10000 + ((int(high, 16) - 0xD800) << 10) + int(low, 16) - 0xDC00)

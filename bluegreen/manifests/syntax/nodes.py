@@ -1,7 +1,7 @@
-"""Parses YAML or JSON into a tree of nodes, each with its position, and explains syntax errors.
+"""Parse YAML or JSON into a tree of nodes with source positions, and explain syntax errors.
 
-The tree is built from the parser's events, not by its own composer: that one recurses in C, so that deep nesting would
-crash the process. Size and depth are limited here.
+The tree is built from parser events. PyYAML's own composer recurses in C, so deep nesting would crash the process. This
+module limits both size and depth.
 """
 
 from __future__ import annotations
@@ -20,38 +20,34 @@ from bluegreen.manifests.syntax.source import Mark, Source
 
 DEPTH_MAX = 100
 NODES_MAX = 100_000
-"""In one text, and in one document once its aliases are followed."""
+"""Maximum number of nodes in one source, both as written and after aliases are expanded."""
 
-_Loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # ten times faster, where it was built
+_Loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # the C loader is ten times faster, if it is available
 
-_UNRENDERED = ("a template, not a manifest", "render it first (helm template, for instance)")
+_UNRENDERED = ("this is an unrendered template, not a manifest", "render it first, for example with helm template")
 _PLACEHOLDER = re.compile(r"\{\{ *(?:args\.[\w.-]+|revision) *\}\}")
 _BARE = re.compile(rf"(?:^|[:,\[-]) *({_PLACEHOLDER.pattern})")
 
-_COLON = 'look at the indentation, and for a colon missing above; a text that holds ": " needs quotes'
-_INDENTATION = "look at the indentation of this line and of the one above"
+_COLON = 'check the indentation and look for a missing colon above; quote any string that contains ": "'
+_INDENTATION = "check the indentation of this line and the previous one"
 _REMEDIES = (
-    # (what the parser says, what to say instead, what to do)
-    ("found unexpected end of stream", "the quote that opens here is never closed", "close it"),
-    ("found unexpected document indicator", "the quote that opens here is never closed", "close it"),
-    ("mapping values are not allowed", "a field cannot begin here", _COLON),
-    ("could not find expected ':'", "neither a field nor its value: a colon is missing", 'write "name: value"'),
-    (
-        "did not find expected ',' or",
-        "this bracket is not closed where it should be",
-        "look for a missing , or bracket",
-    ),
+    # (part of the parser's error, our message, remedy)
+    ("found unexpected end of stream", "unterminated quoted string", "add the closing quote"),
+    ("found unexpected document indicator", "unterminated quoted string", "add the closing quote"),
+    ("mapping values are not allowed", "a field cannot start here", _COLON),
+    ("could not find expected ':'", "expected a colon after the field name", 'write "name: value"'),
+    ("did not find expected ',' or", "this bracket is not closed correctly", "look for a missing comma or bracket"),
     ("did not find expected node content", "a value is missing here", "look for a bracket that is not closed"),
-    ("did not find expected '-' indicator", "this line is no item of the list above", _INDENTATION),
-    ("did not find expected key", "this line does not belong to what is above it", _INDENTATION),
-    ("did not find expected <document start>", "this does not go on with what is above", _INDENTATION),
-    ("block sequence entries are not allowed", "a list item cannot begin here", "begin the list on a line of its own"),
-    ("expected alphabetic or numeric", "a text cannot begin with * or &", "put it in quotes"),
-    ("found unknown escape character", "a backslash in double quotes with nothing it could mean", "use single quotes"),
-    ("found invalid Unicode character escape", "half a character: \\u escapes in pairs", "write the character itself"),
+    ("did not find expected '-' indicator", "expected another item of the list above", _INDENTATION),
+    ("did not find expected key", "expected another field of the mapping above", _INDENTATION),
+    ("did not find expected <document start>", "unexpected content after the end of the document", _INDENTATION),
+    ("block sequence entries are not allowed", "a list item cannot start here", "start the list on a new line"),
+    ("expected alphabetic or numeric", "an unquoted string cannot start with * or &", "put it in quotes"),
+    ("found unknown escape character", "invalid escape sequence in a double-quoted string", "use single quotes"),
+    ("found invalid Unicode character escape", "unpaired surrogate in a \\u escape", "write the character itself"),
 )
-# Errors about something that was opened: the position to show is where it was opened.
-_FROM_THE_START = (
+# Errors about an unclosed construct. They are shown at the position where the construct starts.
+_UNCLOSED_ERRORS = (
     "found unexpected end of stream",
     "found unexpected document indicator",
     "expected ',' or",
@@ -61,7 +57,10 @@ _FROM_THE_START = (
 
 @define(eq=False)
 class ScalarNode:
-    """A scalar. `quoted`: it is a text, whatever it looks like. `style`: written with `'`, `"`, `|`, `>` or nothing."""
+    """A YAML scalar.
+
+    If `quoted` is true, it is a string regardless of its content. `style` is `'`, `"`, `|`, `>` or empty.
+    """
 
     mark: Mark
     tag: str | None
@@ -72,7 +71,7 @@ class ScalarNode:
 
 @define(eq=False)
 class ListNode:
-    """A sequence."""
+    """A YAML sequence and its source position."""
 
     mark: Mark
     tag: str | None
@@ -81,20 +80,20 @@ class ListNode:
 
 @define(eq=False)
 class MapNode:
-    """A mapping. `pairs` are as written: keys may be anything, and may repeat."""
+    """A YAML mapping. `pairs` are as written, so keys can be any node and can repeat."""
 
     mark: Mark
     tag: str | None
     pairs: list[tuple[Node, Node]]
     key: Node | None = None
-    """The key whose value comes next, while the tree is built."""
+    """While the tree is being built, the key that is waiting for its value."""
 
 
 Node: TypeAlias = ScalarNode | ListNode | MapNode
 
 
 def scalar_at(root: MapNode, name: str) -> str:
-    """The scalar of a top-level field, or empty: enough to see what a document is before reading it."""
+    """Return the scalar value of a top-level field, or "". Used to identify a document before it is read."""
     for key, value in root.pairs:
         if isinstance(key, ScalarNode) and isinstance(value, ScalarNode) and key.word == name:
             return value.word
@@ -102,7 +101,7 @@ def scalar_at(root: MapNode, name: str) -> str:
 
 
 class ParseError(Exception):
-    """The text cannot be read beyond this position."""
+    """Raised when a source cannot be read beyond the position `mark`."""
 
     def __init__(self, mark: Mark, message: str, remedy: str = "") -> None:
         self.mark = mark
@@ -112,10 +111,10 @@ class ParseError(Exception):
 
 
 def documents(source: Source, problems: ProblemList) -> Iterator[Node]:
-    """The documents of a text that are not empty. A syntax error goes to `problems`, and ends them."""
+    """Yield the root node of each non-empty document. A syntax error is added to `problems` and stops parsing."""
     try:
-        text, shown = hide_pairs(source.text)
-        builder = _Builder(shown)
+        text, restore = hide_pairs(source.text)
+        builder = _Builder(restore)
         for event in yaml.parse(text, Loader=_Loader):
             if root := builder.take(event):
                 yield root
@@ -127,17 +126,17 @@ def documents(source: Source, problems: ProblemList) -> Iterator[Node]:
 
 
 class _Builder:
-    """Builds the tree of one document after the other from the parser's events."""
+    """Builds a node tree for each document from the YAML parser's events."""
 
-    def __init__(self, shown: Callable[[str, str], str]) -> None:
-        self._shown = shown
+    def __init__(self, restore: Callable[[str, str], str]) -> None:
+        self._restore = restore
         self._open: list[tuple[ListNode | MapNode, str | None]] = []
         self._anchors: dict[str, Node | None] = {}
         self._root: Node | None = None
         self._count = 0
 
     def take(self, event: yaml.Event) -> Node | None:
-        """Takes the next event. Returns the root of a document that it ends, unless that is empty."""
+        """Process one parser event. Return the root node if the event ends a non-empty document."""
         match event:
             case yaml.DocumentStartEvent():
                 self._root = None
@@ -145,11 +144,11 @@ class _Builder:
             case yaml.DocumentEndEvent():
                 return None if _is_empty(self._root) else self._root
             case yaml.AliasEvent():
-                self._place(self._known(str(event.anchor), _mark(event)))
+                self._attach(self._resolve_alias(str(event.anchor), _mark(event)))
             case yaml.ScalarEvent():
                 quoted = bool(event.style) or event.tag == "!"
                 style = event.style or ""
-                word = self._shown(event.value, style)
+                word = self._restore(event.value, style)
                 self._start(ScalarNode(_mark(event), _tag(event), word, quoted, style), event.anchor)
             case yaml.SequenceStartEvent():
                 self._start(ListNode(_mark(event), _tag(event), []), event.anchor)
@@ -164,18 +163,18 @@ class _Builder:
         return None
 
     def _start(self, node: Node, anchor: str | None) -> None:
-        self._place(node)
+        self._attach(node)
         if anchor is not None:
             self._anchors[anchor] = node if isinstance(node, ScalarNode) else None
         if not isinstance(node, ScalarNode):
             self._open.append((node, anchor))
             if len(self._open) > DEPTH_MAX:
-                raise ParseError(node.mark, f"nested more than {DEPTH_MAX} deep", "no manifest needs that")
+                raise ParseError(node.mark, f"nested more than {DEPTH_MAX} levels deep", "reduce the nesting")
 
-    def _place(self, node: Node) -> None:
+    def _attach(self, node: Node) -> None:
         self._count += 1
         if self._count > NODES_MAX:
-            raise ParseError(node.mark, f"more than {NODES_MAX} values", "give the rollout a file of its own")
+            raise ParseError(node.mark, f"more than {NODES_MAX} values", "move the rollout to its own file")
         if not self._open:
             self._root = node
             return
@@ -188,11 +187,11 @@ class _Builder:
             parent.pairs.append((parent.key, node))
             parent.key = None
 
-    def _known(self, anchor: str, mark: Mark) -> Node:
+    def _resolve_alias(self, anchor: str, mark: Mark) -> Node:
         if anchor not in self._anchors:
-            raise ParseError(mark, f"there is no anchor &{anchor} above this", "a text that begins with * needs quotes")
+            raise ParseError(mark, f"the anchor &{anchor} is not defined above", "quote a string that starts with *")
         if (node := self._anchors[anchor]) is None:
-            raise ParseError(mark, f"*{anchor} stands inside what &{anchor} names, so it would never end")
+            raise ParseError(mark, f"recursive alias: *{anchor} is inside the value that &{anchor} defines")
         return node
 
 
@@ -201,7 +200,7 @@ def _is_empty(node: Node | None) -> bool:
 
 
 def _tag(event: yaml.ScalarEvent | yaml.CollectionStartEvent) -> str | None:
-    # "!" says only that a scalar is a text, which `quoted` says already.
+    # The tag "!" only marks a scalar as a string, which `quoted` already records.
     return None if event.tag == "!" else event.tag
 
 
@@ -215,53 +214,55 @@ def _mark(event: yaml.Event) -> Mark:
 
 
 def explain_error(error: yaml.YAMLError, source: Source) -> tuple[Mark, str, str]:
-    """The position, a message and a remedy for a syntax error of the YAML parser."""
+    """Translate a YAML parser error into a position, a readable message and a remedy."""
     problem = str(getattr(error, "problem", None) or error)
     at = getattr(error, "problem_mark", None)
-    if any(part in problem for part in _FROM_THE_START):
+    if any(part in problem for part in _UNCLOSED_ERRORS):
         at = getattr(error, "context_mark", None) or at
-    mark = _within(Mark(at.line, at.column) if at else Mark(0, 0), source)
+    mark = _clamp(Mark(at.line, at.column) if at else Mark(0, 0), source)
     line = source.lines[mark.line] if mark.line < len(source.lines) else ""
     if braces := explain_braces(line):
         return mark, *braces
-    if copied := _copied(mark, source):
+    if copied := _find_paste_artifact(mark, source):
         return copied
     character = line[mark.column : mark.column + 1]
     if "cannot start any token" in problem or "found a tab" in problem:
         if character == "\t" or re.match(r" *\t", line):
             tab = Mark(mark.line, line.index("\t"))
-            return tab, "a tab cannot indent", "indent with spaces"
-        return mark, f"a text cannot begin with {character}", "put it in quotes"
-    for said, message, remedy in _REMEDIES:
-        if said in problem:
+            return tab, "tabs cannot be used for indentation", "indent with spaces"
+        return mark, f"an unquoted string cannot start with {character}", "put it in quotes"
+    for fragment, message, remedy in _REMEDIES:
+        if fragment in problem:
             return mark, message, remedy
-    return mark, f"not YAML: {problem}", ""
+    return mark, f"invalid YAML: {problem}", ""
 
 
 def explain_braces(line: str) -> tuple[str, str] | None:
-    """Message and remedy for a line that cannot be read because of its {{ }}; None if it has none, or only such as an
-    analysis may have, in quotes."""
+    """Return the message and remedy for a line whose `{{ }}` breaks the YAML syntax.
+
+    Returns None if the line has no `{{`, or only quoted analysis placeholders.
+    """
     if bare := _BARE.search(line):
-        return "a text that begins with {{ needs quotes", f'write "{bare[1]}"'
+        return "a string that starts with {{ must be quoted", f'write "{bare[1]}"'
     return _UNRENDERED if "{{" in _PLACEHOLDER.sub("", line) else None
 
 
-def _copied(mark: Mark, source: Source) -> tuple[Mark, str, str] | None:
-    """What a text brings along that was copied from elsewhere: in the line of an error, the one above, or the first."""
+def _find_paste_artifact(mark: Mark, source: Source) -> tuple[Mark, str, str] | None:
+    """Look for a copy-and-paste artifact in the line of the error, the previous line and the first line."""
     for number in dict.fromkeys((*range(max(mark.line - 1, 0), min(mark.line + 1, len(source.lines))), 0)):
         line = source.lines[number]
         if line.lstrip().startswith(("```", "~~~")):
-            message = "the fence of a code block in Markdown is no part of a manifest"
-            return Mark(number, 0), message, "delete it, at both ends"
-        if odd := HIDDEN.search(line):
-            return Mark(number, odd.start()), *hidden_character(odd)
+            message = "a Markdown code fence is not valid in a manifest"
+            return Mark(number, 0), message, "delete the opening and closing fences"
+        if hidden := HIDDEN.search(line):
+            return Mark(number, hidden.start()), *hidden_character(hidden)
         if line.lstrip().startswith("//"):
-            return Mark(number, line.index("//")), "a comment cannot begin with //", "begin it with #"
+            return Mark(number, line.index("//")), "YAML comments cannot start with //", "use # instead"
     return None
 
 
-def _within(mark: Mark, source: Source) -> Mark:
-    """The position, or the end of the last line that is not empty if it is behind that."""
+def _clamp(mark: Mark, source: Source) -> Mark:
+    """Return `mark`, or the end of the last non-empty line if `mark` is after that line."""
     if any(line.strip() for line in source.lines[mark.line :]):
         return mark
     last = max((number for number, line in enumerate(source.lines) if line.strip()), default=0)

@@ -1,4 +1,4 @@
-"""Tells the files of other tools, which lie beside manifests in a folder, from manifests that are broken."""
+"""Distinguish other tools' files (Helm, kustomize) in a manifest directory from broken manifests."""
 
 from __future__ import annotations
 
@@ -18,42 +18,44 @@ _FILES = (
     ("kustomize", re.compile(r"kustomization\.ya?ml"), "kustomize build"),
     ("Helm", re.compile(r"(chart|values([-._].*)?)\.(ya?ml|json)"), "helm template"),
 )
-"""Tools that make manifests: whose files have which names, and how to see what is made of them."""
+"""For each tool that generates manifests: its name, a pattern for its file names, and the command that renders them."""
 _PATCHES = ("patches", "patchesStrategicMerge", "patchesJson6902", "configurations")
 _KUSTOMIZATION_MAX = 2**20
-_OURS = {"apiversion", "kind", "metadata", "spec"}
-"""What a manifest has of these, however much of it is misspelt, no file of another tool has."""
+_MANIFEST_KEYS = {"apiversion", "kind", "metadata", "spec"}
+"""Top-level keys, in lower case, that mark a file as a manifest even if the rest of it is misspelled."""
 
 
 def other_tool(source: Source, roots: Sequence[Node], *, broken: bool) -> tuple[str, str] | None:
-    """Message and remedy for a file that was found in a folder, and is another tool's; None for a manifest.
+    """Return a message and a remedy if a file found in a directory belongs to another tool, or None for a manifest.
 
-    `broken`: it could not be read to its end.
+    `broken` is true if the file has a syntax error.
     """
-    heads = [(scalar_at(one, "apiVersion"), scalar_at(one, "kind")) for one in roots if isinstance(one, MapNode)]
+    heads = [(scalar_at(root, "apiVersion"), scalar_at(root, "kind")) for root in roots if isinstance(root, MapNode)]
     if any(version and kind and not version.startswith(_KUSTOMIZE) for version, kind in heads):
         return None
     path = Path(source.name)
     for tool, name, command in _FILES:
         if name.fullmatch(path.name.lower()):
-            remedy = f"to read what it makes: {command} {path.parent} | bluegreen lint -f -"
-            return f"skipped: it is a file of {tool}", remedy
-    ours = any(_keys(one) & _OURS for one in roots) or (broken and re.search("apiVersion|kind", source.text))
-    return None if ours or not (roots or broken) else ("skipped: no Kubernetes object is in it", "")
+            remedy = f"to check the rendered manifests, run: {command} {path.parent} | bluegreen lint -f -"
+            return f"skipped: {tool} file", remedy
+    is_manifest = any(_keys(root) & _MANIFEST_KEYS for root in roots) or (
+        broken and re.search("apiVersion|kind", source.text)
+    )
+    return None if is_manifest or not (roots or broken) else ("skipped: contains no Kubernetes object", "")
 
 
 def kustomize_patches(folder: Path) -> set[str]:
-    """The names of the files in a folder that its kustomization takes for patches: they are no whole objects."""
-    found = list[JSON]()
+    """Return the files that a directory's kustomization uses as patches. They are not complete objects."""
+    patches = list[JSON]()
     for path in filter(Path.is_file, (folder / name for name in ("kustomization.yaml", "kustomization.yml"))):
         with path.open(encoding="utf-8", errors="replace") as file:
             source = Source(str(path), file.read(_KUSTOMIZATION_MAX))
         reader = DocumentReader(source, ProblemList())
         for root in documents(source, ProblemList()):
             if isinstance(root, MapNode) and (document := reader.document(root)):
-                found += [one for key in _PATCHES for one in document.value.get(key) or ()]
-    paths = [one.get("path") if isinstance(one, dict) else one for one in found]
-    return {os.path.normpath(one) for one in paths if isinstance(one, str) and "\n" not in one}
+                patches += [patch for key in _PATCHES for patch in document.value.get(key) or ()]
+    paths = [patch.get("path") if isinstance(patch, dict) else patch for patch in patches]
+    return {os.path.normpath(patch) for patch in paths if isinstance(patch, str) and "\n" not in patch}
 
 
 def _keys(node: Node) -> set[str]:

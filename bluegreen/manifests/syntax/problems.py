@@ -1,4 +1,4 @@
-"""Errors, warnings and notes of manifests: collected, masked, sorted by position, and formatted with their lines."""
+"""Collect manifest errors, warnings and notes, mask secrets in them, and format them with their source lines."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from bluegreen.manifests.syntax.source import Mark, Source
 Path = tuple[str | int, ...]
 
 KEPT_MAX = 100
-"""More errors than this are dropped: nobody reads them, and a hostile text has any number."""
+"""Maximum number of errors to keep. More would not be read, and malicious input can produce any number."""
 
 _SHOWN_WIDTH = 110
 _PLAIN_KEY = re.compile(r"[A-Za-z0-9_-]+")
-# Masked: the value of an environment variable, of anything named like a secret, and a password in a URL.
+# Matches what must be masked: environment variable values, fields named like secrets, and passwords in URLs.
 _SECRETS = re.compile(
     r"""(?ix) (?: (?<![\w-]) ["']? (?: value | [\w-]* (?: password | passwd | secret | token | credential | api_?key )
                   [\w-]* ) ["']? \s* [:=] \s* (?: "(?:[^"\\]|\\.)*"? | '[^']*'? | [^\s,}\]"'][^,}\]]* )
@@ -28,10 +28,11 @@ _SECRETS = re.compile(
 
 @frozen
 class ManifestProblem(Problem):
-    """One error, warning or note, with its place. As a text: place, message, the line, and the remedy.
+    """An error, warning or note with its source position.
 
-    `line` and `column` count from 1; line 0 is the file as a whole. `text` is the line, with secrets masked. `width`:
-    how many characters of it are meant.
+    The string form shows the position, the message, the source line and the remedy. `line` and `column` start at 1, and
+    line 0 means the whole file. `text` is the source line with secrets masked. `width` is the number of characters to
+    underline.
     """
 
     file: str = field(default="", kw_only=True)
@@ -41,19 +42,19 @@ class ManifestProblem(Problem):
     text: str = field(default="", kw_only=True)
 
     def __str__(self) -> str:
-        where = f"{self.file}:{self.line}:{self.column}" if self.line else self.file
-        shown = f"{where}: {dotted(self.path)}: {self.message}" if self.path else f"{where}: {self.message}"
-        shown += f" [{self.rule}]" if self.rule else ""
+        location = f"{self.file}:{self.line}:{self.column}" if self.line else self.file
+        output = f"{location}: {dotted(self.path)}: {self.message}" if self.path else f"{location}: {self.message}"
+        output += f" [{self.rule}]" if self.rule else ""
         if self.text.strip():
             text, column, width = _window(self.text, self.column - 1, self.width)
-            shown += f"\n{self.line:>6} | {text}\n       | {' ' * column}{'^' * width}"
-        return shown + (f"\n    {self.remedy}" if self.remedy else "")
+            output += f"\n{self.line:>6} | {text}\n       | {' ' * column}{'^' * width}"
+        return output + (f"\n    {self.remedy}" if self.remedy else "")
 
 
 class ManifestError(SpecError):
-    """The manifests have errors. As a text: all of them, in the order of the files.
+    """Raised when manifests have errors. The string form lists the errors in source order.
 
-    `problems` are the first 100 errors; `warnings` and `notes` are there as they are without errors.
+    `problems` holds the first 100 errors. `warnings` and `notes` are the same as for a successful load.
     """
 
     problems: tuple[ManifestProblem, ...]
@@ -74,7 +75,7 @@ class ManifestError(SpecError):
 class ProblemList:
     """Collects errors, warnings and notes while manifests are read.
 
-    A warning is about what may be a mistake; a note says what was left out, which nobody has to change.
+    A warning marks a possible mistake. A note says what was skipped, and requires no action.
     """
 
     def __init__(self) -> None:
@@ -87,45 +88,45 @@ class ProblemList:
         self._more = False
         self.allowances = Allowances()
         self.incomplete = False
-        """Whether a text, or the rest of it, was not read: what seems to be missing may be in there."""
+        """Whether some input could not be read. Objects that appear to be missing may be in that input."""
 
     @property
     def full(self) -> bool:
-        """Whether further errors are dropped, so that their places and remedies need not be found."""
+        """Whether the error limit is reached. Callers can then skip computing positions and remedies."""
         return len(self._problems) >= KEPT_MAX
 
     @property
     def failed(self) -> bool:
-        """Whether there is any error."""
+        """Whether at least one error has been reported."""
         return bool(self._problems)
 
     def add(self, source: Source, path: Path, mark: Mark, message: str, remedy: str = "") -> None:
-        """Adds an error. The same one at the same place (by an alias) is kept once."""
+        """Add an error. An identical error at the same position, as caused by a YAML alias, is kept once."""
         self._keep(self._problems, source, path, mark, message, remedy)
 
     def warn(self, source: Source, path: Path, mark: Mark, message: str, remedy: str = "", rule: str = "") -> None:
-        """Adds a warning. `rule` is its name, by which it can be allowed."""
+        """Add a warning. `rule` is the lint rule name that users can suppress it with."""
         self._keep(self._warnings, source, path, mark, message, remedy, rule)
 
     def note(self, name: str, message: str, remedy: str = "") -> None:
-        """Adds a note about a file as a whole."""
+        """Add a note about a whole file."""
         self._files.setdefault(name, len(self._files))
         self._notes.append(ManifestProblem((), message, remedy, file=name))
 
     def unread(self, source: Source, mark: Mark, message: str, remedy: str = "") -> None:
-        """Adds an error after which the rest of the text is not read."""
+        """Add an error that stops the rest of the source from being read."""
         self.incomplete = True
         self.add(source, (), mark, message, remedy)
 
     def whole_file(self, name: str, message: str, remedy: str = "") -> None:
-        """Adds an error of a file as a whole, or of a path."""
+        """Add an error about a whole file or path, without a line number."""
         self.incomplete = True
         self._files.setdefault(name, len(self._files))
         self._problems.append(ManifestProblem((), message, remedy, file=name))
 
     def _keep(
         self,
-        where: list[ManifestProblem],
+        target: list[ManifestProblem],
         source: Source,
         path: Path,
         mark: Mark,
@@ -133,19 +134,19 @@ class ProblemList:
         remedy: str,
         rule: str = "",
     ) -> None:
-        seen = (id(where), source.name, mark.line, mark.column, message)
+        seen = (id(target), source.name, mark.line, mark.column, message)
         if seen in self._seen:
             return
-        if len(where) >= KEPT_MAX:
-            self._more |= where is self._problems
+        if len(target) >= KEPT_MAX:
+            self._more |= target is self._problems
             return
         self._seen.add(seen)
         self._files.setdefault(source.name, len(self._files))
         line = mark.line + 1
         column = mark.column + 1
         text = self._masked_line(source, mark.line)
-        place = {"line": line, "column": column, "width": mark.width}
-        where.append(ManifestProblem(path, _masked(message), remedy, rule, file=source.name, text=text, **place))
+        position = {"line": line, "column": column, "width": mark.width}
+        target.append(ManifestProblem(path, _masked(message), remedy, rule, file=source.name, text=text, **position))
 
     def _masked_line(self, source: Source, line: int) -> str:
         if line >= len(source.lines):
@@ -155,57 +156,60 @@ class ProblemList:
         return self._lines[source.name, line]
 
     def warnings(self) -> tuple[ManifestProblem, ...]:
-        """The warnings, sorted by position."""
+        """Return the warnings, sorted by position."""
         return self._sorted(self._warnings)
 
     def notes(self) -> tuple[ManifestProblem, ...]:
-        """The notes, in the order of the files."""
+        """Return the notes, in file order."""
         return self._sorted(self._notes)
 
     def raise_if_failed(self) -> None:
-        """Raises `ManifestError` with all errors, if there are any."""
+        """Raise `ManifestError` with all errors, if there are any."""
         if self._problems:
             raise ManifestError(self._sorted(self._problems), self.warnings(), self._more, self.notes())
 
-    def _sorted(self, found: list[ManifestProblem]) -> tuple[ManifestProblem, ...]:
-        return tuple(sorted(found, key=lambda one: (self._files[one.file], one.line, one.column)))
+    def _sorted(self, problems: list[ManifestProblem]) -> tuple[ManifestProblem, ...]:
+        return tuple(sorted(problems, key=lambda problem: (self._files[problem.file], problem.line, problem.column)))
 
 
 def dotted(path: Path) -> str:
-    """The path as people write it: `spec.ports[0].name`."""
-    shown = ""
+    """Format a path in dotted notation, such as `spec.ports[0].name`."""
+    output = ""
     for part in path:
         if isinstance(part, str) and _PLAIN_KEY.fullmatch(part):
-            shown += f".{part}" if shown else part
+            output += f".{part}" if output else part
         else:
-            shown += f"[{shortened(str(part))}]"
-    return shown
+            output += f"[{shortened(str(part))}]"
+    return output
 
 
-def shortened(text: str, most: int = 40) -> str:
-    """The text, cut to so many characters."""
-    return text if len(text) <= most else f"{text[: most - 1]}…"
+def shortened(text: str, max_length: int = 40) -> str:
+    """Truncate a string to `max_length` characters, ending with an ellipsis if it was cut."""
+    return text if len(text) <= max_length else f"{text[: max_length - 1]}…"
 
 
 def _masked(line: str) -> str:
-    """The line with secrets replaced by as many stars, so that columns stay the same."""
+    """Replace each character of a secret with `*`, so that column positions do not change."""
 
-    def mask(found: re.Match[str]) -> str:
-        if found[0].startswith("://"):
-            return "://" + "*" * (len(found[0]) - 4) + "@"
-        key = re.split("([:=] *)", found[0], maxsplit=1)
+    def mask(match: re.Match[str]) -> str:
+        if match[0].startswith("://"):
+            return "://" + "*" * (len(match[0]) - 4) + "@"
+        key = re.split("([:=] *)", match[0], maxsplit=1)
         return f"{key[0]}{key[1]}{'*' * len(key[2])}"
 
     return _SECRETS.sub(mask, line)
 
 
 def _window(text: str, column: int, width: int) -> tuple[str, int, int]:
-    """The part of a long line around the place, and the place in it. Tabs are made visible: they may be the mistake."""
+    """Crop a long line around `column`, and return the excerpt with the adjusted column and width.
+
+    Tabs are shown as arrows, because they may be the cause of the error.
+    """
     text = text.rstrip().replace("\t", "→")
     start = 0
     if len(text) > _SHOWN_WIDTH and column > _SHOWN_WIDTH // 2:
         start = min(column - _SHOWN_WIDTH // 2, len(text) - _SHOWN_WIDTH)
     end = start + _SHOWN_WIDTH
-    shown = ("…" if start else "") + text[start:end] + ("…" if end < len(text) else "")
+    output = ("…" if start else "") + text[start:end] + ("…" if end < len(text) else "")
     column = column - start + (1 if start else 0)
-    return shown, column, max(1, min(width, len(shown) - column))
+    return output, column, max(1, min(width, len(output) - column))

@@ -1,4 +1,4 @@
-"""The value of an unquoted YAML scalar. Words that YAML 1.1 and 1.2 read differently are errors, with both readings."""
+"""Interpret unquoted YAML scalars. A scalar that differs between YAML 1.1 and 1.2 is an error."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ _FIRST = frozenset("0123456789+-.~nNtTfFyYoO")
 _NULLS = frozenset(("", "~", "null", "Null", "NULL"))
 
 
-def _spelled(*words: str) -> frozenset[str]:
-    return frozenset(form for word in words for form in (word, word.capitalize(), word.upper()))
+def _case_variants(*keywords: str) -> frozenset[str]:
+    return frozenset(form for word in keywords for form in (word, word.capitalize(), word.upper()))
 
 
-_TRUE = _spelled("true")
-_FALSE = _spelled("false")
-_TRUE_11 = _TRUE | _spelled("yes", "y", "on")
-_FALSE_11 = _FALSE | _spelled("no", "n", "off")
+_TRUE = _case_variants("true")
+_FALSE = _case_variants("false")
+_TRUE_11 = _TRUE | _case_variants("yes", "y", "on")
+_FALSE_11 = _FALSE | _case_variants("no", "n", "off")
 
 _OCTAL = re.compile("0[oO]?[0-7]+")
 _INT_12 = re.compile(r"[-+]?[0-9]+|0o[0-7]+|0x[0-9a-fA-F]+")
@@ -28,14 +28,14 @@ _FLOAT_11 = re.compile(r"[-+]?(?:(?:[0-9][0-9_]*)?\.[0-9_]*(?:[eE][-+][0-9]+)?|[
 _NOT_FINITE = re.compile(r"[-+]?\.(?:inf|Inf|INF)|\.(?:nan|NaN|NAN)")
 
 _NUMBER_LENGTH_MAX = 40
-_WHOLE_MAX = 2**63 - 1
-"""The largest integer of Kubernetes; a larger one would be rounded."""
+_INT_MAX = 2**63 - 1
+"""The largest integer that Kubernetes supports. Larger values would be rounded."""
 
 
 class AmbiguousScalar(Exception):
-    """The scalar is ambiguous, or a number that JSON does not have.
+    """Raised for a scalar that differs between YAML 1.1 and 1.2, or a number that JSON cannot represent.
 
-    `discreet` is the message without the value, for places that hold secrets.
+    `discreet` is the message without the value, for fields that may hold secrets.
     """
 
     def __init__(self, message: str, remedy: str, discreet: str) -> None:
@@ -46,9 +46,9 @@ class AmbiguousScalar(Exception):
 
 
 def scalar_value(word: str) -> JSON:
-    """The JSON value of an unquoted scalar. Dates are text, as everywhere in Kubernetes.
+    """Return the JSON value of an unquoted scalar. Dates stay strings, as in Kubernetes.
 
-    Raises `AmbiguousScalar` where YAML 1.1 and 1.2 differ, or JSON has no such number.
+    Raises `AmbiguousScalar` if YAML 1.1 and 1.2 disagree, or if JSON cannot represent the number.
     """
     if word in _NULLS:
         return None
@@ -56,7 +56,7 @@ def scalar_value(word: str) -> JSON:
         return word
     if _NOT_FINITE.fullmatch(word):
         raise AmbiguousScalar(
-            f"{word} is no number that JSON can hold", f'write "{word}" for the text', "not a finite number"
+            f"{word} is not a valid JSON number", f'write "{word}" for a string', "not a finite number"
         )
     if len(word) > _NUMBER_LENGTH_MAX:
         if _INT_12.fullmatch(word) or _FLOAT_12.fullmatch(word) or _INT_11.fullmatch(word) or _FLOAT_11.fullmatch(word):
@@ -65,43 +65,43 @@ def scalar_value(word: str) -> JSON:
     old = _yaml_11(word)
     new = _yaml_12(word)
     if type(old) is not type(new) or old != new:
-        remedy = " or ".join(repr_json(one) for one in (old, new) if not isinstance(one, str))
+        remedy = " or ".join(repr_json(reading) for reading in (old, new) if not isinstance(reading, str))
         raise AmbiguousScalar(
             f"{word} is {_describe(old)} in YAML 1.1, and {_describe(new)} in YAML 1.2",
-            f'write {remedy}, or "{word}" in quotes for the text',
-            "without quotes, this is one thing in YAML 1.1 and another in YAML 1.2",
+            f'write {remedy}, or "{word}" in quotes for a string',
+            "without quotes, this value has different meanings in YAML 1.1 and YAML 1.2",
         )
-    if (isinstance(new, int) and abs(new) > _WHOLE_MAX) or (isinstance(new, float) and not isfinite(new)):
+    if (isinstance(new, int) and abs(new) > _INT_MAX) or (isinstance(new, float) and not isfinite(new)):
         raise _too_large(word)
     return new
 
 
 def file_mode(word: str) -> int | None:
-    """The file mode that an unquoted scalar writes in octal, `0755` or `0o755`; None if it writes none.
+    """Parse an unquoted octal file mode, such as `0755` or `0o755`. Return None if the scalar is not one.
 
-    Kubernetes' YAML library reads both as 493. Elsewhere a leading zero is rather a mistake.
+    Kubernetes' YAML library reads both as 493. In other fields, a leading zero is more likely a mistake.
     """
     return int(word.lower().removeprefix("0o"), 8) if len(word) <= 10 and _OCTAL.fullmatch(word) else None
 
 
 def repr_json(value: JSON) -> str:
-    """A scalar as a manifest would write it."""
+    """Format a scalar as it would appear in a manifest."""
     if isinstance(value, bool):
         return "true" if value else "false"
     return f'"{value}"' if isinstance(value, str) else str(value)
 
 
 def _too_large(word: str) -> AmbiguousScalar:
-    shown = word if len(word) <= _NUMBER_LENGTH_MAX else f"{word[:_NUMBER_LENGTH_MAX]}…"
+    excerpt = word if len(word) <= _NUMBER_LENGTH_MAX else f"{word[:_NUMBER_LENGTH_MAX]}…"
     return AmbiguousScalar(
-        f"{shown} is too large a number", "write a smaller one, or the text in quotes", "this is too large a number"
+        f"the number {excerpt} is too large", "use a smaller number, or quote it as a string", "the number is too large"
     )
 
 
 def _describe(value: JSON) -> str:
     if isinstance(value, bool):
         return repr_json(value)
-    return f"the text {repr_json(value)}" if isinstance(value, str) else f"the number {value}"
+    return f"the string {repr_json(value)}" if isinstance(value, str) else f"the number {value}"
 
 
 def _yaml_12(word: str) -> JSON:
@@ -117,14 +117,14 @@ def _yaml_11(word: str) -> JSON:
     if word in _TRUE_11 or word in _FALSE_11:
         return word in _TRUE_11
     if _INT_11.fullmatch(word):
-        return _whole_11(word)
+        return _int_11(word)
     if _FLOAT_11.fullmatch(word) and re.search("[0-9]", word):
         digits = word.replace("_", "")
         return _sexagesimal(digits) if ":" in digits else float(digits)
     return word
 
 
-def _whole_11(word: str) -> JSON:
+def _int_11(word: str) -> JSON:
     digits = word.replace("_", "").lower()
     sign, digits = (-1, digits[1:]) if digits[0] == "-" else (1, digits.removeprefix("+"))
     if ":" in digits:

@@ -1,4 +1,4 @@
-"""A text with manifests, and a position in it."""
+"""The source text of manifests, and positions in it."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ _LINE_BREAK = re.compile("\r\n|[\n\r\x85\u2028\u2029]")
 
 
 def split_lines(text: str) -> tuple[str, ...]:
-    """The lines of a text, split where YAML splits them, without their ends."""
+    """Split text at YAML line breaks, and drop the line endings."""
     return tuple(_LINE_BREAK.split(text))
 
 
 @frozen
 class Mark:
-    """A position in a text: `line` and `column` count from 0; `width`: how many characters are meant."""
+    """A position in a source. `line` and `column` start at 0, and `width` is the number of characters it spans."""
 
     line: int
     column: int
@@ -27,17 +27,19 @@ class Mark:
 
     @classmethod
     def at(cls, text: str, index: int) -> Mark:
-        """The position of the character with this index."""
+        """Return the position of the character at offset `index` in `text`."""
         before = split_lines(text[:index])
         return cls(len(before) - 1, len(before[-1]))
 
 
 @frozen(eq=False)
 class Source:
-    """One text, and its name in errors: a path as it was given, or something like `<text>`.
+    """The text of one manifest file or string.
 
-    Relative paths in it count from `folder`; empty: from the working directory of whoever drives. What names no
-    namespace is in `namespace`. `found`: it was found in a folder, so that it may be a file of another tool.
+    - `name`: the name to show in errors, either the path as given or a label such as `<text>`.
+    - `folder`: the base for relative paths. If empty, the working directory of the process that runs the rollout.
+    - `namespace`: the default for objects that specify none.
+    - `found`: whether the file was found by listing a directory, and so may belong to another tool.
     """
 
     name: str

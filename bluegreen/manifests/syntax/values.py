@@ -1,4 +1,4 @@
-"""Converts nodes to JSON values. What is ambiguous, repeated or no JSON is an error, and has its position."""
+"""Convert YAML nodes to JSON values. Ambiguous values, duplicate keys and non-JSON values are reported."""
 
 from __future__ import annotations
 
@@ -30,45 +30,47 @@ MERGES_MAX = 100
 _SILENT_TAGS = {ScalarNode: _TEXT_TAG, ListNode: f"{_TAG}seq", MapNode: f"{_TAG}map"}
 
 _FILE_MODES = ("mode", "defaultMode")
-"""The fields of a pod's volumes that hold a file mode."""
+"""The pod volume fields that hold a file mode."""
 
 _HEX = {"x": 2, "u": 4, "U": 8}
 _ESCAPES = dict(zip("0abt\tnvfreN_LP", "\0\a\b\t\t\n\v\f\r\x1b\x85\xa0\u2028\u2029", strict=True))
-"""What a letter behind a backslash stands for; anything else stands for itself."""
+"""The character for each single-letter YAML escape. Any other escaped character stands for itself."""
 
 
 @frozen(eq=False)
 class Document:
-    """One object of a manifest: `value` as JSON, `root` to find positions in."""
+    """One object of a manifest. `value` is its JSON form, and `root` is its node tree, used to find positions."""
 
     source: Source
     root: MapNode
     value: dict[str, JSON]
     reported: set[Path]
-    """Paths that have an error: what follows from it is not reported too."""
+    """The paths that already have an error. Follow-up errors at these paths are suppressed."""
 
     def mark(self, path: Path, *, key: bool = False) -> Mark:
-        """The position of the value at `path`; of its key if `key`, or if it is a list or a mapping.
+        """Return the source position of the value at `path`.
 
-        What is missing has the position of what it should be in.
+        Returns the key's position if `key` is true, or if the value is a list or a mapping. A missing field has the
+        position of its parent.
         """
-        mark, node = self._found(path)
+        mark, node = self._locate(path)
         return mark if key or not isinstance(node, ScalarNode) or not node.word else node.mark
 
     def within(self, path: Path, index: int) -> Mark:
-        """The position of one character of the text at `path`; the text's own where that is unclear."""
-        node = self._found(path)[1]
+        """Return the position of character `index` of the string at `path`. Fall back to the string's position."""
+        node = self._locate(path)[1]
         mark = text_position(self.source, node, index) if isinstance(node, ScalarNode) else None
         return mark or self.mark(path)
 
-    def _found(self, path: Path) -> tuple[Mark, Node | None]:
-        """The position of the key (or item) at `path`, and its node; None if it is missing."""
+    def _locate(self, path: Path) -> tuple[Mark, Node | None]:
+        """Return the position of the key or list item at `path`, and its node (None if it is missing)."""
         node: Node = self.root
         mark = first_key(self.root)
         for part in path:
             if isinstance(node, MapNode):
                 pair = next(
-                    (one for one in _pairs(node) if isinstance(one[0], ScalarNode) and one[0].word == part), None
+                    (entry for entry in _pairs(node) if isinstance(entry[0], ScalarNode) and entry[0].word == part),
+                    None,
                 )
                 if pair is None:
                     return mark, None
@@ -83,12 +85,12 @@ class Document:
 
 
 def first_key(node: Node) -> Mark:
-    """The position of a node as people see it: its first field, not a brace."""
+    """Return the position of a mapping's first key instead of its brace. For other nodes, return their position."""
     return node.pairs[0][0].mark if isinstance(node, MapNode) and node.pairs else node.mark
 
 
 class DocumentReader:
-    """Reads the documents of one source. What aliases multiply is limited for all of them together."""
+    """Converts the documents of one source to JSON. The limit on alias expansion applies to all of them together."""
 
     def __init__(self, source: Source, problems: ProblemList) -> None:
         self._source = source
@@ -96,10 +98,10 @@ class DocumentReader:
         self._count = 0
         self._reported: set[Path] = set()
         self.spent = False
-        """Whether a limit was reached: the rest of the source is not read."""
+        """Whether a limit was reached, so that the rest of the source is not read."""
 
     def document(self, root: MapNode) -> Document | None:
-        """The document as JSON; None, and an error in `problems`, when it is beyond the limits."""
+        """Convert a node tree to a `Document`. Report an error and return None if it exceeds a limit."""
         self._reported = set()
         try:
             return Document(self._source, root, self._mapping(root, ()), self._reported)
@@ -111,12 +113,12 @@ class DocumentReader:
     def _value(self, node: Node, path: Path) -> JSON:
         self._count += 1
         if self._count > NODES_MAX:
-            raise ParseError(node.mark, f"aliases multiply this to more than {NODES_MAX} values", "use fewer aliases")
+            raise ParseError(node.mark, f"aliases expand to more than {NODES_MAX} values", "use fewer aliases")
         if len(path) > DEPTH_MAX:
-            raise ParseError(node.mark, f"aliases nest this more than {DEPTH_MAX} deep", "write it out")
+            raise ParseError(node.mark, f"aliases nest this more than {DEPTH_MAX} levels deep", "use fewer aliases")
         if node.tag is not None and node.tag != _SILENT_TAGS[type(node)]:
             tag = node.tag.replace(_TAG, "!!")
-            self._error(path, node.mark, f"the tag {tag} has no place here", "remove the tag")
+            self._error(path, node.mark, f"the YAML tag {tag} is not supported here", "remove the tag")
             return None
         match node:
             case ScalarNode():
@@ -135,24 +137,24 @@ class DocumentReader:
             return mode
         try:
             return scalar_value(node.word)
-        except AmbiguousScalar as unclear:
+        except AmbiguousScalar as ambiguous:
             discreet = path[-1:] == ("value",) and not node.word.isalpha() and not {"env", "headers"}.isdisjoint(path)
-            message = unclear.discreet if discreet else unclear.message
-            remedy = "put it in quotes" if discreet else unclear.remedy
+            message = ambiguous.discreet if discreet else ambiguous.message
+            remedy = "put it in quotes" if discreet else ambiguous.remedy
             self._error(path, node.mark, message, remedy)
             return None
 
     def _reports_hidden(self, node: ScalarNode, path: Path, pattern: re.Pattern[str]) -> bool:
-        """Whether an unquoted word has a character that nobody sees where it cannot be meant."""
-        if node.word.isascii() or not (found := pattern.search(node.word)):
+        """Report an invisible character that `pattern` finds in an unquoted scalar. Return True if there is one."""
+        if node.word.isascii() or not (match := pattern.search(node.word)):
             return False
-        mark = Mark(node.mark.line, node.mark.column + found.start())
-        self._error(path, mark, *hidden_character(found))
+        mark = Mark(node.mark.line, node.mark.column + match.start())
+        self._error(path, mark, *hidden_character(match))
         return True
 
     def _error(self, path: Path, mark: Mark, message: str, remedy: str) -> None:
         if self._problems.full:
-            raise ParseError(mark, "too much is wrong to read on")
+            raise ParseError(mark, "too many errors to continue")
         self._reported.add(path)
         self._problems.add(self._source, path, mark, message, remedy)
 
@@ -168,33 +170,33 @@ class DocumentReader:
                 first[word] = key.mark
                 value[word] = self._value(child, (*path, word))
             elif id(key) in own:
-                message = f"given twice, first in line {first[word].line + 1}"
+                message = f"duplicate key, first defined on line {first[word].line + 1}"
                 again = self._value(child, (*path, word))
                 if repr(again) == repr(value[word]):
                     self._problems.warn(
-                        self._source, (*path, word), key.mark, message, "keep one of them", rule="given-twice"
+                        self._source, (*path, word), key.mark, message, "remove one of them", rule="given-twice"
                     )
                 else:
-                    self._error((*path, word), key.mark, f"{message} with another value", "keep one of them")
+                    self._error((*path, word), key.mark, f"{message} with a different value", "remove one of them")
         return value
 
     def _key(self, node: Node, path: Path) -> str | None:
         if not isinstance(node, ScalarNode):
-            other = "a list or a mapping cannot be the name of a field", "a text that begins so needs quotes"
+            other = "a field name cannot be a list or a mapping", "quote a string that starts with [ or {"
             self._error(path, node.mark, *(explain_braces(self._source.lines[node.mark.line]) or other))
             return None
         if _is_merge(node):
-            message = "<< merges a mapping, or a list of mappings"
+            message = "the merge key << expects a mapping or a list of mappings"
             self._error(path, node.mark, message, "write << : *anchor, where &anchor names a mapping")
             return None
         try:
             if not node.quoted and self._reports_hidden(node, (*path, node.word), HIDDEN):
                 return None
             word = node.word if node.quoted or node.tag == _TEXT_TAG else scalar_value(node.word)
-            message = "the name of a field must be a text"
-        except AmbiguousScalar as unclear:
+            message = "a field name must be a string"
+        except AmbiguousScalar as ambiguous:
             word = None
-            message = unclear.message
+            message = ambiguous.message
         if isinstance(word, str):
             return word
         self._error((*path, node.word), node.mark, message, f'write "{node.word}" in quotes' if node.word else "")
@@ -202,17 +204,17 @@ class DocumentReader:
 
 
 def _pairs(node: MapNode) -> Iterator[tuple[Node, Node]]:
-    """A mapping's own pairs, and after them those that `<<` merges in, the nearer first."""
+    """Yield a mapping's own key-value pairs, then the pairs merged in with `<<`, nearest first."""
     waiting = [node]
     seen = {id(node)}
     while waiting:
         merged: list[MapNode] = []
         for key, value in waiting.pop().pairs:
             if _is_merge(key) and (maps := _mappings(value)):
-                merged += [one for one in maps if id(one) not in seen]
-                seen |= {id(one) for one in maps}
+                merged += [mapping for mapping in maps if id(mapping) not in seen]
+                seen |= {id(mapping) for mapping in maps}
                 if len(seen) > MERGES_MAX:
-                    raise ParseError(key.mark, f"merges more than {MERGES_MAX} mappings", "write it out")
+                    raise ParseError(key.mark, f"merges more than {MERGES_MAX} mappings", "use fewer merge keys")
             else:
                 yield key, value
         waiting += reversed(merged)
@@ -224,18 +226,19 @@ def _is_merge(key: Node) -> bool:
 
 def _mappings(node: Node) -> list[MapNode]:
     nodes = node.items[: MERGES_MAX + 1] if isinstance(node, ListNode) else [node]
-    maps = [one for one in nodes if isinstance(one, MapNode)]
+    maps = [item for item in nodes if isinstance(item, MapNode)]
     return maps if len(maps) == len(nodes) else []
 
 
 def text_position(source: Source, node: ScalarNode, index: int) -> Mark | None:
-    """The position of the character of `node.word` with this index (up to one past its end); None if it is unclear.
+    """Return the source position of character `index` of a scalar's value, or None if it cannot be determined.
 
-    YAML changes only white space by folding and indenting, so the other characters of both texts are compared.
+    `index` can be one past the end. YAML folding and indentation change only whitespace, so the other characters of
+    the value are matched against the source.
     """
-    solid = [(at, char) for at, char in enumerate(node.word[: index + 1]) if not char.isspace()]
+    visible = [(at, char) for at, char in enumerate(node.word[: index + 1]) if not char.isspace()]
     last: tuple[int, int, int] | None = None
-    for (at, char), (written, line, column, width) in zip(solid, _visible_characters(source, node), strict=False):
+    for (at, char), (written, line, column, width) in zip(visible, _visible_characters(source, node), strict=False):
         if char != written:
             return None
         if at == index:
@@ -245,7 +248,7 @@ def text_position(source: Source, node: ScalarNode, index: int) -> Mark | None:
 
 
 def _visible_characters(source: Source, node: ScalarNode) -> Iterator[tuple[str, int, int, int]]:
-    """The source's characters from the node on that are no white space, each with line, column and written width."""
+    """Yield each non-whitespace source character from the node onward, with its line, column and source width."""
     line = node.mark.line
     column = node.mark.column + (node.style in ("'", '"'))
     if node.style in ("|", ">"):
@@ -263,7 +266,7 @@ def _visible_characters(source: Source, node: ScalarNode) -> Iterator[tuple[str,
 
 
 def _character_at(text: str, column: int, style: str) -> tuple[str, int]:
-    """The character at this column, unescaped (empty if it is none), and its written width."""
+    """Return the unescaped character at `column` ("" for an invalid escape) and its width in the source."""
     char = text[column]
     following = text[column + 1 : column + 2]
     if style == "'" and char == following == "'":
