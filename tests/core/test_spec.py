@@ -80,7 +80,7 @@ def test_a_number_that_is_too_small_is_named_by_its_place(field: str, value: flo
     assert problems(**{field: value})[place] == f"{value} is too small"
 
 
-@pytest.mark.parametrize(("value", "said"), [(1e300, "too large"), (float("nan"), "no number")])
+@pytest.mark.parametrize(("value", "said"), [(1e300, "too large"), (float("nan"), "not a number")])
 def test_a_number_that_no_clock_can_count_to_is_refused(value, said):
     assert said in problems(settle_seconds=value)["spec.policy.settleSeconds"]
 
@@ -129,14 +129,14 @@ def test_gates_have_different_names() -> None:
 
 def test_a_minimum_of_ready_seconds_that_no_revision_can_reach_in_time_is_refused() -> None:
     found = problems(min_ready_seconds=600)
-    assert "no revision could ever be available in time" in found["spec.minReadySeconds"]
+    assert "no revision can become available in time" in found["spec.minReadySeconds"]
     rollout(min_ready_seconds=599)
 
 
 @pytest.mark.parametrize("value", ["some", "200%", -1, True, "1.5", None])
 def test_what_may_be_missing_in_a_restart_is_a_number_or_a_percentage(value: Any) -> None:
     assert problems(max_unavailable=value) == {
-        "spec.strategy.blueGreen.maxUnavailable": f"{value!r} is neither a number nor a percentage"
+        "spec.strategy.blueGreen.maxUnavailable": f"{value!r} is not an integer or a percentage"
     }
     for fine in (0, 3, "3", "0%", "100%"):
         rollout(max_unavailable=fine)
@@ -174,7 +174,7 @@ def test_an_image_is_set_on_the_container_named_and_on_no_other() -> None:
 
 
 @pytest.mark.parametrize(
-    ("container", "words"), [(None, "which container's image?"), ("db", "no container named 'db'")]
+    ("container", "words"), [(None, "a container name is required;"), ("db", "no container named 'db'")]
 )
 def test_an_image_for_nobody_in_particular_is_refused_with_the_names_there_are(
     container: str | None, words: str
@@ -185,7 +185,7 @@ def test_an_image_for_nobody_in_particular_is_refused_with_the_names_there_are(
 
 
 def test_an_image_for_a_template_without_containers_is_refused() -> None:
-    with pytest.raises(SpecError, match="The template has: none"):
+    with pytest.raises(SpecError, match="the template has: none"):
         Rollout("shop", BlueGreen("shop")).with_image("x")
 
 
@@ -206,5 +206,5 @@ def test_a_revision_is_named_by_what_its_template_says_and_not_by_how() -> None:
 
 @pytest.mark.parametrize("value", ["2", True])
 def test_what_is_no_number_is_said_to_be_none(value: Any) -> None:
-    with pytest.raises(SpecError, match="is no number"):
+    with pytest.raises(SpecError, match="is not a number"):
         evolve(rollout(), replicas=value)

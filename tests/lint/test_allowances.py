@@ -63,11 +63,10 @@ def test_a_warning_has_its_place_its_name_and_a_remedy_and_the_last_line_counts_
     assert "warning: shop.yaml:12:7: spec.template.spec.containers: the pods have no preStop" in done.stderr
     assert "for a second or more [no-prestop]\n" in done.stderr
     assert (
-        "warning: shop.yaml:35:36: spec.defaultBackend.service.name: Ingress preview leads to the preview"
-        in done.stderr
+        "warning: shop.yaml:35:36: spec.defaultBackend.service.name: Ingress preview exposes the preview" in done.stderr
     )
     assert (done.stdout, done.exit_code) == ("shop.yaml: shop: no errors, 2 warnings\n", 0)
-    assert "not read" not in done.stderr
+    assert "skipped" not in done.stderr
 
 
 def test_the_names_are_in_the_data_and_warnings_count_as_errors_when_they_shall(lint):
@@ -89,7 +88,7 @@ def test_what_is_allowed_elsewhere_or_without_a_reason_is_not(lint):
     done = lint("preview-open", "no-prestop: it is not about this")
     assert "[no-prestop]" in done.stderr
     assert "[preview-open]" in done.stderr
-    assert "preview-open is not allowed without a reason" in done.stderr
+    assert "a reason is required to allow preview-open" in done.stderr
 
 
 def test_a_layer_with_wrong_options_is_an_error_and_one_in_series_too(lint, tmp_path):
@@ -130,7 +129,7 @@ def test_objects_of_no_known_shape_are_no_matter_even_alone(tmp_path, monkeypatc
 def test_an_allowance_for_nothing_is_told(lint):
     done = lint("no-prestop: a proxy retries\nno-pre-stop: twice\nsticky: Redis", "preview-open: VPN")
     assert "warning: shop.yaml:6:" in done.stderr
-    assert "no rule is called no-pre-stop" in done.stderr
+    assert "unknown lint rule no-pre-stop" in done.stderr
     assert "did you mean no-prestop?" in done.stderr
-    assert "note: shop.yaml: line 6 allows sticky, which does not occur here" in done.stderr
+    assert "note: shop.yaml: line 6 allows sticky, but there is no such warning" in done.stderr
     assert done.stdout == "shop.yaml: shop: no errors, 1 warning\n"

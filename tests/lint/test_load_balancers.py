@@ -17,18 +17,18 @@ def binding(spec, kind="TargetGroupBinding") -> str:
 
 
 LOSING = {
-    "an Ingress of ALB": (ingress("shop", f"{ALB}: ip"), "the layer gatewayApi"),
+    "an Ingress of ALB": (ingress("shop", f"{ALB}: ip"), "the gatewayApi router"),
     "one whose Service says so": (
         ingress("shop", spec="ingressClassName: alb, ") + "\n---\n" + service("shop", "", f"{ALB}: ip"),
-        "the layer gatewayApi",
+        "the gatewayApi router",
     ),
-    "a binding": (binding(""), "the layer alb"),
+    "a binding": (binding(""), "replace service with alb"),
     "an NLB": (service("shop", BALANCER, f"{NLB}-type: external, {NLB}-nlb-target-type: ip"), "target-type: instance"),
     "an NLB in the old way": (service("shop", BALANCER, f"{NLB}-type: nlb-ip"), "target-type: instance"),
-    "GKE's NEGs": (service("shop", "", """cloud.google.com/neg: '{"ingress": true}'"""), "the layer gatewayApi"),
+    "GKE's NEGs": (service("shop", "", """cloud.google.com/neg: '{"ingress": true}'"""), "the gatewayApi router"),
     "NEGs of their own": (
         service("shop", "", """cloud.google.com/neg: '{"exposed_ports": {"80": {}}}'"""),
-        "the layer gatewayApi",
+        "the gatewayApi router",
     ),
 }
 

@@ -72,11 +72,11 @@ BY_SERVICE = 'sum(rate(errors{service="shop-preview"}[2m]))'
 @pytest.mark.parametrize(
     ("one", "late"),
     [
-        (measuring(BY_SERVICE), "4 of 5"),
-        (measuring(BY_SERVICE, initial_delay_seconds=60), "2 of 5"),
+        (measuring(BY_SERVICE), "in 4 of 5"),
+        (measuring(BY_SERVICE, initial_delay_seconds=60), "in 2 of 5"),
         (measuring(BY_SERVICE, initial_delay_seconds=120), ""),
         (measuring(BY_SERVICE, before=False), ""),  # it asks about the preview's Service, which is no more
-        (measuring(BY_SERVICE.replace("-preview", ""), before=False), "4 of 5"),
+        (measuring(BY_SERVICE.replace("-preview", ""), before=False), "in 4 of 5"),
         (
             measuring(
                 'rate(errors{hash="{{args.hash}}",service="shop-preview"}[2m])',

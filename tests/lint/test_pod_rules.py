@@ -24,14 +24,14 @@ def test_one_container_with_a_pre_stop_is_enough():
     ("hook", "grace", "said"),
     [
         ("sleep: {seconds: 25}", 30, []),
-        ("sleep: {seconds: 26}", 30, ["preStop takes 26 s of the 30 s that a pod has to end: 4 s are left"]),
+        ("sleep: {seconds: 26}", 30, ["preStop uses 26 s of the 30 s termination grace period, so only 4 s remain"]),
         (
             "exec: {command: [sh, -c, 'sleep 60']}",
             30,
-            ["preStop takes 60 s of the 30 s that a pod has to end: requests"],
+            ["preStop uses 60 s of the 30 s termination grace period, so in-flight requests"],
         ),
         ("exec: {command: [/bin/sleep, '60']}", 90, []),
-        ("exec: {command: [sh, -c, 'sleep 20; nginx -s quit; sleep 10']}", 30, ["preStop takes 30 s of the 30 s"]),
+        ("exec: {command: [sh, -c, 'sleep 20; nginx -s quit; sleep 10']}", 30, ["preStop uses 30 s of the 30 s"]),
         ("httpGet: {path: /sleep 60, port: 80}", 30, []),
     ],
 )

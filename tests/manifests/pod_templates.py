@@ -38,18 +38,18 @@ GOOD = {
 BAD = {
     "an annotation that is true": (
         "---\n---\nlabels: {app: shop}\nannotations: {prometheus.io/scrape: true}",
-        "metadata.annotations[prometheus.io/scrape]: expected a text, found true | put it in quotes",
+        "metadata.annotations[prometheus.io/scrape]: expected a string, found true | put it in quotes",
     ),
     "a label that is a number": (
         "---\n---\nlabels: {app: shop, version: 1.10}",
-        "metadata.labels.version: expected a text, found a number | put it in quotes",
+        "metadata.labels.version: expected a string, found a number | put it in quotes",
     ),
     "a variable that is a number": (
         "env: [{name: PORT, value: 8080}]",
-        "spec.containers[0].env[0].value: expected a text, found a number | put it in quotes",
+        "spec.containers[0].env[0].value: expected a string, found a number | put it in quotes",
     ),
-    "a truth in quotes": ("tty: 'true'", 'tty: expected true or false, found the text "true" | write true, without'),
-    "a number in quotes": ("---\npriority: '5'", "spec.priority: expected a whole number"),
+    "a truth in quotes": ("tty: 'true'", 'tty: expected true or false, found the string "true" | write true, without'),
+    "a number in quotes": ("---\npriority: '5'", "spec.priority: expected an integer"),
     "a duration": (
         "---\nterminationGracePeriodSeconds: 30s",
         "terminationGracePeriodSeconds: expected a number of sec",
@@ -58,7 +58,7 @@ BAD = {
     "a mapping of variables": ("env: {A: b}", "env: expected a list, found a mapping"),
     "a name for an object": (
         "---\nimagePullSecrets: [registry]",
-        "imagePullSecrets[0]: expected a mapping, found a text",
+        "imagePullSecrets[0]: expected a mapping, found a string",
     ),
     "a misspelt field": (
         "livenesProbe: {grpc: {port: 1}}",
@@ -71,19 +71,22 @@ BAD = {
     ),
     "a policy in small letters": ("imagePullPolicy: always", "expected Always or IfNotPresent or Never"),
     "a protocol": ("ports: [{containerPort: 80, protocol: HTTP}]", "protocol: expected SCTP or TCP or UDP"),
-    "a restart policy": ("---\nrestartPolicy: Never", "spec.restartPolicy: only Always is possible in a rollout"),
-    "a deadline": ("---\nactiveDeadlineSeconds: 5", "activeDeadlineSeconds: the pods of a rollout run without"),
+    "a restart policy": ("---\nrestartPolicy: Never", "spec.restartPolicy: a rollout supports only Always"),
+    "a deadline": ("---\nactiveDeadlineSeconds: 5", "activeDeadlineSeconds: not supported in a rollout's pod template"),
     "an amount": ("resources: {limits: {memory: 512MB}}", '"512MB" is not a quantity | write 512M'),
-    "no resource": ("resources: {limits: {gpu: 1}}", "limits.gpu: no resource of a container"),
-    "less than nothing": ("resources: {limits: {cpu: -1}}", "limits.cpu: less than nothing"),
+    "no resource": ("resources: {limits: {gpu: 1}}", "limits.gpu: unknown container resource"),
+    "less than nothing": ("resources: {limits: {cpu: -1}}", "limits.cpu: must be greater than or equal to 0"),
     "more than the limit": (
         "resources: {requests: {memory: 1Gi}, limits: {memory: 512Mi}}",
-        "requests.memory: more than the limit, 512Mi",
+        "requests.memory: must be less than or equal to the limit of 512Mi",
     ),
-    "a device without a limit": ("resources: {requests: {nvidia.com/gpu: 1}}", "Kubernetes wants a limit of the same"),
-    "a long name of a port": ("ports: [{name: administration-http, containerPort: 80}]", "expected the name of a port"),
+    "a device without a limit": (
+        "resources: {requests: {nvidia.com/gpu: 1}}",
+        "an extended resource needs a limit equal",
+    ),
+    "a long name of a port": ("ports: [{name: administration-http, containerPort: 80}]", "expected a valid port name"),
     "a port's name that is a number": ("readinessProbe: {httpGet: {port: '80'}}", "write 80, without quotes"),
-    "a port that is none": ("readinessProbe: {tcpSocket: {port: 0}}", "port: 0 is no port"),
+    "a port that is none": ("readinessProbe: {tcpSocket: {port: 0}}", "port: invalid port 0"),
     "two ports of one name": (
         "ports: [{name: http, containerPort: 80}, {name: http, containerPort: 81}]",
         'ports[1].name: two ports are named "http"',
@@ -91,43 +94,43 @@ BAD = {
     "a port without a number": ("ports: [{name: http}]", "ports[0].containerPort: missing"),
     "a probe that asks nothing": (
         "livenessProbe: {periodSeconds: 5}",
-        "livenessProbe: one of exec, grpc, httpGet, tcp",
+        "livenessProbe: must specify one of exec, grpc, httpGet, tcp",
     ),
     "a probe that asks twice": (
         "livenessProbe: {tcpSocket: {port: 80}, httpGet: {port: 80}}",
-        "httpGet: beside tcpSocket, and only one of them is possible | keep one",
+        "httpGet: may not be specified together with tcpSocket | remove one",
     ),
     "a threshold": (
         "livenessProbe: {tcpSocket: {port: 80}, successThreshold: 2}",
-        "livenessProbe.successThreshold: only 1 is possible here | remove it",
+        "livenessProbe.successThreshold: must be 1 for liveness and startup probes | remove it",
     ),
     "a value and a source": (
         "env: [{name: A, value: b, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]",
-        "a variable has a value or a source, and this has both",
+        "may not be specified when value is not empty",
     ),
-    "a source that is none": ("env: [{name: A, valueFrom: {}}]", "valueFrom: one of configMapKeyRef"),
+    "a source that is none": ("env: [{name: A, valueFrom: {}}]", "valueFrom: must specify one of configMapKeyRef"),
     "a misspelt field of the pod": (
         "env: [{name: A, valueFrom: {fieldRef: {fieldPath: status.podIp}}}]",
-        "no field of a pod that a container can have | did you mean status.podIP?",
+        "unsupported field path for the downward API | did you mean status.podIP?",
     ),
     "a pod's label with a point": (
         "env: [{name: A, valueFrom: {fieldRef: {fieldPath: metadata.labels.app}}}]",
-        "a container can have | write metadata.labels['app']",
+        "the downward API | write metadata.labels['app']",
     ),
-    "a null for a variable": ("env: [null]", "env[0].name: missing: Kubernetes requires it"),
-    "a probe without a program": ("livenessProbe: {exec: {}}", "exec.command: missing: at least one is needed here"),
-    "a port of 0": ("ports: [{containerPort: 0}]", "containerPort: 0 is no port"),
-    "a variable with =": ("env: [{name: A=b}]", "the name of a variable has no ="),
+    "a null for a variable": ("env: [null]", "env[0].name: missing: this field is required"),
+    "a probe without a program": ("livenessProbe: {exec: {}}", "exec.command: missing: at least one item is required"),
+    "a port of 0": ("ports: [{containerPort: 0}]", "containerPort: invalid port 0"),
+    "a variable with =": ("env: [{name: A=b}]", "a variable name must not contain ="),
     "an unnamed secret": ("---\nvolumes: [{name: a, secret: {name: a}}]", "volumes[0].secret.secretName: missing"),
     "a volume of two kinds": (
         "---\nvolumes: [{name: a, emptyDir: {}, hostPath: {path: /}}]",
-        "hostPath: beside emptyDir",
+        "hostPath: may not be specified together with emptyDir",
     ),
     "two volumes of one name": ("---\nvolumes: [{name: a}, {name: a}]", 'two volumes are named "a"'),
-    "a volume with a point": ("---\nvolumes: [{name: a.b}]", "volumes[0].name: expected a name without points"),
+    "a volume with a point": ("---\nvolumes: [{name: a.b}]", "volumes[0].name: expected a name without dots"),
     "a volume that is not there": (
         "volumeMounts: [{name: dta, mountPath: /a}]\n---\nvolumes: [{name: data}]",
-        'volumeMounts[0].name: no volume is named "dta" | did you mean data?',
+        'volumeMounts[0].name: volume "dta" not found | did you mean data?',
     ),
     "two volumes at one path": (
         "volumeMounts: [{name: a, mountPath: /a}, {name: b, mountPath: /a}]\n---\nvolumes: [{name: a}, {name: b}]",
@@ -135,37 +138,43 @@ BAD = {
     ),
     "a path out of a volume": (
         "volumeMounts: [{name: a, mountPath: /a, subPath: ../b}]\n---\nvolumes: [{name: a}]",
-        "subPath: a path within the volume",
+        "subPath: must be a relative path",
     ),
     "a file mode without its 0": (
         "---\nvolumes: [{name: a, configMap: {name: a, defaultMode: 755}}]",
-        "defaultMode: 755 is no file mode: the largest is 0777, which is 511 | write 0755",
+        "defaultMode: invalid file mode 755: must be between 0 and 0777 (decimal 511) | write 0755",
     ),
-    "a sleep that is cut off": ("lifecycle: {preStop: {sleep: {seconds: 40}}}", "killed after 30 s: it cannot sleep"),
+    "a sleep that is cut off": (
+        "lifecycle: {preStop: {sleep: {seconds: 40}}}",
+        "must not exceed the termination grace period of 30 s",
+    ),
     "a probe of an init container": (
         "---\ninitContainers: [{name: a, image: a, readinessProbe: {grpc: {port: 1}}}]",
-        "initContainers[0].readinessProbe: an init container that ends has none",
+        "initContainers[0].readinessProbe: may not be set for init containers without restartPolicy",
     ),
     "an init container of the same name": ("---\ninitContainers: [{name: shop, image: a}]", "two containers are named"),
     "an ephemeral container": (
         "---\nephemeralContainers: [{name: a, image: a}]",
-        "ephemeralContainers: a template has",
+        "ephemeralContainers: not allowed in a pod template",
     ),
-    "privileged, and not": ("securityContext: {privileged: true, allowPrivilegeEscalation: false}", "gain privileges"),
+    "privileged, and not": (
+        "securityContext: {privileged: true, allowPrivilegeEscalation: false}",
+        "cannot be false when privileged is true",
+    ),
     "a toleration of nothing": (
         "---\ntolerations: [{effect: NoSchedule}]",
-        "tolerations[0]: a toleration without a key",
+        "tolerations[0]: operator must be Exists when key is empty",
     ),
     "a toleration of a value": (
         "---\ntolerations: [{key: a, operator: Exists, value: b}]",
-        "tolerations[0].value: Exists looks at no value",
+        "tolerations[0].value: must be empty when operator is Exists",
     ),
     "a label with a space": (
         "---\n---\nlabels: {app: shop, team: shop and store}",
-        "labels.team: no value that a label",
+        "labels.team: invalid label value",
     ),
-    "a label's name": ("---\n---\nlabels: {app: shop, /team: shop}", "no name that a label or an annotation can have"),
-    "a node's label": ("---\nnodeSelector: {disk: 'a b'}", "nodeSelector.disk: no value that a label can have"),
+    "a label's name": ("---\n---\nlabels: {app: shop, /team: shop}", "invalid label or annotation key"),
+    "a node's label": ("---\nnodeSelector: {disk: 'a b'}", "nodeSelector.disk: invalid label value"),
 }
 
 

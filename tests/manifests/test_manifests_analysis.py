@@ -283,7 +283,7 @@ def test_a_value_is_never_read_for_placeholders() -> None:
           provider: {web: {url: "http://{{args.other}}"}}
     """.rstrip(" ")
     assert analysis_of(block).metrics[0].success_condition == 'result == "{{args.other}}"'
-    assert "makes a placeholder of this text" in said_of(block.replace("http://", "http://{{args.first}}"))
+    assert "creates a new placeholder" in said_of(block.replace("http://", "http://{{args.first}}"))
 
 
 @pytest.mark.parametrize(("first", "second"), [("{", "{args.token}}"), ("{{args", ".token}}")])
@@ -297,7 +297,7 @@ def test_two_values_cannot_make_a_placeholder_together(first: str, second: str) 
         - name: up
           provider: {{web: {{url: "http://{{{{args.first}}}}{{{{args.other}}}}/", token: "{{{{args.token}}}}"}}}}
     """.rstrip(" ")
-    assert "web.url: an argument's value makes a placeholder of this text" in said_of(block)
+    assert "web.url: substituting an argument creates a new placeholder" in said_of(block)
 
 
 def test_a_nested_template_is_taken_once_however_often_it_is_named() -> None:
@@ -372,16 +372,24 @@ def edited(old: str, new: str) -> Callable[[], str]:
 @pytest.mark.parametrize(
     ("old", "new", "said"),
     [
-        ("name: quantile", "name: count", 'args[2].name: the argument "count" is given twice'),
-        ("interval: 1m30s", "interval: -1s", "metrics[0].interval: -1 s is no time that can be waited"),
+        ("name: quantile", "name: count", 'args[2].name: duplicate argument "count"'),
+        ("interval: 1m30s", "interval: -1s", "metrics[0].interval: the duration -1 s is out of range"),
         ("limit: 20", "limit: -1", "measurementRetention[0].limit"),
-        ("errorBackoffSeconds: 1", "errorBackoffSeconds: 0", "latency-shop-preview].errorBackoffSeconds: 0 s is no"),
-        ("tolerance: 1", "tolerance: -1", "prePromotionAnalysis/both].comparison.tolerance: a share of"),
-        ("minSamples: 2", "minSamples: 6", "latency-shop-preview.minSamples: count (5) measurements cannot give 6"),
+        (
+            "errorBackoffSeconds: 1",
+            "errorBackoffSeconds: 0",
+            "latency-shop-preview].errorBackoffSeconds: the duration 0 s is out",
+        ),
+        (
+            "tolerance: 1",
+            "tolerance: -1",
+            "prePromotionAnalysis/both].comparison.tolerance: must be a non-negative fraction of",
+        ),
+        ("minSamples: 2", "minSamples: 6", "latency-shop-preview.minSamples: minSamples (6) is greater than count (5)"),
         (
             '{name: count, value: "5"}',
             "{name: count, value: five}",
-            "[0].count: expected a whole number, found the text",
+            "[0].count: expected an integer, found the string",
         ),
     ],
 )

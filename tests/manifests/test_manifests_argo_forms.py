@@ -71,17 +71,25 @@ REFUSED = {
     "newRelic": (
         "result.share > 1",
         "newRelic: {profile: mine, query: FROM a SELECT b}",
-        "ask its NerdGraph API by web",
+        "query its NerdGraph API with the web provider",
     ),
-    "wavefront": ("result > 1", "wavefront: {address: example.com, query: ts(a)}", "ask its REST API by web"),
-    "skywalking": ("true", "skywalking: {interval: 3m, address: 'http://oap', query: a}", "ask its GraphQL API by web"),
+    "wavefront": (
+        "result > 1",
+        "wavefront: {address: example.com, query: ts(a)}",
+        "query its REST API with the web provider",
+    ),
+    "skywalking": (
+        "true",
+        "skywalking: {interval: 3m, address: 'http://oap', query: a}",
+        "query its GraphQL API with the web provider",
+    ),
     "kayenta": ("true", "kayenta: {address: 'http://kayenta', application: shop}", "compare both revisions"),
-    "a plugin": ("result[0] > 1", "plugin: {argoproj-labs/sample-prometheus: {query: up}}", "there are: "),
+    "a plugin": ("result[0] > 1", "plugin: {argoproj-labs/sample-prometheus: {query: up}}", "available: "),
     "influxdb, Flux": ("result[0] > 1", "influxdb: {profile: mine, query: 'from(bucket: 1)'}", "the query in InfluxQL"),
     "a Job that no cluster takes": (
         "",
         "job: {spec: {template: {spec: {containers: [{name: a, image: b, resources: {limits: {memory: much}}}]}}}}",
-        "write it like 500m, 2 or 512Mi",
+        "use a value such as 500m, 2 or 512Mi",
     ),
 }
 

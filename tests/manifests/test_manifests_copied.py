@@ -7,12 +7,12 @@ import pytest
 from bluegreen.manifests import ManifestError, load, read_text
 
 MINIMAL = (Path(__file__).parents[2] / "examples" / "minimal.yaml").read_text()
-DELETE = "delete it, or write a plain space"
-NOTHING = "a zero width space (U+200B) stands here, which nobody sees"
-SPACE = "a non-breaking space (U+00A0) stands here, which nobody sees"
+DELETE = "delete it, or replace it with a normal space"
+NOTHING = "invisible zero width space (U+200B)"
+SPACE = "invisible non-breaking space (U+00A0)"
 WIDE = "\uff32\uff4f\uff4c\uff4c\uff4f\uff55\uff54"
-FILL = "fill it in first, as with envsubst < FILE | bluegreen lint -f -"
-WAIT = "autoPromotionEnabled: false waits for a person, autoPromotionSeconds: 60 for a minute"
+FILL = "substitute it first, for example with envsubst < FILE | bluegreen lint -f -"
+WAIT = "set autoPromotionEnabled: false to wait for approval, or autoPromotionSeconds: 60 to wait a minute"
 
 
 @pytest.mark.parametrize(
@@ -28,31 +28,31 @@ WAIT = "autoPromotionEnabled: false waits for a person, autoPromotionSeconds: 60
             "# The least",
             "```yaml\n# The least",
             (1, 1),
-            "the fence of a code block in Markdown is no part of a manifest",
-            "delete it, at both ends",
+            "a Markdown code fence is not valid in a manifest",
+            "delete the opening and closing fences",
         ),
-        ("# The least", "// The least", (1, 1), "a comment cannot begin with //", "begin it with #"),
+        ("# The least", "// The least", (1, 1), "YAML comments cannot start with //", "use # instead"),
         ("kind: Rollout", f"kind: {WIDE}", (3, 7), "no such kind in argoproj.io/v1alpha1", "did you mean Rollout?"),
         (
             "activeService: shop",
             "activeService: ${APP}-active",
             (19, 22),
-            "${APP} is a placeholder that nobody filled in",
+            "the placeholder ${APP} was not substituted",
             FILL,
         ),
-        ("replicas: 2", "replicas: $REPLICAS", (7, 13), "$REPLICAS is a placeholder that nobody filled in", FILL),
+        ("replicas: 2", "replicas: $REPLICAS", (7, 13), "the placeholder $REPLICAS was not substituted", FILL),
         (
             "  name: shop\nspec",
             "  name: <your-app>\nspec",
             (5, 9),
-            "<your-app> is a placeholder that nobody filled in",
+            "the placeholder <your-app> was not substituted",
             FILL,
         ),
         (
             "      activeService",
             "      pause: {duration: 0s}\n      activeService",
             (19, 7),
-            "blueGreen has no pause",
+            "blueGreen has no pause field",
             WAIT,
         ),
         (
@@ -60,7 +60,7 @@ WAIT = "autoPromotionEnabled: false waits for a person, autoPromotionSeconds: 60
             "      stableService: shop\n      activeService",
             (19, 7),
             "blueGreen has no stableService",
-            "write activeService",
+            "use activeService",
         ),
     ],
 )
@@ -74,7 +74,7 @@ def test_what_was_copied_is_named(old: str, new: str, place: tuple[int, int], me
 def test_a_control_character_does_not_reach_the_terminal() -> None:
     with pytest.raises(ManifestError) as caught:
         load(MINIMAL.replace("  name: shop\nspec", '  name: "\\e[32mshop"\nspec'))
-    assert caught.value.problems[0].message == "a character (U+001B) stands here, which nobody sees"
+    assert caught.value.problems[0].message == "invisible character (U+001B)"
     assert "\x1b" not in str(caught.value)
 
 
@@ -87,7 +87,7 @@ def test_a_text_may_have_any_character_where_people_read_it() -> None:
 
 def test_a_field_given_twice_with_one_value_is_warned_of() -> None:
     loaded = read_text(MINIMAL.replace("  replicas: 2", "  replicas: 2\n  replicas: 2"))
-    assert [one.message for one in loaded.warnings] == ["given twice, first in line 7"]
+    assert [one.message for one in loaded.warnings] == ["duplicate key, first defined on line 7"]
     assert loaded.rollouts == (load(MINIMAL),)
-    with pytest.raises(ManifestError, match="given twice, first in line 7 with another value"):
+    with pytest.raises(ManifestError, match="duplicate key, first defined on line 7 with a different value"):
         load(MINIMAL.replace("  replicas: 2", "  replicas: 1\n  replicas: true"))

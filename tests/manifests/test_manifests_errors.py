@@ -61,7 +61,7 @@ def test_problems_come_in_the_order_of_the_text() -> None:
 
 def test_what_cannot_be_parsed_does_not_hide_what_stands_above_it() -> None:
     said = said_of(MINIMAL.replace("replicas: 2", "replicas: two") + "---\nkind: [\n")
-    assert "spec.replicas: expected a whole number" in said
+    assert "spec.replicas: expected an integer" in said
     assert "shop.yaml:50:8: a value is missing here" in said
 
 
@@ -101,7 +101,7 @@ def test_warnings_and_notes_come_with_the_problems() -> None:
             .replace("      previewService: shop-preview\n", "")
         )
     assert [warning.message for warning in caught.value.warnings] == ["Service shop is not in these files"]
-    assert [note.message for note in caught.value.notes] == ["not read, since it is no part of a rollout: Secret"]
+    assert [note.message for note in caught.value.notes] == ["skipped, not part of a rollout: Secret"]
 
 
 @pytest.mark.parametrize(
@@ -124,7 +124,7 @@ def test_no_secret_is_repeated(line: str) -> None:
 
 def test_a_password_in_a_url_is_not_repeated() -> None:
     said = said_of(MINIMAL + '  routers: [{service: {}, probe: {url: "http://ann:hunter2@", header: 1}}]\n')
-    assert "spec.routers[0].probe.url: not the URL" in said
+    assert "spec.routers[0].probe.url: not a valid HTTP or HTTPS URL" in said
     assert "hunter2" not in said
 
 
@@ -132,11 +132,11 @@ def test_a_password_in_a_url_is_not_repeated() -> None:
     ("make", "said"),
     [
         (lambda folder: folder / "nope.yaml", "nope.yaml: no such file"),
-        (lambda folder: folder / "no" / "shop.yaml", "shop.yaml: no such file\n    there is no folder "),
-        (lambda folder: folder, ": a folder without .yaml, .yml or .json files"),
+        (lambda folder: folder / "no" / "shop.yaml", "shop.yaml: no such file\n    the directory "),
+        (lambda folder: folder, ": the directory has no .yaml, .yml or .json files"),
         (lambda folder: folder / "a\0b", "embedded null byte"),
         (lambda folder: folder / ("a" * 5000), "File name too long"),
-        (lambda folder: Path("/dev/zero"), "/dev/zero: longer than 4 MiB"),
+        (lambda folder: Path("/dev/zero"), "/dev/zero: the file is larger than 4 MiB"),
     ],
 )
 def test_what_is_no_readable_file_is_said_so(make: Callable[[Path], Path], said: str, tmp_path: Path) -> None:
@@ -152,7 +152,7 @@ def test_a_misspelt_file_name_is_put_right(tmp_path: Path) -> None:
 
 
 def test_a_file_name_given_as_a_text_is_put_right() -> None:
-    with pytest.raises(ManifestError, match="load_path reads files"):
+    with pytest.raises(ManifestError, match="use load_path to read files"):
         load("examples/minimal.yaml")
 
 
@@ -167,16 +167,16 @@ def test_a_file_that_names_its_encoding_is_read_in_that(encoding: str, tmp_path:
 def test_half_a_file_in_utf_16_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "shop.yaml"
     path.write_bytes(MINIMAL.encode("utf-16")[:-1])
-    with pytest.raises(ManifestError, match="begins as UTF-16, and is none"):
+    with pytest.raises(ManifestError, match="has a UTF-16 byte order mark, but is not valid UTF-16"):
         load_path(path)
 
 
 @pytest.mark.parametrize(
     ("old", "new", "said"),
     [
-        ("kind: Rollout", "kind:\u00a0Rollout", ":3:6: a non-breaking space (U+00A0) stands here"),
-        ("apiVersion: argoproj", "```yaml\napiVersion: argoproj", ":2:1: the fence of a code block in Markdown"),
-        ("apiVersion: argoproj", "// Ours\napiVersion: argoproj", ":2:1: a comment cannot begin with //"),
+        ("kind: Rollout", "kind:\u00a0Rollout", ":3:6: invisible non-breaking space (U+00A0)"),
+        ("apiVersion: argoproj", "```yaml\napiVersion: argoproj", ":2:1: a Markdown code fence is not valid"),
+        ("apiVersion: argoproj", "// Ours\napiVersion: argoproj", ":2:1: YAML comments cannot start with //"),
     ],
     ids=["from a web page", "from a README", "from a program"],
 )
@@ -191,7 +191,7 @@ def test_a_byte_that_is_not_utf_8_is_shown_where_it_is(tmp_path: Path) -> None:
     path.write_bytes(MINIMAL.replace("shop:v1", "shop:v1 # café").encode("latin-1"))
     with pytest.raises(ManifestError) as caught:
         load_path(path)
-    expected = f"{path}:16:29: not UTF-8: the byte 0xE9 cannot stand here\n    save the file as UTF-8"
+    expected = f"{path}:16:29: not UTF-8: invalid byte 0xE9\n    save the file as UTF-8"
     assert str(caught.value) == expected
 
 
@@ -315,27 +315,27 @@ HOSTILE = {
 
 
 BOUNDS = {
-    "brackets": "nested more than 100 deep",
-    "aliases of lists of aliases": "aliases multiply this to more than 100000 values",
-    "aliases nested": "aliases nest this more than 100 deep",
+    "brackets": "nested more than 100 levels deep",
+    "aliases of lists of aliases": "aliases expand to more than 100000 values",
+    "aliases nested": "aliases nest this more than 100 levels deep",
     "merges of merges": "merges more than 100 mappings",
     "very many words": ": more than 100000 values",
     "repeated fields": "... and more",
-    "templates that name each other": "a template that names itself: t0 -> t1 -> t0",
+    "templates that name each other": "circular template reference: t0 -> t1 -> t0",
     "very many metrics": "more than 100 metrics in one analysis",
     "very many arguments": "more than 100 arguments",
     "very many templates that are not there": "... and more",
-    "very many metrics that are not there": "no metric of this rollout's analyses",
-    "very many arguments that are not there": 'there is no argument "aaaa"',
-    "placeholders": 'there is no argument "a"',
+    "very many metrics that are not there": "no such metric in this rollout's analyses",
+    "very many arguments that are not there": 'unknown argument "aaaa"',
+    "placeholders": 'unknown argument "a"',
     "braces that begin nothing": "begins a placeholder",
-    "patterns that take long": "no metric of this analysis has such a name",
-    "a pattern without end": "not a pattern: it has 500000 characters",
+    "patterns that take long": "matches no metric of this analysis",
+    "a pattern without end": "invalid regular expression: it has 500000 characters",
     "very many patterns": "more than 100 rules",
-    "a path without end": "expected a place in the Rollout",
+    "a path without end": "expected a field path in the Rollout",
     "very many hooks": "more than 100 hooks",
-    "very much of a hook": "a hook has no arguments",
-    "megabytes": "longer than 4 MiB",
+    "very much of a hook": "placeholders are not supported in hooks",
+    "megabytes": "the file is larger than 4 MiB",
 }
 
 

@@ -12,21 +12,25 @@ MISTAKES = {
     "no metadata": (
         'metadata: {name: shop, namespace: production, labels: {team: shop}, annotations: {note: ""}}',
         "status: {}",
-        "metadata: missing: who is this? | write metadata: {name: NAME}",
+        "metadata: missing: metadata is required | write metadata: {name: NAME}",
     ),
     "generateName": (
         "{name: shop, namespace: production, labels",
         "{generateName: shop-, namespace: production, labels",
-        "metadata.name: missing: a name is needed here | generateName is for a cluster to fill in",
+        "metadata.name: missing: a name is required | generateName only works on an API server",
     ),
     "status misspelt": (
         "kind: Rollout\n",
         "kind: Rollout\nstatsu: {}\n",
         "statsu: unknown field | did you mean status?",
     ),
-    "In": ("values: [shop, store]", "values: [store]", "spec.selector.matchExpressions[0]: does not select the"),
-    "NotIn": ("operator: In", "operator: NotIn", "spec.selector.matchExpressions[0]: does not select the"),
-    "Exists": ("{key: tier, operator: DoesNotExist}", "{key: tier, operator: Exists}", "matchExpressions[1]: does not"),
+    "In": ("values: [shop, store]", "values: [store]", "spec.selector.matchExpressions[0]: selector does not match"),
+    "NotIn": ("operator: In", "operator: NotIn", "spec.selector.matchExpressions[0]: selector does not match"),
+    "Exists": (
+        "{key: tier, operator: DoesNotExist}",
+        "{key: tier, operator: Exists}",
+        "matchExpressions[1]: selector does not",
+    ),
     "an operator unheard of": (
         "operator: In",
         "operator: in",
@@ -39,11 +43,11 @@ MISTAKES = {
     ),
     "no selector": ("  selector:\n", "  x:\n", "write selector: {matchLabels: {app: shop}}"),
     "template of one word": ("    spec: {containers", "    spec: shop #", "spec.template.spec: expected a mapping"),
-    "no pod spec": ("    spec: {containers", "    #", "spec.template.spec: missing: a pod's spec is needed"),
+    "no pod spec": ("    spec: {containers", "    #", "spec.template.spec: missing: a pod spec is required"),
     "port out of range": (
         "containerPort: 8080",
         "containerPort: 80800",
-        "containerPort: 80800 is no port | ports are 1",
+        "containerPort: invalid port 80800 | use a port between 1",
     ),
     "a probe's field": (
         "{name: shop, image",
@@ -53,29 +57,29 @@ MISTAKES = {
     "a name that is empty": (
         "activeService: shop",
         'activeService: ""',
-        "activeService: expected a text, found an empty text",
+        "activeService: expected a string, found an empty string",
     ),
-    "a number that is true": ("replicas: 6", "replicas: true", "spec.replicas: expected a whole number, found true"),
+    "a number that is true": ("replicas: 6", "replicas: true", "spec.replicas: expected an integer, found true"),
     "an image that is a number": (
         '"shop:v1"',
         "1.5",
-        "[0].image: expected a text, found a number | put it in quotes",
+        "[0].image: expected a string, found a number | put it in quotes",
     ),
     "both affinities": (
         "{preferredDuringScheduling",
         "{requiredDuringSchedulingIgnoredDuringExecution: {}, preferredDuringScheduling",
-        "antiAffinity: exactly one of the two is needed",
+        "antiAffinity: exactly one anti-affinity rule is required",
     ),
     "weight": (
         "{weight: 100}",
         "{weight: 101}",
-        "IgnoredDuringExecution.weight: a weight from 1 to 100 is needed here",
+        "IgnoredDuringExecution.weight: a weight between 1 and 100 is required",
     ),
-    "no strategy": ("  strategy:\n    blueGreen:", "  x:\n    y:", "spec.strategy: missing: a strategy is needed here"),
+    "no strategy": ("  strategy:\n    blueGreen:", "  x:\n    y:", "spec.strategy: missing: a strategy is required"),
     "Deployment's strategy": (
         "    blueGreen:",
         "    rollingUpdate:",
-        "spec.strategy.blueGreen: missing: the strategy | write blueGreen: {activeService: NAME}",
+        "spec.strategy.blueGreen: missing: the blueGreen strategy is required | write blueGreen: {activeService: NAME}",
     ),
     "a field like one elsewhere": (
         "  replicas: 6",
@@ -83,65 +87,73 @@ MISTAKES = {
         "unknown field | did you mean autoPromotionEnabled? It belongs in spec.strategy.blueGreen",
     ),
     "a field like none": ("  replicas: 6", f"  {'x' * 100}: 6", f"spec.{'x' * 100}: unknown field | remove it"),
-    "a Service port twice": ("{port: 81}", "{port: 80}", "spec.ports: the port 80 is given twice | keep one of them"),
+    "a Service port twice": ("{port: 81}", "{port: 80}", "spec.ports: duplicate port 80 | remove one of them"),
     "a Service port in quotes": (
         "targetPort: http",
         'targetPort: "8080"',
-        "targetPort: expected a port's number or name",
+        "targetPort: expected a port number or name",
     ),
     "a Service port of a kind": (
         "targetPort: http",
         "targetPort: {x: 1}",
-        "expected a port's number or name, found a map",
+        "expected a port number or name, found a map",
     ),
-    "a template": ("  replicas: 6", "  {{- if .x }} y", "a template, not a manifest | render it first"),
+    "a template": (
+        "  replicas: 6",
+        "  {{- if .x }} y",
+        "this is an unrendered template, not a manifest | render it first",
+    ),
     "a misspelt port name": ("targetPort: http", "targetPort: htp", 'port named "htp" | did you mean http?'),
     "a Service without ports' numbers": (
         "{port: 81}",
         "{targetPort: 81}",
-        "spec.ports[1].port: missing: a port is needed",
+        "spec.ports[1].port: missing: a port is required",
     ),
     "a protocol in small letters": ("protocol: TCP", "protocol: udp", "protocol: expected TCP or UDP or SCTP"),
     "ExternalName": (
         "type: ClusterIP",
         "type: ExternalName",
-        "Service shop has no pods behind it, so it cannot be switched",
+        "Service shop selects no pods, so it cannot be switched",
     ),
     "a Service twice": (
         "name: shop-preview, n",
         "name: shop, n",
-        'metadata.name: two Services are named "shop" | keep',
+        'metadata.name: two Services are named "shop" | remove',
     ),
     "a drain without end": ("minSeconds: 7", "minSeconds: 99999999999", "drain.minSeconds: 99999999999 is too large"),
     "a policy without its rollout": (
         "  rolloutRef: {name: shop}\n",
         "",
-        "spec.rolloutRef: missing: which rollout is this",
+        "spec.rolloutRef: missing: a policy must refer to a rollout",
     ),
     "a policy for a nameless rollout": (
         "rolloutRef: {name: shop}",
         "rolloutRef: {}",
-        "rolloutRef.name: missing: the rollout",
+        "rolloutRef.name: missing: the name of the rollout",
     ),
     "a policy in another namespace": (
         "{name: any, namespace: production}",
         "{name: any}",
         "spec.rolloutRef.name: no rollout shop in namespace default | it is in namespace production",
     ),
-    "a URL that is none": ("http://127.0.0.1:8080/healthz", "http://[1", "probe.url: not the URL of something"),
-    "a URL without a host": ("http://127.0.0.1:8080/healthz", "http:///healthz", "probe.url: not the URL of something"),
+    "a URL that is none": ("http://127.0.0.1:8080/healthz", "http://[1", "probe.url: not a valid HTTP or HTTPS URL"),
+    "a URL without a host": (
+        "http://127.0.0.1:8080/healthz",
+        "http:///healthz",
+        "probe.url: not a valid HTTP or HTTPS URL",
+    ),
     "a longest drain without end": ("maxSeconds: 90.5", "maxSeconds: .inf", "drain.maxSeconds: "),
-    "a longest drain with a unit": ("maxSeconds: 90.5", "maxSeconds: 2m", 'found the text "2m" | write 120'),
+    "a longest drain with a unit": ("maxSeconds: 90.5", "maxSeconds: 2m", 'found the string "2m" | write 120'),
     "a proxy that is trusted by its name": (
         "10.0.0.5,",
         "proxy.example,",
-        'trustedProxies[0]: expected an IP address or a range of them, found the text "proxy.example" | write it like',
+        'trustedProxies[0]: expected an IP address or a CIDR range, found the string "proxy.example" | use a value',
     ),
     "an IPv6 address without its port": ('"127.0.0.1:8080"}', '"[::1]"}', "listen.shop: expected host:port, found"),
     "a negative settle": (
         "settleSeconds: 0.5",
         "settleSeconds: -0.5",
-        "spec.settleSeconds: -0.5 is too small | the least",
+        "spec.settleSeconds: -0.5 is too small | the minimum",
     ),
     "router options of one word": (
         "service: {}",
@@ -152,40 +164,52 @@ MISTAKES = {
     "no routers": (
         EVERY_FIELD[EVERY_FIELD.index("\n  - service: {}") : EVERY_FIELD.index("  layerDeadline")],
         " []\n",
-        "spec.routers: no router is left | omit the list for the default",
+        "spec.routers: at least one router is required | omit the list to use the default",
     ),
-    "an anchor that is not there": ("image: ", "image: *shop #", "there is no anchor &shop above this | a text that"),
-    "a merge of a word": ("  replicas: 6", "  <<: shop", "spec: << merges a mapping, or a list of mappings"),
+    "an anchor that is not there": (
+        "image: ",
+        "image: *shop #",
+        "the anchor &shop is not defined above | quote a string that",
+    ),
+    "a merge of a word": (
+        "  replicas: 6",
+        "  <<: shop",
+        "spec: the merge key << expects a mapping or a list of mappings",
+    ),
     "a field named by a number": (
         "team: shop",
         "12: shop",
-        'labels.12: the name of a field must be a text | write "12"',
+        'labels.12: a field name must be a string | write "12"',
     ),
-    "a tag": ("replicas: 6", 'replicas: !!int "6"', "spec.replicas: the tag !!int has no place here | remove the tag"),
+    "a tag": (
+        "replicas: 6",
+        'replicas: !!int "6"',
+        "spec.replicas: the YAML tag !!int is not supported here | remove the tag",
+    ),
     "infinity": (
         "settleSeconds: 0.5",
         "settleSeconds: .inf",
-        "spec.settleSeconds: .inf is no number that JSON can hold",
+        "spec.settleSeconds: .inf is not a valid JSON number",
     ),
     "a List of nothing": (
         EVERY_FIELD,
         "apiVersion: v1\nkind: List\n",
-        "no Rollout in it | one begins with apiVersion:",
+        "no Rollout found | a Rollout begins with apiVersion:",
     ),
     "a List of words": (
         "\n---",
         "\n---\n{apiVersion: v1, kind: List, items: [a]}\n---",
-        "a single word, where an object",
+        "expected an object with apiVersion and kind, found a scalar",
     ),
     "a document that is a list": (
         "\n---",
         "\n---\n[]\n---",
-        "a list, where an object with apiVersion and kind is expected",
+        "expected an object with apiVersion and kind, found a list",
     ),
     "a Service of version 2": (
         "apiVersion: v1\n",
         "apiVersion: v2\n",
-        "apiVersion: no Service of this version is known",
+        "apiVersion: unsupported apiVersion for Service",
     ),
 }
 
@@ -213,5 +237,5 @@ def test_a_folder_has_a_bound_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     for name in ("a.yaml", "b.yaml"):
         (tmp_path / name).write_text("# " + "x" * 600)
     monkeypatch.setattr(files, "FOLDER_BYTES_MAX", 1000)
-    with pytest.raises(ManifestError, match="more than 0 MiB in all"):
+    with pytest.raises(ManifestError, match="the files exceed 0 MiB in total"):
         read(tmp_path)

@@ -56,10 +56,10 @@ def test_standard_input_is_a_file_too(encoding: str, monkeypatch: pytest.MonkeyP
 
 def test_standard_input_can_be_read_once_and_has_to_say_something(monkeypatch: pytest.MonkeyPatch) -> None:
     typed_in(monkeypatch, b"")
-    with pytest.raises(ManifestError, match="<stdin>: nothing comes from standard input"):
+    with pytest.raises(ManifestError, match="<stdin>: standard input is empty"):
         read("-", elsewhere=ALL)
     typed_in(monkeypatch, MINIMAL.encode())
-    with pytest.raises(ManifestError, match="<stdin>: standard input is named twice"):
+    with pytest.raises(ManifestError, match="<stdin>: standard input can be read only once"):
         read("-", "-")
     monkeypatch.setattr(sys, "stdin", None)
     with pytest.raises(ManifestError, match="<stdin>: cannot be read"):
@@ -70,7 +70,7 @@ def test_what_is_no_file_is_named(tmp_path: Path) -> None:
     with pytest.raises(ManifestError, match=r"curl -fsSL https://shop\.example/a\.yaml \| bluegreen lint -f -"):
         read("https://shop.example/a.yaml")
     (tmp_path / "shop.yaml").write_bytes(MINIMAL.encode("utf-16-le"))
-    with pytest.raises(ManifestError, match="looks like UTF-16 without its mark"):
+    with pytest.raises(ManifestError, match="looks like UTF-16 without a byte order mark"):
         read(tmp_path / "shop.yaml")
 
 
@@ -101,17 +101,17 @@ def test_files_of_other_tools_are_skipped_with_a_note(tmp_path: Path) -> None:
     assert loaded.rollouts == (at_home(load(MINIMAL), tmp_path),)
     assert {Path(one.file).name for one in loaded.notes} == {*OTHERS, "package-lock.json", "more-replicas.yaml"}
     assert all(one.message.startswith("skipped: ") for one in loaded.notes)
-    (built,) = [one for one in loaded.notes if "file of kustomize" in one.message]
-    assert built.remedy == f"to read what it makes: kustomize build {tmp_path} | bluegreen lint -f -"
+    (built,) = [one for one in loaded.notes if "kustomize file" in one.message]
+    assert built.remedy == f"to check the rendered manifests, run: kustomize build {tmp_path} | bluegreen lint -f -"
 
 
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        (ROLLOUT.replace("kind: Rollout", "kidn: Rollout"), "an object without kind"),
-        (ROLLOUT.replace("apiVersion:", "apiversion:"), "an object without apiVersion"),
-        (ROLLOUT.replace("  replicas: 2", "   replicas: 2"), "this line does not belong to what is above it"),
-        (ROLLOUT.replace("shop:v1", "{{ .Values.image }}"), "a template, not a manifest"),
+        (ROLLOUT.replace("kind: Rollout", "kidn: Rollout"), "the object has no kind"),
+        (ROLLOUT.replace("apiVersion:", "apiversion:"), "the object has no apiVersion"),
+        (ROLLOUT.replace("  replicas: 2", "   replicas: 2"), "expected another field of the mapping above"),
+        (ROLLOUT.replace("shop:v1", "{{ .Values.image }}"), "this is an unrendered template, not a manifest"),
         ("apiVersion: argoproj.io/v1alpha1\nkind: Rolout\n", "did you mean Rollout?"),
     ],
 )
@@ -160,7 +160,7 @@ def test_what_names_no_namespace_is_in_the_given_one(tmp_path: Path) -> None:
     loaded = read(tmp_path, namespace="prod")
     assert (loaded.rollouts[0].namespace, len(loaded.rollouts[0].services)) == ("prod", 2)
     with pytest.raises(
-        ManifestError, match="it names none, which is default: write namespace: prod there, or say -n prod"
+        ManifestError, match="it has no namespace, so it is in default: add namespace: prod to it, or pass -n prod"
     ):
         read(tmp_path)
 
@@ -173,8 +173,8 @@ def test_what_may_be_elsewhere_is_warned_of(tmp_path: Path) -> None:
     write(tmp_path, rollout=f"{ROLLOUT}\n{asking}", preview=PREVIEW)
     loaded = read(tmp_path, elsewhere=ALL)
     assert [(one.message, one.remedy) for one in loaded.warnings] == [
-        ("Service shop is not in these files", "name all files that belong together: -f FILE -f FILE"),
-        ("AnalysisTemplate healthy is not in these files", "name all files that belong together: -f FILE -f FILE"),
+        ("Service shop is not in these files", "pass all related files: -f FILE -f FILE"),
+        ("AnalysisTemplate healthy is not in these files", "pass all related files: -f FILE -f FILE"),
     ]
     with pytest.raises(ManifestError, match="Service shop is not in these files") as caught:
         read(tmp_path)
@@ -185,8 +185,8 @@ def test_what_may_be_elsewhere_is_warned_of(tmp_path: Path) -> None:
     ("wanted", "there", "remedy"),
     [
         ("shop-prevew", "shop-preview", "did you mean shop-preview?"),
-        ("shop-v1", "shop-v2", "name all files that belong together: -f FILE -f FILE"),
-        ("shops", "shop", "name all files that belong together: -f FILE -f FILE"),
+        ("shop-v1", "shop-v2", "pass all related files: -f FILE -f FILE"),
+        ("shops", "shop", "pass all related files: -f FILE -f FILE"),
     ],
     ids=["misspelt", "another number", "the other role's"],
 )
@@ -205,7 +205,7 @@ def test_a_template_alone_is_checked_by_itself(tmp_path: Path) -> None:
     path.write_text(TEMPLATE.replace("result >=", "result =>"))
     with pytest.raises(ManifestError, match=r"metrics\[0\]\.successCondition"):
         read(path, elsewhere=ALL)
-    with pytest.raises(ManifestError, match="no Rollout in it"):
+    with pytest.raises(ManifestError, match="no Rollout found"):
         read(path)
 
 

@@ -115,8 +115,8 @@ def test_a_webhook_whose_failure_takes_nothing_back_is_warned_of() -> None:
     """People check a release by one as well, and would wait for it to say no."""
     found = [one for one in read_text(HEAD + WHOLE).warnings if "hooks" in one.path]
     assert [one.path[-3:] for one in found] == [("afterPromotion", index, "webhook") for index in (0, 1)]
-    assert "leaves the new revision live" in found[0].message
-    assert found[0].remedy.startswith("write onFailure: abort if it checks the release")
+    assert "the new revision stays live" in found[0].message
+    assert found[0].remedy.startswith("set onFailure: abort if it checks the release")
 
 
 @pytest.mark.parametrize("text", ["{{args.PASSWORD}}", "x{{  args.PASSWORD }}", "{{revision}}", "{{ revision }}"])
@@ -125,7 +125,7 @@ def test_a_secret_cannot_be_named_where_everybody_sees_it(text: str, place: str)
     """A program's arguments are in the list of processes."""
     command = place.format(f'"{text}"')
     env = "env: [{name: PASSWORD, valueFrom: {secretKeyRef: {name: a, key: b}}}]"
-    with pytest.raises(ManifestError, match="a hook has no arguments to fill in"):
+    with pytest.raises(ManifestError, match="placeholders are not supported in hooks"):
         load(f"{HEAD}    beforePreview:\n    - {{name: migrate, command: {command}, {env}}}\n")
 
 

@@ -35,14 +35,14 @@ def test_a_longer_one_is_refused_with_its_length_and_the_most() -> None:
         load(named(f"{LONGEST}a"))
     (problem,) = caught.value.problems
     assert problem.path == ("metadata", "name")
-    assert problem.message == "a name of 254 letters, and 253 are the most here"
+    assert problem.message == "must be no more than 253 characters, found 254"
 
 
 def test_services_and_namespaces_have_shorter_names() -> None:
     with pytest.raises(ManifestError) as caught:
         load(named("shop").replace("activeService: shop", f"activeService: {LONG}"))
-    assert [one.message for one in caught.value.problems] == ["a name of 64 letters, and 63 are the most here"]
-    with pytest.raises(ManifestError, match=r"metadata.namespace: a name of 64 letters, and 63 are the most here"):
+    assert [one.message for one in caught.value.problems] == ["must be no more than 63 characters, found 64"]
+    with pytest.raises(ManifestError, match=r"metadata.namespace: must be no more than 63 characters, found 64"):
         load(named("shop").replace("{name: shop,", f"{{name: shop, namespace: {LONG},", 1))
 
 
@@ -97,6 +97,6 @@ def test_half_a_letter_is_an_error_at_its_place(half: str) -> None:
     with pytest.raises(ManifestError) as caught:
         read_text(f'{{"kind": "Rollout",\n "rocket": "{ROCKET} \\ud83d\\ude80", "half": "ab{half}"}}')
     (problem,) = caught.value.problems
-    assert "half a character" in problem.message
+    assert "unpaired surrogate" in problem.message
     assert problem.line == 2
     assert problem.text[problem.column - 1 :].lstrip("\\u").startswith(("d83d", "de80")), problem

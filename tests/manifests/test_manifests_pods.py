@@ -73,7 +73,7 @@ def test_a_value_that_may_be_a_secret_is_not_shown() -> None:
     ],
 )
 def test_a_field_that_a_later_kubernetes_may_have_is_passed_on_with_a_warning(field: str, remedy: str) -> None:
-    found = [one for one in read_text(rollout_with(field)).warnings if "no such field here" in one.message]
+    found = [one for one in read_text(rollout_with(field)).warnings if "does not know this field" in one.message]
     assert [one.remedy for one in found] == [remedy]
     assert f"Kubernetes {pod_types().version} " in found[0].message
 

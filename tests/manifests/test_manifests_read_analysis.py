@@ -68,7 +68,7 @@ def test_a_run_is_read_as_a_template_is(path: Path) -> None:
     path.write_text(f"{run}  metrics: [{{name: smoke, provider: {{command: {{argv: [./smoke]}}}}}}]\n")
     assert read_analysis(path, {}) == Analysis((SMOKED,), (), ("run",))
     path.write_text(path.read_text().replace("terminate: false", "terminate: true"))
-    with pytest.raises(ManifestError, match="this run is to be ended"):
+    with pytest.raises(ManifestError, match="the run is set to terminate"):
         read_analysis(path, {})
 
 
@@ -86,8 +86,14 @@ def test_the_run_of_an_api_server_is_read_whether_it_is_to_be_ended_or_not() -> 
 @pytest.mark.parametrize(
     ("spec", "said"),
     [
-        ({"args": [{"name": "hash", "valueFrom": {"podTemplateHashValue": "Latest"}}]}, "there are no revisions here"),
-        ({"args": [{"name": "app", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}]}, "there is no Rollout"),
+        (
+            {"args": [{"name": "hash", "valueFrom": {"podTemplateHashValue": "Latest"}}]},
+            "podTemplateHashValue cannot be resolved without a Rollout",
+        ),
+        (
+            {"args": [{"name": "app", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}]},
+            "fieldRef cannot be resolved without a Rollout",
+        ),
         ({"args": [{"name": "app"}]}, "this argument has no value"),
         ({"ttlStrategy": {"secondsAfterFailing": 60}}, "did you mean secondsAfterFailure?"),
     ],
@@ -109,11 +115,11 @@ def test_templates_among_other_documents_are_found(path: Path) -> None:
     ("args", "said"),
     [
         ({}, "spec.args[0].name: this argument has no value"),
-        ({}, "give it: --arg service=VALUE"),
-        ({"servce": "shop"}, '--arg: no template here has an argument "servce"\n    did you mean service?'),
+        ({}, "pass --arg service=VALUE"),
+        ({"servce": "shop"}, '--arg: no template declares the argument "servce"\n    did you mean service?'),
         ({"service": "shop", "token": "x"}, '--arg: the argument "token" is a secret'),
-        ({"service": "shop", "token": "x"}, "write it to DIRECTORY/a/b: --secrets DIRECTORY"),
-        ({"service": "{{args.token}}"}, "url: an argument's value makes a placeholder of this text"),
+        ({"service": "shop", "token": "x"}, "save it in DIRECTORY/a/b and pass --secrets DIRECTORY"),
+        ({"service": "{{args.token}}"}, "url: substituting an argument creates a new placeholder"),
     ],
 )
 def test_arguments_that_do_not_fit_are_refused(args: dict[str, str], said: str, path: Path) -> None:
@@ -154,8 +160,11 @@ def test_what_a_policy_says_of_the_metrics_holds(path: Path) -> None:
         (policy("up/up: {onNoData: bogus}"), "spec.metrics.up/up.onNoData: expected"),
         (policy("up/upp: {onNoData: fail}"), "spec.metrics.up/upp: the template has no such metric"),
         (policy("up/upp: {onNoData: fail}"), "did you mean up/up?"),
-        (policy("up: {minSamples: 2}"), "spec.metrics.up.minSamples: count (1) measurements cannot give 2 samples"),
-        (policy("up: {onNoData: fail}") + policy("up: {onNoData: pass}", "cart"), "another policy says something else"),
+        (policy("up: {minSamples: 2}"), "spec.metrics.up.minSamples: minSamples (2) is greater than count (1)"),
+        (
+            policy("up: {onNoData: fail}") + policy("up: {onNoData: pass}", "cart"),
+            "another policy has different settings",
+        ),
     ],
 )
 def test_what_a_policy_says_amiss_is_refused(more: str, said: str, path: Path) -> None:
@@ -169,21 +178,25 @@ def test_what_a_policy_says_amiss_is_refused(more: str, said: str, path: Path) -
 @pytest.mark.parametrize(
     ("old", "new", "said"),
     [
-        ("{{args.path}}", "/{{revision}}", "url: there are no revisions here"),
+        ("{{args.path}}", "/{{revision}}", "url: {{revision}} needs a Rollout"),
         (
             "{name: path, value: /}",
             "{name: path, valueFrom: {fieldRef: {fieldPath: metadata.name}}}",
-            "there is no Rollout",
+            "fieldRef cannot be resolved without a Rollout",
         ),
         ("templateName: smoke", "templateName: smok", "did you mean smoke?"),
         ("successCondition: result", "succesCondition: result", "did you mean successCondition?"),
         ("kind: AnalysisTemplate", "kind: AnalysisTemplat", "did you mean AnalysisTemplate?"),
-        ("name: smoke, provider", "name: up, provider", 'two metrics of this analysis are named "up", the other in up'),
+        (
+            "name: smoke, provider",
+            "name: up, provider",
+            'two metrics of this analysis are named "up" (the other is in up)',
+        ),
         ("spec: {metrics", "spec: {templates: [{templateName: smoke, clusterScope: true}], metrics", "smoke -> smoke"),
         (
             "{metrics: [{name: smoke",
             "{args: [{name: path, value: x}], metrics: [{name: smoke",
-            "another value in another",
+            "a different value in another",
         ),
     ],
 )
@@ -198,7 +211,7 @@ def test_what_is_wrong_is_said_as_in_a_rollout(old: str, new: str, said: str, pa
 
 def test_a_file_without_a_template_is_refused(path: Path) -> None:
     path.write_text("apiVersion: v1\nkind: ConfigMap\n")
-    with pytest.raises(ManifestError, match="no AnalysisTemplate in it"):
+    with pytest.raises(ManifestError, match="no AnalysisTemplate found"):
         read_analysis(path, {})
     with pytest.raises(ManifestError, match="no such file"):
         read_analysis(path.parent / "nope.yaml", {})
@@ -220,7 +233,7 @@ def test_a_secret_where_everybody_can_read_it_is_refused(provider: str, query: s
     path.write_text(text.replace(own, provider.replace("QUERY", query)))
     with pytest.raises(ManifestError) as caught:
         read_analysis(path, {"service": "shop"})
-    assert f"{place}: a secret in it could be read by everybody on the machine" in str(caught.value)
+    assert f"{place}: a secret in this field would be visible to other users on the machine" in str(caught.value)
     path.write_text(text.replace(own, provider.replace("QUERY", 'argv: [./smoke], env: {TOKEN: "{{args.token}}"}')))
     (metric, _) = read_analysis(path, {"service": "shop"}).metrics
     assert metric.query["env"] == {"TOKEN": "{{args.token}}"}

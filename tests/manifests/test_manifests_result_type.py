@@ -4,7 +4,7 @@ import pytest
 
 from tests.manifests.alone import checked
 
-MESSAGE = "the query gives a list, and this condition wants a single value"
+MESSAGE = "the query returns a list, but the condition expects a single value"
 PROMETHEUS = 'prometheus: {address: "http://prometheus:9090", query: "sum(rate(errors[2m]))"}'
 SCALAR = PROMETHEUS.replace("sum(rate(errors[2m]))", "scalar(sum(rate(errors[2m])))")
 

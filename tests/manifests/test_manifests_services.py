@@ -19,7 +19,7 @@ def test_one_number_may_be_a_port_by_udp_and_by_tcp() -> None:
     assert "Service shop has 2 ports, and a replica has one port here" in [
         one.message for one in local.check(rollout)[0]
     ]
-    with pytest.raises(ManifestError, match="the UDP port 8080 is given twice"):
+    with pytest.raises(ManifestError, match="duplicate UDP port 8080"):
         load(MINIMAL.replace("  - port: 8080", BOTH.replace("TCP", "UDP")))
 
 
@@ -38,7 +38,7 @@ def test_a_label_of_the_role_counts_as_in_argos_validation() -> None:
     selecting = text.replace("  selector: {app: shop}", "  selector: {app: shop, role: active}", 1)
     (warning,) = read_text(selecting).warnings
     assert warning.path == ("spec", "selector", "role")
-    assert warning.remedy == "select only labels of the rollout's template"
+    assert warning.remedy == "select only labels from the rollout's pod template"
     preview = "metadata:\n  name: shop-preview\nspec:\n  selector: {app: shop"
     with pytest.raises(ManifestError, match="selects role: active, but the rollout's pods have no label role"):
         load(text.replace(preview, f"{preview}, role: active"))

@@ -63,18 +63,23 @@ def test_a_condition_with_an_open_argument_is_accused_of_nothing(condition: str)
 @pytest.mark.parametrize(
     ("old", "new", "path", "message"),
     [
-        ("result[0] <", "resutl[0] <", "successCondition", "nothing is named resutl"),
-        ("result[0] < {{args.most}}", "result[0] < {{args.most}} &&", "successCondition", "something is missing here"),
-        ("{{args.most}}", "{{args.mots}}", "successCondition", 'there is no argument "mots"'),
-        ("failureLimit: 3", "failureLimit: many", "failureLimit", "expected a whole number"),
+        ("result[0] <", "resutl[0] <", "successCondition", "unknown variable resutl"),
+        (
+            "result[0] < {{args.most}}",
+            "result[0] < {{args.most}} &&",
+            "successCondition",
+            "unexpected end of condition",
+        ),
+        ("{{args.most}}", "{{args.mots}}", "successCondition", 'unknown argument "mots"'),
+        ("failureLimit: 3", "failureLimit: many", "failureLimit", "expected an integer"),
         ("address:", "adress:", "address", "missing"),
-        ('count: "{{args.count}}"', 'count: "{{args.token}}"', "count", "is known only when it is measured"),
+        ('count: "{{args.count}}"', 'count: "{{args.token}}"', "count", "is resolved at measurement time"),
     ],
 )
 def test_what_no_value_can_mend_is_an_error(old: str, new: str, path: str, message: str) -> None:
     errors, _ = checked(TEMPLATE.replace(old, new))
     assert [(one.path[-1], message in one.message) for one in errors if one.path[-1] == path] == [(path, True)]
-    assert all("args: " not in one.message for one in errors), "no value is shown that nobody wrote"
+    assert all("arguments: " not in one.message for one in errors), "no value is shown that nobody wrote"
 
 
 def test_the_error_of_a_condition_points_into_what_was_written() -> None:
@@ -85,7 +90,10 @@ def test_the_error_of_a_condition_points_into_what_was_written() -> None:
 def test_an_argument_that_another_template_may_declare_is_warned_of() -> None:
     errors, (warning,) = checked(TEMPLATE.replace("up{", "up{zone='{{args.zone}}',"))
     assert errors == ()
-    assert (warning.message, warning.remedy) == ('no argument "zone" is declared here', "declare it in args")
+    assert (warning.message, warning.remedy) == (
+        'the argument "zone" is not declared in this template',
+        "declare it in args",
+    )
 
 
 def test_the_warnings_that_need_no_rollout_come_too() -> None:
@@ -118,12 +126,12 @@ spec:
 @pytest.mark.parametrize(
     ("field", "remedy"),
     [
-        ("successCriteria: result[0] > 1", "it is called successCondition here"),
-        ("maxFailures: 3", "it is called failureLimit here"),
-        ("failureThreshold: 3", "it is called failureLimit here"),
-        ("iterations: 3", "it is called count here"),
+        ("successCriteria: result[0] > 1", "did you mean successCondition?"),
+        ("maxFailures: 3", "did you mean failureLimit?"),
+        ("failureThreshold: 3", "did you mean failureLimit?"),
+        ("iterations: 3", "did you mean count?"),
         ("failureLmit: 3", "did you mean failureLimit?"),
-        ("threshold: 99", "it belongs in successCondition: result[0] >= 0.99, for instance"),
+        ("threshold: 99", "it belongs in successCondition, such as result[0] >= 0.99"),
         ("onNoData: pass", "it belongs in a RolloutPolicy, under metrics and this metric's name"),
         ("web: {url: 'http://shop'}", "write provider: {web: ...}"),
     ],
@@ -136,7 +144,7 @@ def test_a_field_of_another_tool_is_told_by_its_name_here(field: str, remedy: st
 
 def test_a_field_of_a_metric_beside_the_metrics_belongs_in_each() -> None:
     (error,), _ = checked(METRIC.replace("FIELD", "").replace("  dryRun:", "  failureLimit: 3\n  dryRun:"))
-    assert (error.path, error.remedy) == (("spec", "failureLimit"), "it belongs in metrics, in each of them")
+    assert (error.path, error.remedy) == (("spec", "failureLimit"), "it belongs in an item of metrics")
 
 
 @pytest.mark.parametrize(
@@ -154,7 +162,7 @@ def test_what_is_written_in_short_is_told_at_length(field: str, remedy: str) -> 
 
 def test_a_field_that_nobody_knows_is_not_to_be_removed() -> None:
     (error,), _ = checked(METRIC.replace("FIELD", "colour: green"))
-    assert error.remedy.startswith("a metric has name, interval,")
+    assert error.remedy.startswith("valid metric fields: name, interval,")
 
 
 def test_a_provider_beside_the_name_is_one_mistake() -> None:
@@ -167,20 +175,20 @@ def test_a_provider_beside_the_name_is_one_mistake() -> None:
 @pytest.mark.parametrize("field", ["count: {{args.count}}", "count: {{ args.count }}s", "initialDelay: {{args.wait}}"])
 def test_a_placeholder_needs_quotes(field: str) -> None:
     (error, *_), _ = checked(METRIC.replace("FIELD", field))
-    assert error.message == "a text that begins with {{ needs quotes"
+    assert error.message == "a string that starts with {{ must be quoted"
     assert error.remedy.startswith('write "{{')
 
 
 def test_an_argument_without_braces_is_told_how_it_is_written() -> None:
     (error,), _ = checked(METRIC.replace("FIELD", "failureCondition: result[0] > args.max-errors"))
-    assert (error.message, error.remedy) == ("nothing is named args", "write {{args.max-errors}}")
+    assert (error.message, error.remedy) == ("unknown variable args", "write {{args.max-errors}}")
 
 
 def test_a_metric_for_another_kind_of_release_is_only_warned_of() -> None:
     """With an interval and no count it measures as long as a canary grows; no blue-green release can use it."""
     errors, (warning,) = checked(METRIC.replace("FIELD", "interval: 5m\n    failureLimit: 3"))
     assert errors == ()
-    assert warning.message.startswith("without a count it measures for ever")
+    assert warning.message.startswith("without a count the metric is measured forever")
 
 
 def test_one_that_stands_beside_a_missing_one_is_checked_too(tmp_path: Path) -> None:
@@ -191,4 +199,4 @@ def test_one_that_stands_beside_a_missing_one_is_checked_too(tmp_path: Path) -> 
     )
     with pytest.raises(ManifestError) as caught:
         read(path, elsewhere=("Service", "AnalysisTemplate"))
-    assert [one.message for one in caught.value.problems] == ["nothing is named resutl"]
+    assert [one.message for one in caught.value.problems] == ["unknown variable resutl"]

@@ -34,7 +34,7 @@ def asking(url: str, *, after: bool = False, condition: str = "successCondition:
 def test_a_count_that_hardly_fails_is_warned_of() -> None:
     (warning,) = warnings_of(UP.format("successCondition: result, count: 2, interval: 1s, failureLimit: 2, "))
     assert warning.path[-1] == "failureLimit"
-    assert warning.message == "failureLimit is as much as count (2): one success is enough, whatever else fails"
+    assert warning.message == "failureLimit is not less than count (2), so a single success passes the metric"
     assert not warnings_of(UP.format("successCondition: result, count: 2, interval: 1s, failureLimit: 1, "))
 
 
@@ -42,12 +42,12 @@ def test_a_count_that_hardly_fails_is_warned_of() -> None:
 def test_a_condition_that_does_not_look_is_warned_of(condition: str) -> None:
     (warning,) = warnings_of(UP.format(f"failureCondition: {condition!r}, ".replace("\\'", "''")))
     assert warning.path[-1] == "failureCondition"
-    assert warning.message == "this does not depend on what is measured"
+    assert warning.message == "the condition does not depend on the measured result"
 
 
 def test_what_is_not_judged_is_warned_of() -> None:
     (warning,) = warnings_of(UP.format(""))
-    assert warning.message == "nothing is judged: whatever is measured is a success"
+    assert warning.message == "the metric has no conditions, so every measurement succeeds"
 
 
 def test_what_the_provider_or_a_comparison_judges_is_not() -> None:
@@ -82,14 +82,14 @@ def test_a_query_before_promotion_that_names_the_active_service_is_warned_of(url
     assert bool(found) == odd
     for one in found:
         assert one.path[-1] == "url"
-        expected = "prePromotionAnalysis asks about shop: that is the active Service, and not yet the new revision's"
-        assert (one.message, one.remedy) == (expected, "write shop-preview")
+        expected = "prePromotionAnalysis queries shop, the active Service, which does not route to the new revision yet"
+        assert (one.message, one.remedy) == (expected, "use shop-preview")
 
 
 def test_a_query_after_promotion_that_names_the_preview_service_is_warned_of() -> None:
     (warning,) = warnings_of(asking("http://shop-preview/", after=True))
-    assert "postPromotionAnalysis asks about shop-preview" in warning.message
-    assert warning.remedy == "write shop"
+    assert "postPromotionAnalysis queries shop-preview" in warning.message
+    assert warning.remedy == "use shop"
     assert not warnings_of(asking("http://shop/", after=True))
 
 
@@ -126,7 +126,7 @@ TWO = """
 def test_an_analysis_of_dry_runs_alone_is_warned_of(pattern: str, odd: bool) -> None:
     found = warnings_of(f"{TWO}        dryRun: [{{metricName: {pattern}}}]")
     said = [one.message for one in found]
-    assert said == (["every metric is a dry run: nothing that is measured matters"] if odd else [])
+    assert said == (["every metric is in dry-run mode, so the analysis cannot fail"] if odd else [])
     assert all(one.path[-1] == "dryRun" for one in found)
 
 
@@ -140,13 +140,13 @@ spec:
 """
     (warning,) = warnings_of("        templates: [{templateName: two}]", template)
     assert warning.path[-1] == "prePromotionAnalysis"
-    assert warning.message.startswith("every metric is a dry run")
+    assert warning.message.startswith("every metric is in dry-run mode")
 
 
 def test_a_function_is_warned_of_where_a_manifest_asks_for_one() -> None:
     (warning,) = warnings_of("        metrics: [{name: up, successCondition: result, provider: {function: {name: f}}}]")
     assert warning.path[-1] == "function"
-    assert warning.message == "only a program that imports the library has one"
+    assert warning.message == "the function provider only works in a Python program that imports bluegreen"
 
 
 def test_a_metric_of_both_colours_may_name_either() -> None:
@@ -155,8 +155,8 @@ def test_a_metric_of_both_colours_may_name_either() -> None:
 
 def test_without_a_preview_service_the_remedy_is_another() -> None:
     text = ROLLOUT.replace("      previewService: shop-preview\n", "") + asking("http://shop/")
-    assert [one.remedy for one in read_text(text).warnings if "asks about" in one.message] == [
-        "measure the new revision: podTemplateHashValue: Latest names it"
+    assert [one.remedy for one in read_text(text).warnings if "queries" in one.message] == [
+        "select the new revision with podTemplateHashValue: Latest"
     ]
 
 
@@ -167,8 +167,8 @@ def test_a_template_that_nobody_uses_is_noted() -> None:
     text = ROLLOUT + UP.format("successCondition: result, ")
     text += template.format("AnalysisTemplate", "lost") + template.format("ClusterAnalysisTemplate", "found")
     assert [one.message for one in read_text(text).notes] == [
-        "AnalysisTemplate lost is used by no rollout here, so little of it was checked",
-        "ClusterAnalysisTemplate found is used by no rollout here, so little of it was checked",
+        "AnalysisTemplate lost is not used by any rollout, so it was only partly checked",
+        "ClusterAnalysisTemplate found is not used by any rollout, so it was only partly checked",
     ]
 
 
@@ -184,7 +184,7 @@ spec:
     block = "        templates: [{templateName: up}]\n        args:\n        - {name: service, value: there}\n"
     (warning,) = warnings_of(f"{block}        - {{name: region, value: north}}", template)
     assert warning.path[-2:] == (1, "name")
-    assert warning.message == "no template of this analysis has such an argument, so it changes nothing"
-    assert warning.remedy == "they have: service"
+    assert warning.message == "no template of this analysis declares this argument, so it has no effect"
+    assert warning.remedy == "available: service"
     with pytest.raises(ManifestError, match=r"did you mean service\?"):
         warnings_of(f"{block}        - {{name: servce, value: north}}", template)

@@ -12,7 +12,7 @@ from bluegreen.core.conditions import ConditionError, Fault, compiled
 from bluegreen.core.conditions.syntax_tree import DEPTH_MAX, LENGTH_MAX, NODES_MAX
 
 SECONDS_MAX = 10.0
-TOO_MUCH = "it takes too much work"
+TOO_MUCH = "evaluation limit exceeded"
 
 
 def nested(levels: int) -> str:
@@ -23,7 +23,7 @@ def nested(levels: int) -> str:
 @pytest.mark.parametrize(
     ("source", "message"),
     [
-        ("(" * 10_000 + "true" + ")" * 10_000, f"the most is {LENGTH_MAX}"),
+        ("(" * 10_000 + "true" + ")" * 10_000, f"the maximum is {LENGTH_MAX}"),
         ("(" * 200 + "true" + ")" * 200, f"more than {DEPTH_MAX} levels"),
         (nested(DEPTH_MAX), f"more than {DEPTH_MAX} levels"),
         ("!" * 4000 + "true", f"more than {DEPTH_MAX} levels"),
@@ -33,16 +33,16 @@ def nested(levels: int) -> str:
         ("result == " + "[" * 2000 + "]" * 2000, f"more than {DEPTH_MAX} levels"),
         ("true" + " && true" * 300, f"more than {DEPTH_MAX} levels"),
         ("true ? " * 200 + "true" + " : true" * 200, f"more than {DEPTH_MAX} levels"),
-        ("result in [" + "1," * 1000 + "1]", f"more than {NODES_MAX} parts"),
-        ("result == '" + "a" * 5000 + "'", f"the most is {LENGTH_MAX}"),
-        ("result > " + "9" * 4000, "is too large a number"),
-        ("result > 1e" + "9" * 4000, "is too large a number"),
-        ("result > 0." + "9" * 5000, f"the most is {LENGTH_MAX}"),
-        ("duration('abcdefghijklmnopqrstuvwxyz!') > duration('1s')", "this is no duration"),
-        ("duration('" + "1" * 4000 + "') > duration('1s')", "this is no duration"),
-        ("result.matches('" + "(" * 900 + "a" + "){99}" * 200 + "')", "the pattern cannot be used"),
-        ("result.matches('((a{100}){100}){100}')", "the pattern cannot be used"),
-        ("result.matches('" + "a" * 1001 + "')", "the pattern cannot be used: it has 1001 characters"),
+        ("result in [" + "1," * 1000 + "1]", f"more than {NODES_MAX} terms"),
+        ("result == '" + "a" * 5000 + "'", f"the maximum is {LENGTH_MAX}"),
+        ("result > " + "9" * 4000, "is too large"),
+        ("result > 1e" + "9" * 4000, "is too large"),
+        ("result > 0." + "9" * 5000, f"the maximum is {LENGTH_MAX}"),
+        ("duration('abcdefghijklmnopqrstuvwxyz!') > duration('1s')", "invalid duration"),
+        ("duration('" + "1" * 4000 + "') > duration('1s')", "invalid duration"),
+        ("result.matches('" + "(" * 900 + "a" + "){99}" * 200 + "')", "invalid regular expression"),
+        ("result.matches('((a{100}){100}){100}')", "invalid regular expression"),
+        ("result.matches('" + "a" * 1001 + "')", "invalid regular expression: it has 1001 characters"),
     ],
 )
 def test_what_is_too_large_is_refused_at_once(source: str, message: str) -> None:
@@ -68,11 +68,11 @@ def test_what_is_too_large_is_refused_at_once(source: str, message: str) -> None
         ("result.all(x, x.contains('b') || true)", ["a" * 200_000] * 40, TOO_MUCH),
         ("result.all(x, sum(result) > x)", [1] * 3000, TOO_MUCH),
         ("result.map(x, x + x) == []", ["a" * 60_000] * 40, TOO_MUCH),
-        (" + ".join(["result"] * 30) + " == 'x'", "a" * 200_000, "the most is 262144"),
-        ("duration(result) > duration('1s')", "abcdefghijklmnopqrstuvwxyz!", "is no duration"),
-        ("duration(result) > duration('1s')", "1" * 100_000 + "!", "is no duration"),
-        ("asFloat(result) > 1", "1" * 200_000, "is no number"),
-        ("asInt(result) > 1", "1" * 200_000, "is no whole number"),
+        (" + ".join(["result"] * 30) + " == 'x'", "a" * 200_000, "the maximum is 262144"),
+        ("duration(result) > duration('1s')", "abcdefghijklmnopqrstuvwxyz!", "is not a valid duration"),
+        ("duration(result) > duration('1s')", "1" * 100_000 + "!", "is not a valid duration"),
+        ("asFloat(result) > 1", "1" * 200_000, "to a finite number"),
+        ("asInt(result) > 1", "1" * 200_000, "to an integer"),
     ],
 )
 def test_what_takes_too_much_work_is_a_fault_soon(source: str, result: Any, message: str) -> None:
@@ -118,7 +118,7 @@ def test_a_stack_that_is_nearly_used_up_is_a_fault_and_no_crash() -> None:
 
     depth = len(_frames())
     down(sys.getrecursionlimit() - depth - 60)
-    assert faults == [Fault("it is nested too deep for what is left of Python's stack")]
+    assert faults == [Fault("the condition is nested too deeply for the remaining Python stack")]
 
 
 def _frames() -> list[Any]:

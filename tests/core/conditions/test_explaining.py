@@ -40,8 +40,8 @@ from bluegreen.core.conditions import compiled
         ("isNaN(result)", math.nan, "NaN"),
         ("result.all(x, x > 1)", [1, 2], "[1, 2]"),
         ("true", {"a": 1}, '{"a": 1}'),
-        ("result[0] > 1", [], "there is no item 0 in a list of 0"),
-        ("size(result) == 0 || result > 5", "abc", '"abc" > 5 compares what has no order'),
+        ("result[0] > 1", [], "index 0 is out of range for a list of length 0"),
+        ("size(result) == 0 || result > 5", "abc", 'cannot compare "abc" > 5: these types have no common order'),
     ],
 )
 def test_the_part_that_decided_is_shown(source: str, result: Any, words: str) -> None:
