@@ -1,16 +1,16 @@
-"""What an adapter promises, as checks that its author runs with pytest against the real system.
+"""Conformance test suites, which an adapter's author runs with pytest against the real system.
 
-There is a suite for each port. All have the same shape:
+There is one suite for each port, and all have the same structure:
 
-    suite       port              one fresh world    how to make it, and what the rules may use there
+    suite       port              test environment   test configuration
     workloads   `Workloads`       `WorkloadsStage`   `WorkloadsCase(make, rollouts)`
     router      `Router`          `RouterStage`      `RouterCase(make, targets)`
     records     `Records`         `RecordsStage`     `RecordsCase(make, rollouts)`
     hooks       `Hooks`           `HooksStage`       `HooksCase(make)`
     metrics     `MetricProvider`  none               `MetricsCase(make, query, ...)`
 
-`RULES` are a suite's promises, each in a sentence. `check(rule, case)` opens a stage, tries one of them, and raises
-`ConformanceError` when the adapter breaks it; `check_all(case)` tries all.
+The keys of a suite's `RULES` name the requirements of its port. `check(rule, case)` creates a fresh stage, tests one
+rule, and raises `ConformanceError` if the adapter violates it. `check_all(case)` tests every rule.
 
     @asynccontextmanager
     async def fresh() -> AsyncGenerator[router.RouterStage]:
@@ -18,13 +18,14 @@ There is a suite for each port. All have the same shape:
             yield router.RouterStage(GatewayRouter("edge", url, http), another=GatewayRouter("edge", url, http))
 
     @pytest.mark.parametrize("rule", router.RULES)
-    async def test_it_keeps_every_rule(rule: str) -> None:
+    async def test_conformance(rule: str) -> None:
         await router.check(rule, router.RouterCase(make=fresh, targets=(FIRST, SECOND, THIRD)))
 
-What a stage leaves None cannot be done there, and a rule that needs it passes without a look.
+Leave an optional field of a stage as None if your system does not support it. Rules that need the field then pass
+without checking anything.
 
-Where to read on: `calls` (how a rule calls an adapter, and judges how that ends), `cancellation` (a call cancelled at
-each of its awaits, and what that leaves behind), then a suite: its `harness` first, then its rules.
+See `calls` (how rules call an adapter and check the result) and `cancellation` (cancelling a call at each await and
+checking for leaks). Within a suite, read its `harness` before its rules.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ from bluegreen.testing.conformance.calls import ConformanceError
 __all__ = ["SUITES", "ConformanceError"]
 
 SUITES: Final = ("workloads", "router", "records", "hooks", "metrics")
-"""The names of the suites, each a module here."""
+"""The names of the conformance suites. Each is a module of this package."""
 
 if not TYPE_CHECKING:
     __getattr__ = deprecated_names.attributes(__name__)

@@ -1,4 +1,4 @@
-"""Cancels a call at each of its awaits in turn, and finds what is left over: tasks and open descriptors."""
+"""Cancel an adapter call at each of its awaits in turn, and detect leaked tasks and file descriptors."""
 
 from __future__ import annotations
 
@@ -16,24 +16,27 @@ from bluegreen.testing.conformance.calls import Calls, ConformanceError
 
 T = TypeVar("T")
 Begin: TypeAlias = Callable[[], Awaitable[Coroutine[Any, Any, object]]]
-"""Looks at what there is, and makes the call that is to be cancelled."""
+"""A function that does any necessary setup and returns the coroutine that will be cancelled."""
 
 AWAITS_MAX: Final = 40
-"""A call is cancelled at each of its first awaits, up to this one."""
+"""The number of awaits, counted from the start of a call, at which the call is cancelled."""
 CANCELLED_MIN: Final = 5
-"""And so often in all: what leaks a little each time has to show."""
+"""The minimum number of cancellations in total, so that a small leak on each call becomes visible."""
 GRACE_S: Final = 2.0
-"""What was cancelled or closed may take so many seconds to be gone."""
-MOMENTS_S: Final = (0.001, 0.003, 0.01, 0.03, 0.1, 0.3)
-"""And it is cancelled so many seconds after its beginning, for what it does in tasks of its own."""
+"""The time allowed for cancelled tasks and closed descriptors to disappear, in seconds."""
+CANCEL_DELAYS_S: Final = (0.001, 0.003, 0.01, 0.03, 0.1, 0.3)
+"""Delays after which a call is also cancelled, in seconds. These interrupt work that the call does in other tasks."""
 SLACK: Final = 4
-# A pool may hold another connection than before, and the server may live in this process too.
+"""The number of extra tasks or descriptors that do not count as a leak.
+
+A pool may hold different connections than before, and the server may run in the same process.
+"""
 
 
 class CancelledAt(Generic[T]):
-    """Awaits a coroutine, and cancels the task that does so when it waits for the `number`-th time (counted from 1).
+    """An awaitable that runs a coroutine and cancels the current task at its `number`-th await, counting from 1.
 
-    `reached` tells afterwards whether it waited so often at all.
+    Afterwards, `reached` is True if the coroutine got as far as that await.
     """
 
     def __init__(self, work: Coroutine[Any, Any, T], number: int) -> None:
@@ -42,11 +45,11 @@ class CancelledAt(Generic[T]):
         self.reached = False
 
     def __await__(self) -> Generator[Any, None, T]:
-        go_on = partial[Any](self._work.send, None)
+        resume = partial[Any](self._work.send, None)
         waits = 0
         while True:
             try:
-                waited_for = go_on()
+                waited_for = resume()
             except StopIteration as end:
                 answer: T = end.value
                 return answer
@@ -56,16 +59,16 @@ class CancelledAt(Generic[T]):
             try:
                 yield waited_for
             except BaseException as error:
-                go_on = partial[Any](self._work.throw, error)
+                resume = partial[Any](self._work.throw, error)
             else:
-                go_on = partial[Any](self._work.send, None)
+                resume = partial[Any](self._work.send, None)
 
 
 async def cancelled_everywhere(calls: Calls, begin: Begin, what: str) -> AsyncGenerator[str]:
-    """Cancels a call at each of its awaits, and a few moments after its beginning; yields after each, saying where.
+    """Cancel a call at each of its awaits and after several delays. Yield a description after each cancellation.
 
-    Raises `ConformanceError` when it does not end as what was cancelled ends, or when tasks go on running in the end.
-    The call is made once to its end beforehand: what it leaves running then is not counted.
+    Raises `ConformanceError` if the call does not end with `CancelledError`, or if it leaks tasks. The call first runs
+    once to completion, and tasks left by that run do not count as leaked.
     """
     await calls.done(await begin(), what)
     await asyncio.sleep(0.05)
@@ -74,20 +77,23 @@ async def cancelled_everywhere(calls: Calls, begin: Begin, what: str) -> AsyncGe
     while True:
         number = 1
         while number <= AWAITS_MAX and await cancelled_at(await begin(), number, calls.limit_s, what):
-            yield f"{what}, cancelled at await {number}"
+            yield f"{what} was cancelled at await {number}"
             number = number + 1
             count = count + 1
         if number == 1 or count >= CANCELLED_MIN:
             break
-    for seconds in MOMENTS_S:
+    for seconds in CANCEL_DELAYS_S:
         await cancelled_after(await begin(), seconds, calls.limit_s, what)
-        yield f"{what}, cancelled after {seconds:g} s"
+        yield f"{what} was cancelled after {seconds:g} s"
     await before.must_hold_again(f"after {what} was cancelled", SLACK, descriptors=False)
 
 
 async def repeated(write: Callable[[], Awaitable[T]]) -> T:
-    """Looks and writes after a cancelled write. That one may have been sent, and land between the two: so one
-    `Conflict` is right, and it looks again."""
+    """Run a read-then-write after a cancelled write, and retry once on a conflict.
+
+    The cancelled write may already have been sent, and may be applied between the read and the write. One conflict is
+    therefore correct behavior.
+    """
     try:
         return await write()
     except ConformanceError as error:
@@ -96,57 +102,62 @@ async def repeated(write: Callable[[], Awaitable[T]]) -> T:
     return await write()
 
 
-async def cancelled_at(work: Coroutine[Any, Any, object], number: int, limit_s: float, what: str = "it") -> bool:
-    """Cancels a call at its n-th await; whether it waited so often. Raises `ConformanceError` when it goes on."""
+async def cancelled_at(work: Coroutine[Any, Any, object], number: int, limit_s: float, what: str = "the call") -> bool:
+    """Cancel a call at its `number`-th await, and return True if it got that far.
+
+    Raises `ConformanceError` if the call ignores the cancellation.
+    """
     cancelled = CancelledAt(work, number)
 
     async def waited() -> None:
         await cancelled
 
-    await _ends(asyncio.create_task(waited()), f"{what}, cancelled at await {number},", limit_s)
+    await _must_stop(asyncio.create_task(waited()), f"{what}, cancelled at await {number},", limit_s)
     return cancelled.reached
 
 
-async def cancelled_after(work: Coroutine[Any, Any, object], seconds: float, limit_s: float, what: str = "it") -> None:
-    """Cancels a call so long after its beginning. Raises `ConformanceError` when it goes on."""
+async def cancelled_after(
+    work: Coroutine[Any, Any, object], seconds: float, limit_s: float, what: str = "the call"
+) -> None:
+    """Cancel a call `seconds` after it starts. Raise `ConformanceError` if it ignores the cancellation."""
     task = asyncio.create_task(work)
     await asyncio.wait([task], timeout=seconds)
-    task.cancel()  # which is nothing to a task that has ended
-    await _ends(task, f"{what}, cancelled after {seconds:g} s,", limit_s)
+    task.cancel()  # This has no effect on a finished task.
+    await _must_stop(task, f"{what}, cancelled after {seconds:g} s,", limit_s)
 
 
-async def _ends(task: asyncio.Task[Any], what: str, limit_s: float) -> None:
+async def _must_stop(task: asyncio.Task[Any], what: str, limit_s: float) -> None:
     done, _ = await asyncio.wait([task], timeout=limit_s)
     if not done:
         task.cancel()
-        raise ConformanceError(f"{what} went on for {limit_s:g} s")
+        raise ConformanceError(f"{what} was still running after {limit_s:g} s")
     with suppress(asyncio.CancelledError):
         if (error := task.exception()) is not None:
-            raise ConformanceError(f"{what} ended with {error!r} instead") from error
+            raise ConformanceError(f"{what} raised {error!r} instead of CancelledError") from error
         if task.cancelling():
-            raise ConformanceError(f"{what} went on as if nothing had been")
+            raise ConformanceError(f"{what} ignored the cancellation")
 
 
 @frozen
 class Baseline:
-    """How many other tasks ran, and how many descriptors (sockets, pipes, files) this process had open."""
+    """The number of other tasks and open descriptors (sockets, pipes, files) in this process, for detecting leaks."""
 
     tasks: int
     descriptors: int
 
     @staticmethod
     def now() -> Baseline:
-        """As it is now."""
+        """Count the current tasks and descriptors."""
         return Baseline(len(_other_tasks()), _open_descriptors())
 
     async def must_hold_again(self, when: str, slack: int = 0, *, descriptors: bool = True) -> None:
-        """Raises `ConformanceError` when there are still more after a grace period, beyond the slack."""
+        """Raise `ConformanceError` if, after a grace period, a count exceeds this baseline by more than `slack`."""
         if not await _becomes_true(lambda: len(_other_tasks()) <= self.tasks + slack):
-            names = sorted(getattr(one.get_coro(), "__qualname__", one.get_name()) for one in _other_tasks())
-            raise ConformanceError(f"{when}, tasks go on running: {', '.join(names)}")
+            names = sorted(getattr(task.get_coro(), "__qualname__", task.get_name()) for task in _other_tasks())
+            raise ConformanceError(f"{when}, tasks are still running: {', '.join(names)}")
         if descriptors and not await _becomes_true(lambda: _open_descriptors() <= self.descriptors + slack):
             more = _open_descriptors() - self.descriptors
-            raise ConformanceError(f"{when}, {more} more connections, pipes or files stay open than before")
+            raise ConformanceError(f"{when}, the number of open connections, pipes and files has grown by {more}")
 
 
 def _open_descriptors() -> int:
@@ -158,9 +169,9 @@ def _other_tasks() -> set[asyncio.Task[object]]:
 
 
 async def _becomes_true(condition: Callable[[], bool]) -> bool:
-    """Whether it holds within the grace period: closing a connection takes a few turns of the loop."""
+    """Return True if the condition holds within the grace period. Closing a connection takes a few loop iterations."""
     with suppress(TimeoutError):
         async with asyncio.timeout(GRACE_S):
-            while not condition():  # noqa: ASYNC110 (nobody tells when a descriptor is closed)
+            while not condition():  # noqa: ASYNC110 (there is no event for a closed descriptor)
                 await asyncio.sleep(0.01)
     return condition()

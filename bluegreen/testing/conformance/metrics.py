@@ -1,9 +1,9 @@
-"""The rules for metric providers.
+"""The conformance suite for metric providers.
 
-    await metrics.check(rule, case)      one of `RULES`: a test for each, by `pytest.mark.parametrize`
-    await metrics.check_all(case)        all of them
+    await metrics.check(rule, case)      test one key of `RULES`; use it with `pytest.mark.parametrize`
+    await metrics.check_all(case)        test every rule
 
-Each rule makes providers of its own and closes them. Run them against the real server, not against a fake of it.
+Each rule creates its own providers and closes them. Run the suite against the real server, not a fake.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from bluegreen.ports import MetricProvider, NoData, Reading
 from bluegreen.testing.conformance.calls import Calls, ConformanceError, fails_in_words, must, must_be_storable
 from bluegreen.testing.conformance.cancellation import (
     AWAITS_MAX,
-    MOMENTS_S,
+    CANCEL_DELAYS_S,
     SLACK,
     Baseline,
     cancelled_after,
@@ -31,21 +31,26 @@ from bluegreen.testing.conformance.cancellation import (
 )
 from bluegreen.testing.conformance.query_mutations import broken_queries, with_placeholders
 
-AT_ONCE: Final = 50
-"""So many measurements run at the same time."""
+CONCURRENCY: Final = 50
+"""The number of measurements that run concurrently in the concurrency rule."""
 
 
 @frozen
 class MetricsCase:
-    """A provider, and what the rules may ask it.
+    """The configuration of the metrics conformance suite: a provider factory, and the queries to test it with.
 
-    `make` makes one. `query` has a value for an answer. `numbered(n)` are queries whose answers differ, and
-    `tells(n, answer)` says whether an answer (the result alone) is that of number n. `failing` are queries that end in
-    an error, by a few words for each: a server that refuses, answers garbage, answers 401, does not answer. Those that
-    can hold a secret hold `secret`. Of their names, `permanent` are those where only a person can help (a 401), and
-    `passing` those that may end well another time (a 503); of the rest nothing is said. `empty` finds nothing to see;
-    None where there is always something. Each measurement is done within `limit_s` seconds, whatever happens. A
-    `plugin` is named in manifests, which ask its class to check their queries; others are only made in programs.
+    - `make` creates a provider.
+    - `query` is a query that returns a value.
+    - `numbered(n)` returns a query whose result is different for each `n`.
+    - `tells(n, result)` returns True if a result, without labels, belongs to query `n`.
+    - `failing` maps short descriptions to queries that fail: a refused connection, a garbled response, a 401, no
+      response. Each query that can carry a secret should contain `secret`.
+    - `permanent` names the failing queries that need an operator to fix them, such as a 401.
+    - `passing` names the failing queries whose error is transient, such as a 503. The others may be of either kind.
+    - `empty` is a query that finds no data, or None if the provider always has data.
+    - `limit_s` is the number of seconds within which every measurement must end, even a failing one.
+    - `plugin` is True if manifests can name the provider, so that its class checks their queries. It is False for a
+      provider that is only created in code.
     """
 
     make: Callable[[], MetricProvider]
@@ -62,54 +67,57 @@ class MetricsCase:
 
     def __attrs_post_init__(self) -> None:
         if unknown := (self.permanent | self.passing) - set(self.failing):
-            raise ValueError(f"these are named, and no failing query is called so: {', '.join(sorted(unknown))}")
+            raise ValueError(f"permanent or passing names a query that is not in failing: {', '.join(sorted(unknown))}")
 
 
 async def check(rule: str, case: MetricsCase) -> None:
-    """Raises `ConformanceError` when the provider breaks this rule, whose name is a key of `RULES`."""
+    """Test one rule, named by a key of `RULES`. Raise `ConformanceError` if the provider violates it."""
     await RULES[rule](case)
 
 
 async def check_all(case: MetricsCase) -> None:
-    """Raises `ConformanceError` at the first rule that the provider breaks."""
+    """Test every rule. Raise `ConformanceError` for the first rule that the provider violates."""
     for rule in RULES:
         await check(rule, case)
 
 
-async def _answers_can_be_kept(case: MetricsCase) -> None:
+async def _results_are_storable(case: MetricsCase) -> None:
     async with _OpenProvider(case) as provider:
         answer = await provider.answer(case.query)
-        must(not isinstance(answer, NoData), f"{_text(case.query)} has an answer, and NoData came")
+        must(not isinstance(answer, NoData), f"query {_text(case.query)}: expected a value, got NoData")
         _must_be_storable(answer, case.query)
 
 
-async def _nothing_is_no_data(case: MetricsCase) -> None:
+async def _empty_result_is_no_data(case: MetricsCase) -> None:
     if case.empty is None:
         return
     async with _OpenProvider(case) as provider:
         answer = await provider.answer(case.empty)
-        found = f"{_text(case.empty)} finds nothing to see, and that is NoData; {answer!r} came"
-        must(isinstance(answer, NoData), found)
+        message = f"query {_text(case.empty)} finds no data: expected NoData, got {answer!r}"
+        must(isinstance(answer, NoData), message)
         _must_be_storable(answer, case.empty)
 
 
-async def _asking_twice_is_harmless(case: MetricsCase) -> None:
+async def _measure_is_repeatable(case: MetricsCase) -> None:
     async with _OpenProvider(case) as provider:
         query = copy.deepcopy(dict(case.query))
         for time in ("first", "second"):
             answer = await provider.answer(query)
-            must(not isinstance(answer, NoData), f"{_text(case.query)}, asked the {time} time, gave NoData")
-            must(query == case.query, f"measuring changed the query from {case.query!r} to {query!r}")
+            must(not isinstance(answer, NoData), f"query {_text(case.query)} returned NoData the {time} time")
+            must(query == case.query, f"measure changed its query from {case.query!r} to {query!r}")
 
 
 async def _answers_are_not_mixed(case: MetricsCase) -> None:
     async with _OpenProvider(case) as provider:
-        queries = [case.numbered(number) for number in range(AT_ONCE)]
-        answers = await asyncio.gather(*(provider.answer(one) for one in queries))
+        queries = [case.numbered(number) for number in range(CONCURRENCY)]
+        answers = await asyncio.gather(*(provider.answer(query) for query in queries))
         for number, answer in enumerate(answers):
             result = answer.result if isinstance(answer, Reading) else answer
             right = not isinstance(answer, NoData) and case.tells(number, result)
-            must(right, f"{AT_ONCE} at once: number {number}, {queries[number]!r}, was answered {answer!r}")
+            must(
+                right,
+                f"query {number} of {CONCURRENCY} concurrent queries, {queries[number]!r}, wrongly got {answer!r}",
+            )
 
 
 async def _cancelling_leaves_it_usable(case: MetricsCase) -> None:
@@ -121,11 +129,11 @@ async def _cancelling_leaves_it_usable(case: MetricsCase) -> None:
         for number in range(1, AWAITS_MAX + 1):
             if not await cancelled_at(provider.answer(case.query), number, case.limit_s):
                 break
-        for after_s in MOMENTS_S:
+        for after_s in CANCEL_DELAYS_S:
             await cancelled_after(provider.answer(case.query), after_s, case.limit_s)
         usable = not isinstance(await provider.answer(case.query), NoData)
-        must(usable, "after it was cancelled it gives NoData for what has an answer")
-        await before.must_hold_again("after it was cancelled", SLACK)
+        must(usable, "after a cancelled measurement, the provider returns NoData for a query that has a value")
+        await before.must_hold_again("after measurements were cancelled", SLACK)
 
 
 async def _closing_leaves_nothing(case: MetricsCase) -> None:
@@ -135,56 +143,56 @@ async def _closing_leaves_nothing(case: MetricsCase) -> None:
     before = Baseline.now()
     async with _OpenProvider(case) as provider:
         await asyncio.gather(*(provider.answer(case.query) for _ in range(5)))
-        await provider.close()  # and once more at the end of the block
-    await before.must_hold_again("once closed")
+        await provider.close()  # Leaving the block closes it a second time.
+    await before.must_hold_again("after the provider was closed")
 
 
-async def _errors_are_in_words(case: MetricsCase) -> None:
+async def _errors_are_descriptive(case: MetricsCase) -> None:
     async with _OpenProvider(case) as provider:
-        for words, query in case.failing.items():
-            await fails_in_words(provider.measure(query), words, case.secret)
+        for description, query in case.failing.items():
+            await fails_in_words(provider.measure(query), description, case.secret)
         for query in broken_queries(case.query):
             if provider.problems(query):
-                await fails_in_words(provider.measure(query), f"{query!r:.200}, which check refuses", "")
+                await fails_in_words(provider.measure(query), f"query {query!r:.200}, which check() rejects", "")
 
 
-async def _says_whether_it_may_pass(case: MetricsCase) -> None:
+async def _errors_are_transient_or_permanent(case: MetricsCase) -> None:
     async with _OpenProvider(case) as provider:
-        for words in sorted(case.permanent | case.passing):
-            error = await fails_in_words(provider.measure(case.failing[words]), words, case.secret)
-            final = isinstance(error, PermanentBackendError)
-            said = f"{words}: only a person can help, and {error!r} says that another try may"
-            must(final or words not in case.permanent, said)
-            said = f"{words}: another try may help, and {error!r} says that only a person can"
-            must(not final or words not in case.passing, said)
+        for description in sorted(case.permanent | case.passing):
+            error = await fails_in_words(provider.measure(case.failing[description]), description, case.secret)
+            permanent = isinstance(error, PermanentBackendError)
+            message = f"{description}: expected a permanent error, got the transient {error!r}"
+            must(permanent or description not in case.permanent, message)
+            message = f"{description}: expected a transient error, got the permanent {error!r}"
+            must(not permanent or description not in case.passing, message)
 
 
 async def _check_never_raises(case: MetricsCase) -> None:
     async with _OpenProvider(case) as provider:
-        known = [case.query, case.numbered(1), *([case.empty] if case.empty is not None else [])]
-        for query in (*known, *(left for one in known for left in with_placeholders(one))):
+        valid = [case.query, case.numbered(1), *([case.empty] if case.empty is not None else [])]
+        for query in (*valid, *(variant for original in valid for variant in with_placeholders(original))):
             problems = provider.problems(query)
-            must(not problems, f"check refuses {query!r}, which is right: {'; '.join(map(str, problems))}")
+            must(not problems, f"check() rejects the valid query {query!r}: {'; '.join(map(str, problems))}")
         for query in broken_queries(case.query):
             provider.problems(query)
 
 
 RULES: Final[dict[str, Callable[[MetricsCase], Awaitable[None]]]] = {
-    "its answers can be kept": _answers_can_be_kept,
-    "nothing to see is NoData, neither zero nor an error": _nothing_is_no_data,
-    "asking the same twice is harmless": _asking_twice_is_harmless,
+    "its answers can be kept": _results_are_storable,
+    "nothing to see is NoData, neither zero nor an error": _empty_result_is_no_data,
+    "asking the same twice is harmless": _measure_is_repeatable,
     "fifty measurements at once do not mix their answers": _answers_are_not_mixed,
     "cancelled at any await it stays usable and leaks nothing": _cancelling_leaves_it_usable,
     "closed, it leaves nothing behind": _closing_leaves_nothing,
-    "errors are BackendErrors in words, in time, without the secret": _errors_are_in_words,
-    "an error says whether another try may help": _says_whether_it_may_pass,
+    "errors are BackendErrors in words, in time, without the secret": _errors_are_descriptive,
+    "an error says whether another try may help": _errors_are_transient_or_permanent,
     "check never raises, and lets placeholders be": _check_never_raises,
 }
-"""Each rule's name, in a sentence, and its check."""
+"""The rules of the metrics suite: a mapping from each rule's name to the coroutine function that tests it."""
 
 
 class _OpenProvider:
-    """A provider of the case, closed at the end of the block."""
+    """An async context manager that creates a provider from the case and closes it on exit."""
 
     def __init__(self, case: MetricsCase) -> None:
         self._calls = Calls(case.limit_s)
@@ -202,28 +210,28 @@ class _OpenProvider:
             await self._provider.close()
 
     async def answer(self, query: Mapping[str, JSON]) -> JSON | NoData | Reading:
-        """What it answers to a query that is right; `ConformanceError` when it does not."""
+        """Measure a valid query. Raise `ConformanceError` if the provider fails."""
         try:
             return await self.measure(query)
         except BackendError as error:
-            raise ConformanceError(f"{_text(query)} is right, and it raised {error!r}") from error
+            raise ConformanceError(f"valid query {_text(query)}: expected a result, got {error!r}") from error
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON | NoData | Reading:
-        """What it answers; `ConformanceError` when that takes longer than it may."""
-        return await self._calls.in_time(self._provider.measure(query), f"{_text(query)} was not answered")
+        """Measure a query. Raise `ConformanceError` if the provider exceeds the time limit."""
+        return await self._calls.in_time(self._provider.measure(query), f"query {_text(query)} did not return")
 
     def problems(self, query: Mapping[str, JSON]) -> list[Problem]:
-        """What its check, if it has one, says of the query: asked of the class, as manifests are checked."""
+        """Return the problems that the provider's optional `check` finds. A plugin's is called on the class."""
         check = check_of(type(self._provider) if self._plugin else self._provider)
         if check is None:
             return []
         try:
-            found = list(check(query))
+            problems = list(check(query))
         except Exception as error:
-            raise ConformanceError(f"check raised {error!r} on {query!r:.200}") from error
-        right = all(isinstance(one, Problem) for one in found)
-        must(right, f"check gives Problems, and on {query!r:.200} it gave {found!r:.200}")
-        return found
+            raise ConformanceError(f"check() raised {error!r} for {query!r:.200}") from error
+        right = all(isinstance(problem, Problem) for problem in problems)
+        must(right, f"check() must return Problem objects, but for {query!r:.200} it returned {problems!r:.200}")
+        return problems
 
 
 def _text(query: Mapping[str, JSON]) -> str:
@@ -233,7 +241,7 @@ def _text(query: Mapping[str, JSON]) -> str:
 def _must_be_storable(answer: JSON | NoData | Reading, query: Mapping[str, JSON]) -> None:
     parts = [answer.result] if isinstance(answer, Reading | NoData) else [answer]
     parts += [answer.labels] if isinstance(answer, Reading) else []
-    must_be_storable(parts, f"the answer to {_text(query)}")
+    must_be_storable(parts, f"the result of query {_text(query)}")
 
 
 if not TYPE_CHECKING:

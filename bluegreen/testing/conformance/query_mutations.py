@@ -1,4 +1,4 @@
-"""Queries as people and programs get them wrong, made from one that is right."""
+"""Derive invalid and templated metric queries from a valid query."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from bluegreen.core.spec import JSON
 
 PLACEHOLDER = "{{args.x}}"
 
-_WRONG: tuple[JSON, ...] = (
+_INVALID_VALUES: tuple[JSON, ...] = (
     None,
     True,
     0,
@@ -31,28 +31,28 @@ _WRONG: tuple[JSON, ...] = (
 
 
 def broken_queries(query: Mapping[str, JSON]) -> Iterator[dict[str, JSON]]:
-    """The query with each of its values replaced by something wrong, left out, or joined by one nobody knows."""
+    """Yield variants of the query: empty, with an unknown field, and with each value removed or made invalid."""
     yield {}
     yield {**query, "no-such-field": 1}
     for path in _paths(query):
         yield _without(query, path)
-        for wrong in _WRONG:
+        for wrong in _INVALID_VALUES:
             yield _with(query, path, wrong)
 
 
 def with_placeholders(query: Mapping[str, JSON]) -> Iterator[dict[str, JSON]]:
-    """The query with one of its texts at a time left to an argument, which is known only when it is measured."""
+    """Yield variants of the query with one string replaced by a placeholder, which is filled in at measurement time."""
     for path in _paths(query):
         if isinstance(_at(query, path), str):
             yield _with(query, path, PLACEHOLDER)
 
 
 def _paths(value: JSON) -> Iterator[tuple[str | int, ...]]:
-    """The place of each value inside, those in between included."""
-    inner = value.items() if isinstance(value, Mapping) else enumerate(value) if isinstance(value, list) else ()
-    for key, one in inner:
+    """Yield the path of every nested value, including lists and mappings."""
+    children = value.items() if isinstance(value, Mapping) else enumerate(value) if isinstance(value, list) else ()
+    for key, child in children:
         yield (key,)
-        for path in _paths(one):
+        for path in _paths(child):
             yield (key, *path)
 
 

@@ -1,10 +1,9 @@
-"""The rules for `Records`.
+"""The conformance suite for `Records` adapters.
 
-    await records.check(rule, case)      one of `RULES`: a test for each, by `pytest.mark.parametrize`
-    await records.check_all(case)        all of them
+    await records.check(rule, case)      test one key of `RULES`; use it with `pytest.mark.parametrize`
+    await records.check_all(case)        test every rule
 
-Each rule has a place of its own where nothing was saved yet. Run them against the real system, not against a fake of
-it.
+Each rule gets its own empty store. Run the suite against the real system, not a fake.
 """
 
 from __future__ import annotations
@@ -25,18 +24,21 @@ from bluegreen.ports import Records, Stored
 from bluegreen.testing.conformance.calls import Calls, must, no_change_is_missed, suite
 from bluegreen.testing.conformance.cancellation import cancelled_everywhere, repeated
 
-_BORN = datetime(2026, 1, 2, 3, 4, 5, 678901, tzinfo=UTC)
+_CREATED_AT = datetime(2026, 1, 2, 3, 4, 5, 678901, tzinfo=UTC)
 
 
 @frozen
 class RecordsStage:
-    """A place of its own, the adapter on it, and what else the rules may do there; None where that cannot be done.
+    """The test environment for one `Records` rule: an empty store, the adapter under test, and optional controls.
 
-    `another` is a second adapter on the same place, as another engine has one. `reopened` gives up all that this
-    process holds, as a crash does, and opens the place anew: for what is durable. While `cut` lasts the place cannot be
-    reached. `damaged` are ways to spoil what is saved, by a few words for each (half of it,
-    another text, none), each on top of those before.
-    `from_the_future` makes of it what a newer version of this library writes: `"schema": 999` in the record's JSON.
+    Leave a control as None if the system does not support it.
+
+    - `another` is a second adapter for the same store, such as a second engine would have.
+    - `reopened` drops all in-process state, as a crash would, and returns a new adapter. It is for durable stores.
+    - `cut` is a context manager inside which the store is unreachable.
+    - `damaged` maps short descriptions to functions that corrupt the saved data, for example by truncating, replacing
+      or emptying it. They are applied in order, each on top of the previous one.
+    - `from_the_future` makes the saved record look as if a newer library wrote it: `"schema": 999` in its JSON.
     """
 
     records: Records
@@ -49,11 +51,14 @@ class RecordsStage:
 
 @frozen
 class RecordsCase:
-    """How to make a fresh place, and what may be kept there.
+    """The configuration of the `Records` conformance suite.
 
-    `rollouts` are two that differ; `keeps_rollouts` False: only the record is kept, for an API server has the Rollout.
-    Each call may take `limit_s` seconds. `unknown_version` looks like a version of this place and was never given out;
-    None: only versions that were are tried, for a system may call another malformed.
+    - `make` opens a fresh `RecordsStage`.
+    - `rollouts` are two different rollouts to save.
+    - `keeps_rollouts` is False if the adapter stores only the record, because an API server holds the Rollout.
+    - `limit_s` is the timeout for each call, in seconds.
+    - `unknown_version` is a well-formed version that the store never issued. If it is None, only issued versions are
+      tested, because a system may reject other strings as malformed.
     """
 
     make: Callable[[], AbstractAsyncContextManager[RecordsStage]]
@@ -64,7 +69,7 @@ class RecordsCase:
 
 
 class _RecordsHarness:
-    """The adapter on a fresh stage, with calls that raise `ConformanceError` unless they end well."""
+    """A wrapper around the `Records` adapter under test. Its calls raise `ConformanceError` unless they succeed."""
 
     def __init__(self, stage: RecordsStage, case: RecordsCase) -> None:
         self.stage = stage
@@ -73,105 +78,108 @@ class _RecordsHarness:
         self.calls = Calls(case.limit_s)
 
     def pair(self, number: int) -> tuple[Record, Rollout | None]:
-        """A record, and the rollout that belongs to it."""
-        entry = Entry(_BORN, "began", RevisionId("8f3c1"), by="Ann", why="“ça va” — \N{SNOWMAN} \\ \" ' \n")
-        record = evolve(Record.new(_BORN), attempt=number, history=(entry,), proven=(RevisionId("8f3c1"),))
+        """Return a sample record whose attempt is `number`, and the rollout to save with it."""
+        entry = Entry(_CREATED_AT, "began", RevisionId("8f3c1"), by="Ann", why="“ça va” — \N{SNOWMAN} \\ \" ' \n")
+        record = evolve(Record.new(_CREATED_AT), attempt=number, history=(entry,), proven=(RevisionId("8f3c1"),))
         return record, self.case.rollouts[number % 2] if self.case.keeps_rollouts else None
 
     async def load(self, by: Records | None = None) -> Stored:
         return await self.calls.done((by or self.adapter).load(), "load")
 
     async def save(self, number: int, by: Records | None = None) -> str:
-        """Saves this pair over whatever is there; the version."""
+        """Overwrite the stored data with `pair(number)`, and return the new version."""
         version = (await self.load(by)).version
         return await self.calls.done((by or self.adapter).save(*self.pair(number), if_version=version), "save")
 
     def holds(self, stored: Stored, number: int, when: str) -> None:
-        """Raises `ConformanceError` unless this pair was loaded, by what tells it from others."""
+        """Raise `ConformanceError` unless the loaded attempt number and rollout are those of `pair(number)`."""
         _, rollout = self.pair(number)
-        found = stored.record.attempt if stored.record else None
-        must(found == number, f"{when} the record of attempt {number} is loaded, and that of attempt {found} came")
-        must(stored.rollout == rollout, f"{when} the Rollout saved with it is loaded, and {stored.rollout!r:.300} came")
+        attempt = stored.record.attempt if stored.record else None
+        must(attempt == number, f"{when}: expected the record of attempt {number}, got attempt {attempt}")
+        must(
+            stored.rollout == rollout,
+            f"{when}: expected the Rollout saved with the record, got {stored.rollout!r:.300}",
+        )
 
 
-async def _nothing_is_none(on: _RecordsHarness) -> None:
-    empty = await on.load()
-    must((empty.record, empty.rollout) == (None, None), f"nothing was saved yet, and {empty!r} was loaded")
-    await on.save(1)
-    version = (await on.load()).version
-    _, rollout = on.pair(2)
-    await on.calls.done(on.adapter.save(None, rollout, if_version=version), "save without a record")
-    now = await on.load()
-    must((now.record, now.rollout) == (None, rollout), f"a save without a record leaves none, and {now!r} was loaded")
+async def _empty_store_loads_none(harness: _RecordsHarness) -> None:
+    empty = await harness.load()
+    must((empty.record, empty.rollout) == (None, None), f"nothing was saved yet, but load returned {empty!r}")
+    await harness.save(1)
+    version = (await harness.load()).version
+    _, rollout = harness.pair(2)
+    await harness.calls.done(harness.adapter.save(None, rollout, if_version=version), "save without a record")
+    stored = await harness.load()
+    must((stored.record, stored.rollout) == (None, rollout), f"after a save without a record, load returned {stored!r}")
 
 
-async def _loading_changes_nothing(on: _RecordsHarness) -> None:
-    await on.save(1)
-    version = (await on.load()).version
+async def _loading_changes_nothing(harness: _RecordsHarness) -> None:
+    await harness.save(1)
+    version = (await harness.load()).version
     for _ in range(3):
-        now = await on.load()
-        must(now.version == version, f"load changed the version from {version} to {now.version}")
-        on.holds(now, 1, "after other loads")
+        stored = await harness.load()
+        must(stored.version == version, f"load changed the version from {version} to {stored.version}")
+        harness.holds(stored, 1, "after repeated loads")
 
 
-async def _own_writes_are_seen(on: _RecordsHarness) -> None:
+async def _own_writes_are_seen(harness: _RecordsHarness) -> None:
     for number in (1, 2, 3):
-        version = await on.save(number)
-        now = await on.load()
-        on.holds(now, number, "right after a save")
-        wanted = on.pair(number)[0]
-        must(now.record == wanted, f"all of the record is loaded: {wanted!r} was saved, and {now.record!r} came")
-        must(now.version == version, f"save returned version {version}, and load gives {now.version}")
-        if on.stage.another is not None:
-            on.holds(await on.load(on.stage.another), number, "by another adapter, right after a save,")
+        version = await harness.save(number)
+        stored = await harness.load()
+        harness.holds(stored, number, "right after a save")
+        saved = harness.pair(number)[0]
+        must(stored.record == saved, f"the loaded record differs: saved {saved!r}, loaded {stored.record!r}")
+        must(stored.version == version, f"save returned version {version}, but load returned {stored.version}")
+        if harness.stage.another is not None:
+            harness.holds(await harness.load(harness.stage.another), number, "on a second adapter, right after a save")
 
 
-async def _versions_are_new(on: _RecordsHarness) -> None:
-    versions = [(await on.load()).version]
+async def _versions_are_new(harness: _RecordsHarness) -> None:
+    versions = [(await harness.load()).version]
     for number in (1, 2, 1, 1, 2):
-        versions.append(await on.save(number))
+        versions.append(await harness.save(number))
     must(
         len(set(versions)) == len(versions),
-        f"a version came again, or did not change with a save: {versions}",
+        f"a version was reused, or a save did not change it: {versions}",
     )
 
 
-async def _old_versions_are_refused(on: _RecordsHarness) -> None:
-    old = [(await on.load()).version, await on.save(1), await on.save(2)]
-    await on.save(1, on.stage.another)
-    unknown = () if on.case.unknown_version is None else (on.case.unknown_version,)
+async def _old_versions_are_refused(harness: _RecordsHarness) -> None:
+    old = [(await harness.load()).version, await harness.save(1), await harness.save(2)]
+    await harness.save(1, harness.stage.another)
+    unknown = () if harness.case.unknown_version is None else (harness.case.unknown_version,)
     for version in (*old, *unknown):
-        stale = on.adapter.save(*on.pair(3), if_version=version)
-        await on.calls.refused(stale, "a save with an old version", RecordConflict)
-        on.holds(await on.load(), 1, "after a save with an old version was refused,")
+        stale = harness.adapter.save(*harness.pair(3), if_version=version)
+        await harness.calls.refused(stale, "save with a stale version", RecordConflict)
+        harness.holds(await harness.load(), 1, "after a save with a stale version was rejected")
 
 
-async def _one_of_two_wins(on: _RecordsHarness) -> None:
-    if (another := on.stage.another) is None:
+async def _one_of_two_wins(harness: _RecordsHarness) -> None:
+    if (another := harness.stage.another) is None:
         return
     for number in range(0, 10, 2):
-        await on.load(another)
-        version = (await on.load()).version
-        won = await on.calls.one_wins(
-            on.adapter.save(*on.pair(number), if_version=version),
-            another.save(*on.pair(number + 1), if_version=version),
-            "two saves at once with the same version",
+        await harness.load(another)
+        version = (await harness.load()).version
+        won = await harness.calls.one_wins(
+            harness.adapter.save(*harness.pair(number), if_version=version),
+            another.save(*harness.pair(number + 1), if_version=version),
+            "two concurrent saves with the same version",
             RecordConflict,
         )
-        on.holds(await on.load(), number + won, "after two saves at once, of which one was refused,")
+        harness.holds(await harness.load(), number + won, "after one of two concurrent saves was rejected")
 
 
-async def _both_in_one_swap(on: _RecordsHarness) -> None:
-    reader = on.stage.another or on.adapter
-    if not on.case.keeps_rollouts:
+async def _saves_are_atomic(harness: _RecordsHarness) -> None:
+    reader = harness.stage.another or harness.adapter
+    if not harness.case.keeps_rollouts:
         return
-    await on.save(0)
-    saving = asyncio.ensure_future(_save_many(on))
+    await harness.save(0)
+    saving = asyncio.ensure_future(_save_many(harness))
     try:
         while not saving.done():
-            now = await on.load(reader)
-            number = now.record.attempt if now.record else -1
-            on.holds(now, number, "while others save, what was saved together is loaded together:")
+            stored = await harness.load(reader)
+            number = stored.record.attempt if stored.record else -1
+            harness.holds(stored, number, "during concurrent saves, which must be atomic")
             await asyncio.sleep(0.001)
     finally:
         saving.cancel()
@@ -179,109 +187,109 @@ async def _both_in_one_swap(on: _RecordsHarness) -> None:
     await saving
 
 
-async def _save_many(on: _RecordsHarness) -> None:
+async def _save_many(harness: _RecordsHarness) -> None:
     for number in range(1, 21):
-        await on.save(number)
+        await harness.save(number)
 
 
-async def _it_is_durable(on: _RecordsHarness) -> None:
-    if (reopened := on.stage.reopened) is None:
+async def _saves_are_durable(harness: _RecordsHarness) -> None:
+    if (reopened := harness.stage.reopened) is None:
         return
-    await on.save(1)
-    version = (await on.load()).version
-    anew = await reopened()
-    now = await on.load(anew)
-    on.holds(now, 1, "once it was opened anew")
-    must(now.version == version, f"once it was opened anew, version {version} has become {now.version}")
-    again = await on.save(2, anew)
-    must(again != version, f"once it was opened anew, version {version} came again")
+    await harness.save(1)
+    version = (await harness.load()).version
+    new_adapter = await reopened()
+    stored = await harness.load(new_adapter)
+    harness.holds(stored, 1, "after reopening the store")
+    must(stored.version == version, f"reopening the store changed the version from {version} to {stored.version}")
+    again = await harness.save(2, new_adapter)
+    must(again != version, f"after reopening the store, version {version} was reused")
 
 
-async def _cancelled_saves_can_be_repeated(on: _RecordsHarness) -> None:
+async def _cancelled_saves_can_be_repeated(harness: _RecordsHarness) -> None:
     numbers = iter(range(1, 1000))
     last = 0
-    await on.save(0)
+    await harness.save(0)
 
     async def saving() -> Coroutine[Any, Any, object]:
         nonlocal last
         last = next(numbers)
-        return on.adapter.save(*on.pair(last), if_version=(await on.load()).version)
+        return harness.adapter.save(*harness.pair(last), if_version=(await harness.load()).version)
 
     async def loading() -> Coroutine[Any, Any, object]:
-        return on.adapter.load()
+        return harness.adapter.load()
 
-    async for when in cancelled_everywhere(on.calls, saving, "save"):
-        now = await on.load()
-        number = now.record.attempt if now.record else -1
-        on.holds(now, number, f"{when}: all of it was saved, or nothing;")
-        await repeated(lambda: on.save(last))
-        on.holds(await on.load(), last, f"{when}, and then saved anew:")
-    async for when in cancelled_everywhere(on.calls, loading, "load"):
-        on.holds(await on.load(), last, when)
+    async for when in cancelled_everywhere(harness.calls, saving, "save"):
+        stored = await harness.load()
+        number = stored.record.attempt if stored.record else -1
+        harness.holds(stored, number, f"after {when} (a save must be atomic)")
+        await repeated(lambda: harness.save(last))
+        harness.holds(await harness.load(), last, f"after {when} and then repeated")
+    async for when in cancelled_everywhere(harness.calls, loading, "load"):
+        harness.holds(await harness.load(), last, when)
 
 
-async def _changes_are_noticed(on: _RecordsHarness) -> None:
-    writer = on.stage.another
+async def _changes_are_noticed(harness: _RecordsHarness) -> None:
+    writer = harness.stage.another
     numbers = iter(range(1, 1000))
     if writer is None:
-        return  # an adapter need not tell of what it saved itself
-    await on.save(0)
+        return  # An adapter need not signal its own saves.
+    await harness.save(0)
 
     async def saved() -> None:
-        await on.save(next(numbers), writer)
+        await harness.save(next(numbers), writer)
 
-    await no_change_is_missed(on.calls, on.adapter, on.load, [("somebody else saved", saved)])
+    await no_change_is_missed(harness.calls, harness.adapter, harness.load, [("another client saved", saved)])
 
 
-async def _errors_are_in_words(on: _RecordsHarness) -> None:
-    if (cut := on.stage.cut) is None:
+async def _errors_are_descriptive(harness: _RecordsHarness) -> None:
+    if (cut := harness.stage.cut) is None:
         return
-    version = await on.save(1)
+    version = await harness.save(1)
     async with cut():
-        await on.calls.unreachable(on.adapter.load(), "load")
-        await on.calls.unreachable(on.adapter.save(*on.pair(2), if_version=version), "save")
-    on.holds(await on.load(), 1, "after calls that failed")
-    await on.save(2)
+        await harness.calls.unreachable(harness.adapter.load(), "load")
+        await harness.calls.unreachable(harness.adapter.save(*harness.pair(2), if_version=version), "save")
+    harness.holds(await harness.load(), 1, "after calls failed while the system was unreachable")
+    await harness.save(2)
 
 
-async def _damage_is_told(on: _RecordsHarness) -> None:
-    await on.save(1)
-    for words, damage in on.stage.damaged.items():
+async def _damage_is_reported(harness: _RecordsHarness) -> None:
+    await harness.save(1)
+    for description, damage in harness.stage.damaged.items():
         await damage()
-        await _unusable(on, words, RecordDamaged)
+        await _load_must_raise(harness, description, RecordDamaged)
 
 
-async def _the_future_is_left_alone(on: _RecordsHarness) -> None:
-    if (from_the_future := on.stage.from_the_future) is None:
+async def _newer_schema_is_rejected(harness: _RecordsHarness) -> None:
+    if (from_the_future := harness.stage.from_the_future) is None:
         return
-    await on.save(1)
+    await harness.save(1)
     await from_the_future()
-    await _unusable(on, "a record with a newer schema", RecordFromTheFuture)
+    await _load_must_raise(harness, "a record with a newer schema", RecordFromTheFuture)
 
 
-async def _unusable(on: _RecordsHarness, words: str, kind: type[Exception]) -> None:
-    """Also the second time, and for another: a load repairs nothing."""
-    for adapter in (on.adapter, on.adapter, on.stage.another):
+async def _load_must_raise(harness: _RecordsHarness, description: str, kind: type[Exception]) -> None:
+    """Check that `load` raises `kind` twice in a row and on a second adapter, because a load must not repair data."""
+    for adapter in (harness.adapter, harness.adapter, harness.stage.another):
         if adapter is not None:
-            await on.calls.refused(adapter.load(), f"a load of what is saved ({words})", kind)
+            await harness.calls.refused(adapter.load(), f"load of unusable data ({description})", kind)
 
 
 RULES: Final[dict[str, Callable[[_RecordsHarness], Awaitable[None]]]] = {
-    "nothing saved is None, and may be saved": _nothing_is_none,
+    "nothing saved is None, and may be saved": _empty_store_loads_none,
     "a load changes nothing": _loading_changes_nothing,
     "a load after a save gives it whole, under the version that save returned": _own_writes_are_seen,
     "every save changes the version, to one never used before": _versions_are_new,
     "a save with an old version is refused, and changes nothing": _old_versions_are_refused,
     "of two saves at once with one version, one wins": _one_of_two_wins,
-    "the record and the Rollout change in one swap": _both_in_one_swap,
-    "what was saved survives a crash": _it_is_durable,
+    "the record and the Rollout change in one swap": _saves_are_atomic,
+    "what was saved survives a crash": _saves_are_durable,
     "cancelled at any await it stays usable, and a repeat repairs": _cancelled_saves_can_be_repeated,
     "a change is never missed": _changes_are_noticed,
-    "errors are BackendErrors in words, in time": _errors_are_in_words,
-    "what is damaged is RecordDamaged, and never nothing": _damage_is_told,
-    "a record from the future is RecordFromTheFuture, and left alone": _the_future_is_left_alone,
+    "errors are BackendErrors in words, in time": _errors_are_descriptive,
+    "what is damaged is RecordDamaged, and never nothing": _damage_is_reported,
+    "a record from the future is RecordFromTheFuture, and left alone": _newer_schema_is_rejected,
 }
-"""Each rule's name, in a sentence, and its check."""
+"""The rules of the `Records` suite: a mapping from each rule's name to the coroutine function that tests it."""
 
 check, check_all = suite(RULES, _RecordsHarness)
 

@@ -110,16 +110,16 @@ class Resigned(MemoryRouter):
 
 
 SLY = (
-    Wrong(Resigned, ERRORS, "may be reached later, and"),
-    Wrong(Marking, OLD, "was refused, and changed the version", {EDITS}),
-    Wrong(Sly, OLD, "was refused: active has to show", {EDITS, ONE_WINS}),
-    Wrong(Unseeing, EDITS, "somebody else pointed the slot there"),
-    Wrong(Dark, MOVES, "after a prepare that does not name what the slot shows"),
-    Wrong(Unsaid, ERRORS, "point, of a system that cannot be reached, and it was not"),
-    Wrong(Unfelt, ERRORS, "calls failed while the layer could not be reached"),
+    Wrong(Resigned, ERRORS, "expected a transient error, got the permanent"),
+    Wrong(Marking, OLD, "was rejected, but changed the version", {EDITS}),
+    Wrong(Sly, OLD, "was rejected: expected active to route to", {EDITS, ONE_WINS}),
+    Wrong(Unseeing, EDITS, "after another client edited the slot"),
+    Wrong(Dark, MOVES, "after a prepare that omits the slot's revision"),
+    Wrong(Unsaid, ERRORS, "point while the system is unreachable: expected BackendError, but the call returned"),
+    Wrong(Unfelt, ERRORS, "after calls failed while the router was unreachable"),
 )
 
 SLY_SPLIT = (
-    Wrong(Crossed, OWN, "point active with a version that does not hold has to be refused"),
-    Wrong(Pulled, OWN, "a write of preview changed the version of active"),
+    Wrong(Crossed, OWN, "point active with a stale or unknown version: expected Conflict"),
+    Wrong(Pulled, OWN, "a write to preview changed the version of active"),
 )

@@ -77,6 +77,8 @@ class NewerWorkloads(MemoryWorkloads):
         await super().retire(revision, if_version=version, replicas=replicas)
 
 
-NEWER_ROUTER = Wrong(NewerRouter, OLD_SLOT, "point active with a version that does not hold")
-NEWER_RECORDS = Wrong(NewerRecords, OLD_RECORD, "a save with an old version has to be refused and it was not")
-NEWER_WORKLOADS = Wrong(NewerWorkloads, OLD_REVISION, "retire with a version nobody gave out has to be refused")
+NEWER_ROUTER = Wrong(NewerRouter, OLD_SLOT, "point active with a stale or unknown version")
+NEWER_RECORDS = Wrong(
+    NewerRecords, OLD_RECORD, "save with a stale version: expected RecordConflict, but the call returned"
+)
+NEWER_WORKLOADS = Wrong(NewerWorkloads, OLD_REVISION, "retire with a version that was never issued: expected Conflict")

@@ -133,11 +133,11 @@ DAMAGED = "what is damaged is RecordDamaged, and never nothing"
 FUTURE = "a record from the future is RecordFromTheFuture, and left alone"
 
 WRONG = (
-    Wrong(Fresh, DAMAGED, "a load of what is saved (half of it) has to be refused and it was not"),
-    Wrong(Falsy, DAMAGED, "a load of what is saved (no text) has to be refused and it was not"),
-    Wrong(Raw, DAMAGED, "has to be refused by RecordDamaged, and JSONDecodeError"),
-    Wrong(Hopeful, DAMAGED, "has to be refused by RecordDamaged, and BackendError", {FUTURE}),
-    Wrong(Resetting, DAMAGED, "(half of it) has to be refused and it was not"),
-    Wrong(Bold, FUTURE, "has to be refused and it was not"),
-    Wrong(Blurring, FUTURE, "has to be refused by RecordFromTheFuture, and RecordDamaged"),
+    Wrong(Fresh, DAMAGED, "load of unusable data (half of it): expected RecordDamaged, but the call returned"),
+    Wrong(Falsy, DAMAGED, "load of unusable data (no text): expected RecordDamaged, but the call returned"),
+    Wrong(Raw, DAMAGED, "expected RecordDamaged, got JSONDecodeError"),
+    Wrong(Hopeful, DAMAGED, "expected RecordDamaged, got BackendError", {FUTURE}),
+    Wrong(Resetting, DAMAGED, "(half of it): expected RecordDamaged, but the call returned"),
+    Wrong(Bold, FUTURE, "expected RecordFromTheFuture, but the call returned"),
+    Wrong(Blurring, FUTURE, "expected RecordFromTheFuture, got RecordDamaged"),
 )

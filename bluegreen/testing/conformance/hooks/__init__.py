@@ -1,9 +1,9 @@
-"""The rules for `Hooks`.
+"""The conformance suite for `Hooks` adapters.
 
-    await hooks.check(rule, case)      one of `RULES`: a test for each, by `pytest.mark.parametrize`
-    await hooks.check_all(case)        all of them
+    await hooks.check(rule, case)      test one key of `RULES`; use it with `pytest.mark.parametrize`
+    await hooks.check_all(case)        test every rule
 
-Each rule has a place of its own. Run them with real steps: programs, requests, jobs.
+Each rule gets its own environment. Run the suite with real steps, such as programs, HTTP requests or jobs.
 """
 
 from __future__ import annotations
@@ -20,20 +20,20 @@ __all__ = ["RULES", "HooksCase", "HooksStage", "check", "check_all"]
 
 RULES: Final[dict[str, Callable[[HooksHarness], Awaitable[None]]]] = {
     "a step that ends well has a value and no error": outcomes.success_has_a_value,
-    "a step that fails says why, and is not tried again": outcomes.failure_says_why,
-    "a step that did not happen and may later says so": outcomes.what_may_pass_says_so,
-    "a hook that makes no sense is refused for good": outcomes.nonsense_is_refused,
-    "a step that runs has no outcome, and then always the same": outcomes.outcomes_stay,
+    "a step that fails says why, and is not tried again": outcomes.failure_has_a_message,
+    "a step that did not happen and may later says so": outcomes.transient_failures_are_retryable,
+    "a hook that makes no sense is refused for good": outcomes.invalid_hooks_are_rejected,
+    "a step that runs has no outcome, and then always the same": outcomes.outcomes_are_stable,
     "a key that was never started does not run": outcomes.unknown_is_an_error,
-    "started again under its key, it does not happen again": idempotency.started_again_it_does_nothing,
+    "started again under its key, it does not happen again": idempotency.start_is_idempotent,
     "each key is a step of its own": idempotency.each_key_is_a_step,
-    "two that start it at once start one step": idempotency.two_start_one_step,
+    "two that start it at once start one step": idempotency.concurrent_starts_run_once,
     "after a crash a step is found again by its key": idempotency.a_crash_loses_no_step,
-    "cancelled, a step stops with an error, for good": idempotency.cancelled_it_stops,
+    "cancelled, a step stops with an error, for good": idempotency.cancel_stops_the_step,
     "cancelling what has ended, or never began, changes nothing": idempotency.cancelling_is_harmless,
     "interrupted at any await it stays usable, and a repeat repairs": idempotency.interrupted_calls_can_be_repeated,
 }
-"""Each rule's name, in a sentence, and its check."""
+"""The rules of the `Hooks` suite: a mapping from each rule's name to the coroutine function that tests it."""
 
 
 check, check_all = suite(RULES, HooksHarness)

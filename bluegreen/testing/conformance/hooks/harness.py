@@ -1,4 +1,4 @@
-"""A place where hooks run, for their rules, and calls that have to end well."""
+"""The test environment, configuration and call helpers of the `Hooks` conformance suite."""
 
 from __future__ import annotations
 
@@ -15,15 +15,18 @@ from bluegreen.testing.conformance.calls import Calls, must
 
 @frozen
 class HooksStage:
-    """A place of its own, the adapter on it, the hooks that may run there, each as in `RunHook`, and what else may be
-    done; None where that cannot be done.
+    """The test environment for one `Hooks` rule: the adapter under test, sample hooks, and optional controls.
 
-    `quick(mark)` is a step that ends well and soon, and `times(mark)` says how often it has happened. `endless(mark)`
-    is one that does not end by itself, and `runs(mark)` says whether it is at work. `failing` are steps that run and
-    fail, by a few words for each; `passing` are steps that do not happen now, and may later (a server that cannot be
-    reached); `wrong` are hooks that make no sense, so that none is begun. `another` is a second adapter on the same
-    place, as another engine has one. `reopened` gives up all that this process holds, as a crash does, and opens the
-    place anew.
+    Each hook is a mapping in the format of `RunHook`. One execution of a hook is called a step. Leave a control as None
+    if the system does not support it.
+
+    - `quick(mark)` returns a hook that succeeds quickly, and `times(mark)` returns how often that hook has run.
+    - `endless(mark)` returns a hook that never ends by itself, and `runs(mark)` returns whether it is running.
+    - `failing` maps short descriptions to hooks that run and fail.
+    - `passing` does the same for hooks that cannot run because of a transient error, such as an unreachable server.
+    - `wrong` does the same for invalid hooks, which must not be started at all.
+    - `another` is a second adapter for the same system, such as a second engine would have.
+    - `reopened` drops all in-process state, as a crash would, and returns a new adapter.
     """
 
     hooks: Hooks
@@ -40,84 +43,87 @@ class HooksStage:
 
 @frozen
 class HooksCase:
-    """How to make a fresh place. Each call, and whatever has to come true, may take `limit_s` seconds."""
+    """The configuration of the `Hooks` conformance suite.
+
+    `make` opens a fresh `HooksStage`. `limit_s` is the timeout for each call and each awaited condition, in seconds.
+    """
 
     make: Callable[[], AbstractAsyncContextManager[HooksStage]]
     limit_s: float = 20
 
 
 class HooksHarness:
-    """The adapter on a fresh stage, with calls that raise `ConformanceError` unless they end well."""
+    """A wrapper around the `Hooks` adapter under test. Its calls raise `ConformanceError` unless they succeed."""
 
     def __init__(self, stage: HooksStage, case: HooksCase) -> None:
         self.stage = stage
         self.adapter = stage.hooks
         self.calls = Calls(case.limit_s)
 
-    async def start(self, under: Key, hook: Mapping[str, JSON], by: Hooks | None = None) -> None:
-        """Starts a step that makes sense."""
-        await self.calls.done((by or self.adapter).start(under, hook), f"start {under.run} {under.number}")
+    async def start(self, step_key: Key, hook: Mapping[str, JSON], by: Hooks | None = None) -> None:
+        """Start a valid hook under this key."""
+        await self.calls.done((by or self.adapter).start(step_key, hook), f"start {step_key.run} {step_key.number}")
 
-    async def poll(self, under: Key, by: Hooks | None = None) -> Outcome | None:
-        """What has become of a step that was started."""
-        found = await self.calls.done((by or self.adapter).poll(under), f"poll {under.run} {under.number}")
-        if found is not None:
-            _whole(found, under)
-        return found
+    async def poll(self, step_key: Key, by: Hooks | None = None) -> Outcome | None:
+        """Return the outcome of a started step, or None if it is still running."""
+        outcome = await self.calls.done((by or self.adapter).poll(step_key), f"poll {step_key.run} {step_key.number}")
+        if outcome is not None:
+            _check_outcome(outcome, step_key)
+        return outcome
 
-    async def cancel(self, under: Key, by: Hooks | None = None) -> None:
-        """Cancels, which is no error whatever the step does."""
-        await self.calls.done((by or self.adapter).cancel(under), f"cancel {under.run} {under.number}")
+    async def cancel(self, step_key: Key, by: Hooks | None = None) -> None:
+        """Cancel a step. This must succeed whatever state the step is in."""
+        await self.calls.done((by or self.adapter).cancel(step_key), f"cancel {step_key.run} {step_key.number}")
 
-    async def outcome(self, under: Key, by: Hooks | None = None) -> Outcome:
-        """What becomes of a step."""
-        found: list[Outcome] = []
+    async def outcome(self, step_key: Key, by: Hooks | None = None) -> Outcome:
+        """Wait for a step to finish, and return its outcome."""
+        outcomes: list[Outcome] = []
 
-        async def over() -> bool:
-            if (outcome := await self.poll(under, by)) is not None:
-                found.append(outcome)
-            return bool(found)
+        async def finished() -> bool:
+            if (outcome := await self.poll(step_key, by)) is not None:
+                outcomes.append(outcome)
+            return bool(outcomes)
 
-        await self.calls.until(over, f"{under.run} {under.number} comes to an end")
-        return found[0]
+        await self.calls.until(finished, f"step {step_key.run} {step_key.number} to finish")
+        return outcomes[0]
 
-    async def success(self, under: Key, by: Hooks | None = None) -> Outcome:
-        """What becomes of a step that has to end well."""
-        outcome = await self.outcome(under, by)
-        must(not outcome.error, f"the step of {under.run} {under.number} ends well, and its error is {outcome.error!r}")
+    async def success(self, step_key: Key, by: Hooks | None = None) -> Outcome:
+        """Wait for a step to finish, check that it succeeded, and return its outcome."""
+        outcome = await self.outcome(step_key, by)
+        must(not outcome.error, f"step {step_key.run} {step_key.number}: expected success, got error {outcome.error!r}")
         return outcome
 
     async def must_have_run_once(self, mark: str, when: str) -> None:
-        """Raises `ConformanceError` unless the step of this mark has happened exactly once."""
+        """Raise `ConformanceError` unless the hook with this mark has run exactly once."""
         times = self.stage.times(mark)
-        must(times == 1, f"{when}: the step has to happen once, and happened {times} times")
+        must(times == 1, f"{when}: expected the step to run once, but it ran {times} times")
 
     async def until_running(self, mark: str) -> None:
-        """Waits until an endless step is seen to be at work, where that can be seen."""
+        """Wait until the endless hook with this mark is running. Return at once if the stage cannot detect that."""
         if (runs := self.stage.runs) is None:
             return
 
-        async def seen() -> bool:
+        async def running() -> bool:
             return runs(mark)
 
-        await self.calls.until(seen, "an endless step is at work")
+        await self.calls.until(running, "the endless step to start running")
 
 
 def key(run: str, number: int = 0, attempt: int = 1, revision: str = "bbb", metric: str = "") -> Key:
-    """The key of a step."""
+    """Build the key that identifies a step, with defaults for tests."""
     return Key(RevisionId(revision), attempt, run, metric, number)
 
 
 def result_of(outcome: Outcome) -> tuple[JSON, str, bool]:
-    """What an outcome comes to: its value, its error, and whether that may pass."""
+    """Return an outcome's value, its error, and whether the step may be retried."""
     return outcome.value, outcome.error, outcome.retry
 
 
-def _whole(outcome: Outcome, under: Key) -> None:
-    """Raises `ConformanceError` unless it is an outcome as the engine takes it."""
-    must(outcome.key == under, f"poll of {under!r} gave the outcome of {outcome.key!r}")
+def _check_outcome(outcome: Outcome, step_key: Key) -> None:
+    """Raise `ConformanceError` unless the outcome has the right key, valid times, and not both a value and an error."""
+    must(outcome.key == step_key, f"poll of {step_key!r} returned the outcome of {outcome.key!r}")
     zones = (outcome.started_at.tzinfo, outcome.finished_at.tzinfo)
-    must(None not in zones, f"the outcome of {under.run} has a time without a zone")
-    must(outcome.started_at <= outcome.finished_at, f"the step of {under.run} ended before it began: {outcome!r}")
+    must(None not in zones, f"the outcome of step {step_key.run} has a timestamp without a time zone")
+    must(outcome.started_at <= outcome.finished_at, f"step {step_key.run} finished before it started: {outcome!r}")
     if outcome.error:
-        must(outcome.value is None, f"an outcome with an error has no value, and this came: {outcome!r:.300}")
+        must(outcome.value is None, f"an outcome with an error must have no value, got {outcome!r:.300}")

@@ -1,4 +1,4 @@
-"""Rules for hooks: one step under one key, whoever starts it, and wherever they are stopped."""
+"""Rules for `Hooks` adapters: a key runs its step only once, despite repeats, crashes and cancellation."""
 
 from __future__ import annotations
 
@@ -11,24 +11,26 @@ from bluegreen.testing.conformance.calls import must
 from bluegreen.testing.conformance.cancellation import cancelled_everywhere
 from bluegreen.testing.conformance.hooks.harness import HooksHarness, key, result_of
 
-AT_ONCE = 5
-"""So many start the same step at the same time."""
+CONCURRENCY = 5
+"""The number of concurrent calls that start the same step."""
 
 
-async def started_again_it_does_nothing(on: HooksHarness) -> None:
-    """At once, while it runs, and after its end."""
-    hook = on.stage.quick("again")
-    await asyncio.gather(*(on.start(key("again"), hook) for _ in range(AT_ONCE)))
-    first = result_of(await on.success(key("again")))
+async def start_is_idempotent(harness: HooksHarness) -> None:
+    """Check that starting a step again under the same key has no effect, both concurrently and after it has ended."""
+    hook = harness.stage.quick("again")
+    await asyncio.gather(*(harness.start(key("again"), hook) for _ in range(CONCURRENCY)))
+    first = result_of(await harness.success(key("again")))
     for _ in range(2):
-        await on.start(key("again"), hook)
-        now = result_of(await on.outcome(key("again")))
-        must(now == first, f"started again after its end, its outcome {first} became {now}")
-    await on.must_have_run_once("again", f"{AT_ONCE} started it at once, and two more after its end")
+        await harness.start(key("again"), hook)
+        again = result_of(await harness.outcome(key("again")))
+        must(again == first, f"starting a finished step again changed its outcome from {first} to {again}")
+    await harness.must_have_run_once(
+        "again", f"after {CONCURRENCY} concurrent starts and two more starts once it ended"
+    )
 
 
-async def each_key_is_a_step(on: HooksHarness) -> None:
-    """All of the key counts: the revision, the attempt, the gate, the metric and the number."""
+async def each_key_is_a_step(harness: HooksHarness) -> None:
+    """Check that keys which differ in revision, attempt, gate, metric or number start separate steps."""
     keys = [
         key("one"),
         key("two"),
@@ -38,108 +40,111 @@ async def each_key_is_a_step(on: HooksHarness) -> None:
         key("one", metric="m"),
         key("one.1"),
     ]
-    for number, under in enumerate(keys):
-        await on.start(under, on.stage.quick(f"each-{number}"))
-    for number, under in enumerate(keys):
-        await on.success(under)
-        await on.must_have_run_once(f"each-{number}", f"{under!r} is a key of its own")
+    for number, step_key in enumerate(keys):
+        await harness.start(step_key, harness.stage.quick(f"each-{number}"))
+    for number, step_key in enumerate(keys):
+        await harness.success(step_key)
+        await harness.must_have_run_once(f"each-{number}", f"{step_key!r} is a distinct key")
 
 
-async def two_start_one_step(on: HooksHarness) -> None:
-    """Two engines start it at once, and both see how it ends."""
-    if (another := on.stage.another) is None:
+async def concurrent_starts_run_once(harness: HooksHarness) -> None:
+    """Check that two adapters which start the same key concurrently run one step, and both see its outcome."""
+    if (another := harness.stage.another) is None:
         return
     for number in range(3):
-        under = key("both", number)
+        step_key = key("both", number)
         mark = f"both-{number}"
-        hook = on.stage.quick(mark)
-        await asyncio.gather(on.start(under, hook), on.start(under, hook, another))
-        for by in (on.adapter, another):
-            await on.success(under, by)
-        await on.must_have_run_once(mark, "two engines started it at once")
+        hook = harness.stage.quick(mark)
+        await asyncio.gather(harness.start(step_key, hook), harness.start(step_key, hook, another))
+        for by in (harness.adapter, another):
+            await harness.success(step_key, by)
+        await harness.must_have_run_once(mark, "after two adapters started the same key concurrently")
 
 
-async def a_crash_loses_no_step(on: HooksHarness) -> None:
-    """Who comes after a crash starts it once more under its key, and then polls."""
-    if (reopened := on.stage.reopened) is None:
+async def a_crash_loses_no_step(harness: HooksHarness) -> None:
+    """Check that after a crash, starting a key again finds the finished or running step instead of repeating it."""
+    if (reopened := harness.stage.reopened) is None:
         return
-    under = key("crash")
+    step_key = key("crash")
     running = key("endless")
-    await on.start(under, on.stage.quick("crash"))
-    before = await on.success(under)
-    await on.start(running, on.stage.endless("crash-endless"))
-    await on.until_running("crash-endless")
-    anew = await reopened()
-    await on.start(under, on.stage.quick("crash"), anew)
-    after = await on.success(under, anew)
-    must(after.value == before.value, f"after a crash its value {before.value!r:.200} became {after.value!r:.200}")
-    await on.must_have_run_once("crash", "it ended before a crash, and was started once more after it")
-    await on.start(running, on.stage.endless("crash-endless"), anew)
-    found = await on.poll(running, anew)
-    must(found is None, f"a step that ran when everything crashed runs still, and this came: {found!r:.300}")
-    await on.cancel(running, anew)
-    await _stopped(on, await on.outcome(running, anew), "crash-endless")
+    await harness.start(step_key, harness.stage.quick("crash"))
+    before = await harness.success(step_key)
+    await harness.start(running, harness.stage.endless("crash-endless"))
+    await harness.until_running("crash-endless")
+    new_adapter = await reopened()
+    await harness.start(step_key, harness.stage.quick("crash"), new_adapter)
+    after = await harness.success(step_key, new_adapter)
+    must(
+        after.value == before.value,
+        f"a crash changed a step's value from {before.value!r:.200} to {after.value!r:.200}",
+    )
+    await harness.must_have_run_once("crash", "after a finished step was started again following a crash")
+    await harness.start(running, harness.stage.endless("crash-endless"), new_adapter)
+    outcome = await harness.poll(running, new_adapter)
+    must(outcome is None, f"expected a running step to survive a crash, but poll returned {outcome!r:.300}")
+    await harness.cancel(running, new_adapter)
+    await _must_be_cancelled(harness, await harness.outcome(running, new_adapter), "crash-endless")
 
 
-async def cancelled_it_stops(on: HooksHarness) -> None:
-    """With an error, for good; cancelling once more changes nothing."""
-    await on.start(key("stop"), on.stage.endless("stop"))
-    await on.until_running("stop")
-    await on.cancel(key("stop"))
-    outcome = await on.outcome(key("stop"))
-    await _stopped(on, outcome, "stop")
-    await on.cancel(key("stop"))
+async def cancel_stops_the_step(harness: HooksHarness) -> None:
+    """Check that a cancelled step stops with a permanent error, and that cancelling it again changes nothing."""
+    await harness.start(key("stop"), harness.stage.endless("stop"))
+    await harness.until_running("stop")
+    await harness.cancel(key("stop"))
+    outcome = await harness.outcome(key("stop"))
+    await _must_be_cancelled(harness, outcome, "stop")
+    await harness.cancel(key("stop"))
     first = result_of(outcome)
-    again = result_of(await on.outcome(key("stop")))
-    must(again == first, f"cancelling what was cancelled changed {first} to {again}")
+    again = result_of(await harness.outcome(key("stop")))
+    must(again == first, f"cancelling a step a second time changed its outcome from {first} to {again}")
 
 
-async def _stopped(on: HooksHarness, outcome: Outcome, mark: str) -> None:
-    must(bool(outcome.error), f"a step that was cancelled did not end well, and its outcome is {outcome!r:.300}")
-    must(not outcome.retry, "a step that was cancelled is not tried again, and its outcome says that it may be")
-    if (runs := on.stage.runs) is not None:
+async def _must_be_cancelled(harness: HooksHarness, outcome: Outcome, mark: str) -> None:
+    must(bool(outcome.error), f"a cancelled step must end with an error, got {outcome!r:.300}")
+    must(not outcome.retry, "a cancelled step must not be retried, but its outcome has retry=True")
+    if (runs := harness.stage.runs) is not None:
 
-        async def over() -> bool:
+        async def stopped() -> bool:
             return not runs(mark)
 
-        await on.calls.until(over, "a step that was cancelled has stopped")
+        await harness.calls.until(stopped, "the cancelled step to stop running")
 
 
-async def cancelling_is_harmless(on: HooksHarness) -> None:
-    """What has ended keeps its outcome, and what never began is no error."""
-    await on.cancel(key("never"))
-    await on.start(key("ended"), on.stage.quick("ended"))
-    before = result_of(await on.success(key("ended")))
-    await on.cancel(key("ended"))
-    after = result_of(await on.outcome(key("ended")))
-    must(after == before, f"cancelling what has ended changed {before} to {after}")
+async def cancelling_is_harmless(harness: HooksHarness) -> None:
+    """Check that cancelling a finished step keeps its outcome, and that cancelling an unknown key is not an error."""
+    await harness.cancel(key("never"))
+    await harness.start(key("ended"), harness.stage.quick("ended"))
+    before = result_of(await harness.success(key("ended")))
+    await harness.cancel(key("ended"))
+    after = result_of(await harness.outcome(key("ended")))
+    must(after == before, f"cancelling a finished step changed its outcome from {before} to {after}")
 
 
-async def interrupted_calls_can_be_repeated(on: HooksHarness) -> None:
-    """Calls that are cancelled at an await: not the step, which is only `cancel`'s to stop."""
+async def interrupted_calls_can_be_repeated(harness: HooksHarness) -> None:
+    """Check that an adapter call can be repeated after its task is cancelled. Only `cancel` may stop the step."""
     number = 0
 
     async def starting() -> Coroutine[Any, Any, object]:
         nonlocal number
         number += 1
-        return on.adapter.start(key("start", number), on.stage.quick(f"start-{number}"))
+        return harness.adapter.start(key("start", number), harness.stage.quick(f"start-{number}"))
 
     async def polling() -> Coroutine[Any, Any, object]:
-        return on.adapter.poll(key("start", number))
+        return harness.adapter.poll(key("start", number))
 
     async def stopping() -> Coroutine[Any, Any, object]:
         nonlocal number
         number += 1
-        await on.start(key("cancel", number), on.stage.endless(f"cancel-{number}"))
-        await on.until_running(f"cancel-{number}")
-        return on.adapter.cancel(key("cancel", number))
+        await harness.start(key("cancel", number), harness.stage.endless(f"cancel-{number}"))
+        await harness.until_running(f"cancel-{number}")
+        return harness.adapter.cancel(key("cancel", number))
 
-    async for when in cancelled_everywhere(on.calls, starting, "start"):
-        await on.start(key("start", number), on.stage.quick(f"start-{number}"))
-        await on.success(key("start", number))
-        await on.must_have_run_once(f"start-{number}", f"{when}, and started once more")
-    async for _ in cancelled_everywhere(on.calls, polling, "poll"):
-        await on.success(key("start", number))
-    async for _ in cancelled_everywhere(on.calls, stopping, "cancel"):
-        await on.cancel(key("cancel", number))
-        await _stopped(on, await on.outcome(key("cancel", number)), f"cancel-{number}")
+    async for when in cancelled_everywhere(harness.calls, starting, "start"):
+        await harness.start(key("start", number), harness.stage.quick(f"start-{number}"))
+        await harness.success(key("start", number))
+        await harness.must_have_run_once(f"start-{number}", f"after {when} and then repeated")
+    async for _ in cancelled_everywhere(harness.calls, polling, "poll"):
+        await harness.success(key("start", number))
+    async for _ in cancelled_everywhere(harness.calls, stopping, "cancel"):
+        await harness.cancel(key("cancel", number))
+        await _must_be_cancelled(harness, await harness.outcome(key("cancel", number)), f"cancel-{number}")

@@ -1,4 +1,4 @@
-"""Rules for hooks: what a step comes to, and how often it happens."""
+"""Rules for `Hooks` adapters: the outcomes of successful, failed, invalid and running steps."""
 
 from __future__ import annotations
 
@@ -6,71 +6,73 @@ import copy
 
 from bluegreen.core.snapshot import Outcome
 from bluegreen.errors import PermanentBackendError
-from bluegreen.testing.conformance.calls import must, must_be_in_words, must_be_storable
+from bluegreen.testing.conformance.calls import must, must_be_descriptive, must_be_storable
 from bluegreen.testing.conformance.hooks.harness import HooksHarness, key
 
 
-async def success_has_a_value(on: HooksHarness) -> None:
-    """And no error; its hook is left as it was."""
-    hook = on.stage.quick("well")
-    given = copy.deepcopy(dict(hook))
-    await on.start(key("well"), hook)
-    outcome = await on.success(key("well"))
-    must(outcome.value is not None and not outcome.no_data, f"a step that ended well has a value, and has {outcome!r}")
+async def success_has_a_value(harness: HooksHarness) -> None:
+    """Check that a successful step has a storable value and no error, and that `start` does not modify the hook."""
+    hook = harness.stage.quick("well")
+    original = copy.deepcopy(dict(hook))
+    await harness.start(key("well"), hook)
+    outcome = await harness.success(key("well"))
+    must(outcome.value is not None and not outcome.no_data, f"a successful step must have a value, got {outcome!r}")
     must_be_storable(outcome.value, "the value of a step")
-    await on.must_have_run_once("well", "it ended well")
-    must(hook == given, f"start changed the hook from {given!r} to {hook!r}")
+    await harness.must_have_run_once("well", "after a successful step")
+    must(hook == original, f"start changed the hook from {original!r} to {hook!r}")
 
 
-async def failure_says_why(on: HooksHarness) -> None:
-    """It ran, so it is not run again."""
-    for number, (words, hook) in enumerate(on.stage.failing.items()):
-        await on.start(key("fails", number), hook)
-        outcome = await on.outcome(key("fails", number))
-        must(bool(outcome.error), f"{words}: it fails, and its outcome has no error: {outcome!r:.300}")
-        must_be_in_words(ValueError(outcome.error), words)
-        must(not outcome.retry, f"{words}: it ran and failed, and its outcome says that it may be tried again")
+async def failure_has_a_message(harness: HooksHarness) -> None:
+    """Check that a step which ran and failed has a descriptive error and is not marked for retry."""
+    for number, (description, hook) in enumerate(harness.stage.failing.items()):
+        await harness.start(key("fails", number), hook)
+        outcome = await harness.outcome(key("fails", number))
+        must(bool(outcome.error), f"{description}: the step fails, but its outcome has no error: {outcome!r:.300}")
+        must_be_descriptive(ValueError(outcome.error), description)
+        must(not outcome.retry, f"{description}: the step ran and failed, but its outcome has retry=True")
 
 
-async def what_may_pass_says_so(on: HooksHarness) -> None:
-    """By an error of `start`, or by an outcome."""
-    for number, (words, hook) in enumerate(on.stage.passing.items()):
-        failed = await on.calls.or_failed(on.adapter.start(key("later", number), hook), words)
+async def transient_failures_are_retryable(harness: HooksHarness) -> None:
+    """Check that a transient failure is reported as transient, either by an error from `start` or by the outcome."""
+    for number, (description, hook) in enumerate(harness.stage.passing.items()):
+        failed = await harness.calls.or_failed(harness.adapter.start(key("later", number), hook), description)
         if failed is not None:
-            must(not failed.permanent, f"{words}: it may pass, and {failed!r} is for good")
+            must(not failed.permanent, f"{description}: expected a transient error, got the permanent {failed!r}")
             continue
-        outcome = await on.outcome(key("later", number))
-        must(bool(outcome.error), f"{words}: it did not happen, and its outcome has no error: {outcome!r:.300}")
-        must(outcome.retry, f"{words}: it may pass, and its outcome says that trying again is of no use")
+        outcome = await harness.outcome(key("later", number))
+        must(
+            bool(outcome.error), f"{description}: the step did not run, but its outcome has no error: {outcome!r:.300}"
+        )
+        must(outcome.retry, f"{description}: the failure is transient, but its outcome has retry=False")
 
 
-async def nonsense_is_refused(on: HooksHarness) -> None:
-    """For good: only a person can mend it."""
-    for number, (words, hook) in enumerate(on.stage.wrong.items()):
-        what = f"{words}, which makes no sense,"
-        await on.calls.refused(on.adapter.start(key("wrong", number), hook), what, PermanentBackendError)
+async def invalid_hooks_are_rejected(harness: HooksHarness) -> None:
+    """Check that `start` rejects an invalid hook with a permanent error, because only an operator can fix it."""
+    for number, (description, hook) in enumerate(harness.stage.wrong.items()):
+        what = f"start of an invalid hook ({description})"
+        await harness.calls.refused(harness.adapter.start(key("wrong", number), hook), what, PermanentBackendError)
 
 
-async def outcomes_stay(on: HooksHarness) -> None:
-    """None as long as it runs, and one outcome for ever after."""
-    await on.start(key("endless"), on.stage.endless("endless"))
-    await on.until_running("endless")
+async def outcomes_are_stable(harness: HooksHarness) -> None:
+    """Check that `poll` returns None while a step runs, and always the same outcome once it has finished."""
+    await harness.start(key("endless"), harness.stage.endless("endless"))
+    await harness.until_running("endless")
     for _ in range(3):
-        found = await on.poll(key("endless"))
-        must(found is None, f"a step that runs has no outcome, and this came: {found!r:.300}")
-    await on.cancel(key("endless"))
+        polled = await harness.poll(key("endless"))
+        must(polled is None, f"poll of a running step must return None, got {polled!r:.300}")
+    await harness.cancel(key("endless"))
     for name in ("quick", "endless"):
         if name == "quick":
-            await on.start(key("quick"), on.stage.quick("quick"))
-        first = await on.outcome(key(name))
+            await harness.start(key("quick"), harness.stage.quick("quick"))
+        first = await harness.outcome(key(name))
         for _ in range(3):
-            again = await on.poll(key(name))
-            must(again == first, f"an outcome stays, and {first!r:.300} has become {again!r:.300}")
+            again = await harness.poll(key(name))
+            must(again == first, f"the outcome of a finished step changed from {first!r:.300} to {again!r:.300}")
 
 
-async def unknown_is_an_error(on: HooksHarness) -> None:
-    """None would be waited for, for ever."""
-    found = await on.calls.or_failed(on.adapter.poll(key("unknown")), "poll of an unknown key")
-    must(found is not None, "nothing was started under a key, and poll says that it runs")
-    if isinstance(found, Outcome):
-        must(bool(found.error), f"nothing was started under a key, and poll gave {found!r:.300}")
+async def unknown_is_an_error(harness: HooksHarness) -> None:
+    """Check that polling a key that was never started is an error. The engine would wait forever on None."""
+    polled = await harness.calls.or_failed(harness.adapter.poll(key("unknown")), "poll of an unknown key")
+    must(polled is not None, "poll of a key that was never started returned None, which means that it is running")
+    if isinstance(polled, Outcome):
+        must(bool(polled.error), f"poll of a key that was never started: expected an error, got {polled!r:.300}")

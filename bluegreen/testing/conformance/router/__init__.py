@@ -1,9 +1,9 @@
-"""The rules for routers.
+"""The conformance suite for `Router` adapters.
 
-    await router.check(rule, case)      one of `RULES`: a test for each, by `pytest.mark.parametrize`
-    await router.check_all(case)        all of them
+    await router.check(rule, case)      test one key of `RULES`; use it with `pytest.mark.parametrize`
+    await router.check_all(case)        test every rule
 
-Each rule has a layer of its own. Run them against the real system, not against a fake of it.
+Each rule gets its own router. Run the suite against the real system, not a fake.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from bluegreen.testing.conformance.router.harness import RouterCase, RouterHarne
 __all__ = ["RULES", "RouterCase", "RouterStage", "check", "check_all"]
 
 RULES: Final[dict[str, Callable[[RouterHarness], Awaitable[None]]]] = {
-    "a look changes nothing": slots.looking_changes_nothing,
+    "a look changes nothing": slots.observe_changes_nothing,
     "a write moves one slot, and the other stays": slots.the_other_slot_stays,
     "a look after a write shows it": slots.own_writes_are_seen,
     "every write changes the version, to one never used before": slots.versions_are_new,
@@ -27,17 +27,17 @@ RULES: Final[dict[str, Callable[[RouterHarness], Awaitable[None]]]] = {
     "somebody else's edit is seen, and ends older versions": slots.edits_are_seen,
     "of two writes at once with one version, one wins": slots.one_of_two_wins,
     "a preview in an object of its own has a version of its own": slots.previews_have_their_own_version,
-    "a preview shows nothing when it is asked to, or refuses": convergence.previews_can_show_nothing,
+    "a preview shows nothing when it is asked to, or refuses": convergence.preview_can_route_to_nothing,
     "prepare moves no traffic": convergence.prepare_moves_nothing,
     "prepare makes these revisions addressable, and only these": convergence.only_these_are_prepared,
-    "what a slot shows stays addressable": convergence.what_is_shown_stays_prepared,
-    "in the end it has converged, and traffic has followed": convergence.it_converges,
-    "a layer is not drained while a request is in flight": convergence.requests_in_flight_are_told,
+    "what a slot shows stays addressable": convergence.routed_revisions_stay_prepared,
+    "in the end it has converged, and traffic has followed": convergence.changes_converge,
+    "a layer is not drained while a request is in flight": convergence.requests_in_flight_are_reported,
     "cancelled at any await it stays usable, and a repeat repairs": convergence.cancelled_calls_can_be_repeated,
     "a change is never missed": convergence.changes_are_noticed,
-    "errors are BackendErrors in words, in time": convergence.errors_are_in_words,
+    "errors are BackendErrors in words, in time": convergence.outages_raise_transient_errors,
 }
-"""Each rule's name, in a sentence, and its check."""
+"""The rules of the `Router` suite: a mapping from each rule's name to the coroutine function that tests it."""
 
 
 check, check_all = suite(RULES, RouterHarness)

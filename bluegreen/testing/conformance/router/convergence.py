@@ -1,4 +1,4 @@
-"""Rules for routers: what can be addressed, where traffic goes, and what interference leaves."""
+"""Rules for `Router` adapters: prepared revisions, propagation of changes, cancellation and outages."""
 
 from __future__ import annotations
 
@@ -10,187 +10,198 @@ from attrs import evolve
 from bluegreen.core.snapshot import NOTHING, Slot, Target
 from bluegreen.testing.conformance.calls import ConformanceError, Step, must, no_change_is_missed
 from bluegreen.testing.conformance.cancellation import cancelled_everywhere, repeated
-from bluegreen.testing.conformance.router.harness import RouterHarness, must_show, other_slot, revision_at
+from bluegreen.testing.conformance.router.harness import RouterHarness, must_route_to, other_slot, revision_at
 
 
-async def prepare_moves_nothing(on: RouterHarness) -> None:
-    """Neither what a slot shows, nor who answers."""
-    slots = await on.begin()
-    await _converged(on)
-    for targets in (on.targets[1:], on.targets[2:], ()):
-        await on.prepare(targets)
-        state = await on.look()
+async def prepare_moves_nothing(harness: RouterHarness) -> None:
+    """Check that `prepare` changes neither what a slot routes to nor which revision serves requests."""
+    slots = await harness.begin()
+    await _wait_until_converged(harness)
+    for targets in (harness.targets[1:], harness.targets[2:], ()):
+        await harness.prepare(targets)
+        state = await harness.observe()
         for slot in slots:
-            must_show(state, slot, on.a, f"{[one.revision for one in targets]} were prepared")
-            await _answered(on, slot, "after a prepare that does not name what the slot shows")
+            must_route_to(state, slot, harness.a, f"after prepare {[target.revision for target in targets]}")
+            await _must_serve(harness, slot, "after a prepare that omits the slot's revision")
 
 
-async def only_these_are_prepared(on: RouterHarness) -> None:
-    """With the addresses that they have now; twice is as once."""
-    await on.begin()
-    if (await on.look()).prepared is None:
+async def only_these_are_prepared(harness: RouterHarness) -> None:
+    """Check that `prepare` makes exactly the given revisions addressable, at their new addresses, and is idempotent."""
+    await harness.begin()
+    if (await harness.observe()).prepared is None:
         return
-    a, b, c = on.targets
+    a, b, c = harness.targets
     moved = evolve(a, addresses=b.addresses)
     for targets in ((a, b, c), (a, b), (a, b), (a, c), (a, evolve(c, addresses=())), (moved, b), (a, b)):
-        await on.prepare(targets)
-        await _prepared(on, targets, "these, and only these, were asked for")
+        await harness.prepare(targets)
+        await _must_be_prepared(harness, targets, "prepare must keep exactly the given revisions")
 
 
-async def what_is_shown_stays_prepared(on: RouterHarness) -> None:
-    """Asked for or not."""
-    slots = await on.begin()
-    if (await on.look()).prepared is None:
+async def routed_revisions_stay_prepared(harness: RouterHarness) -> None:
+    """Check that a revision which a slot routes to stays addressable, even if `prepare` omits it."""
+    slots = await harness.begin()
+    if (await harness.observe()).prepared is None:
         return
-    a, b, c = on.targets
-    await on.point(slots[-1], on.b)
-    shown_now = {a, b} if len(slots) > 1 else {b}
+    a, b, c = harness.targets
+    await harness.point(slots[-1], harness.b)
+    routed = {a, b} if len(slots) > 1 else {b}
     for targets in ((c,), ()):
-        await on.prepare(targets)
-        await _prepared(on, {*shown_now, *targets}, "what a slot shows stays, asked for or not")
+        await harness.prepare(targets)
+        await _must_be_prepared(harness, {*routed, *targets}, "prepare must keep the revisions that slots route to")
 
 
-async def _prepared(on: RouterHarness, targets: Collection[Target], why: str) -> None:
-    found = (await on.look()).prepared
-    wanted = frozenset(targets)
-    must(found == wanted, f"{why}: prepared has to be {_words(wanted)}, and is {_words(found or ())}")
+async def _must_be_prepared(harness: RouterHarness, targets: Collection[Target], why: str) -> None:
+    actual = (await harness.observe()).prepared
+    expected = frozenset(targets)
+    must(
+        actual == expected, f"{why}: expected prepared={_format_targets(expected)}, got {_format_targets(actual or ())}"
+    )
 
 
-def _words(targets: Collection[Target]) -> str:
-    return str(sorted((one.revision, one.addresses) for one in targets))
+def _format_targets(targets: Collection[Target]) -> str:
+    return str(sorted((target.revision, target.addresses) for target in targets))
 
 
-async def it_converges(on: RouterHarness) -> None:
-    """In the end a look says so, and new connections are answered by what the slot shows."""
-    for slot in await on.begin():
-        for revision in (on.b, on.a):
-            await on.point(slot, revision)
-            await _converged(on)
-            must_show(await on.look(), slot, revision, "once it has converged")
+async def changes_converge(harness: RouterHarness) -> None:
+    """Check that every change is eventually reported as converged, and that new connections then follow the slot."""
+    for slot in await harness.begin():
+        for revision in (harness.b, harness.a):
+            await harness.point(slot, revision)
+            await _wait_until_converged(harness)
+            must_route_to(await harness.observe(), slot, revision, "after the router converged")
             for _ in range(3):
-                await _answered(on, slot, "once it has converged")
+                await _must_serve(harness, slot, "after the router converged")
 
 
-async def previews_can_show_nothing(on: RouterHarness) -> None:
-    """Or they refuse it, in whatever words, and go on as they were. A layer without a preview is never asked."""
-    if Slot.PREVIEW not in await on.begin():
+async def preview_can_route_to_nothing(harness: RouterHarness) -> None:
+    """Check that the preview slot can be pointed at `NOTHING`, or that the adapter raises and changes nothing.
+
+    Any exception is acceptable. A router without a preview slot is not tested.
+    """
+    if Slot.PREVIEW not in await harness.begin():
         return
-    version = (await on.look()).token(Slot.PREVIEW)
+    version = (await harness.observe()).token(Slot.PREVIEW)
     refused = ""
     try:
-        call = on.adapter.point(Slot.PREVIEW, NOTHING, if_version=version)
-        await on.calls.in_time(call, "no answer in time: point preview at nothing,")
+        call = harness.adapter.point(Slot.PREVIEW, NOTHING, if_version=version)
+        await harness.calls.in_time(call, "timed out: point preview at NOTHING did not return")
     except ConformanceError:
         raise
     except Exception as refusal:
-        refused = f", and {refusal!r} refused that"
-    state = await on.look()
-    what = f"preview was pointed at nothing{refused}"
-    must_show(state, Slot.PREVIEW, on.a if refused else NOTHING, what)
-    must_show(state, Slot.ACTIVE, on.a, what)
-    await _converged(on)
-    if on.stage.answers is not None and not refused:
-        found = await on.stage.answers(Slot.PREVIEW)
-        must(found is None, f"{what}, and revision {found} answers there")
-    await on.point(Slot.PREVIEW, on.b)
+        refused = f" was rejected with {refusal!r}"
+    state = await harness.observe()
+    what = f"after point preview at NOTHING{refused}"
+    must_route_to(state, Slot.PREVIEW, harness.a if refused else NOTHING, what)
+    must_route_to(state, Slot.ACTIVE, harness.a, what)
+    await _wait_until_converged(harness)
+    if harness.stage.answers is not None and not refused:
+        actual = await harness.stage.answers(Slot.PREVIEW)
+        must(actual is None, f"{what}: revision {actual} still serves preview requests")
+    await harness.point(Slot.PREVIEW, harness.b)
 
 
-async def requests_in_flight_are_told(on: RouterHarness) -> None:
-    """A look is not drained while the revision that was shown before still answers one, and is so once that ended."""
-    if (busy := on.stage.busy) is None:
+async def requests_in_flight_are_reported(harness: RouterHarness) -> None:
+    """Check that the router reports `drained` only once the previously active revision has no requests in flight."""
+    if (busy := harness.stage.busy) is None:
         return
 
     async def drained() -> bool:
-        return (await on.look()).drained
+        return (await harness.observe()).drained
 
-    await on.begin()
-    await _converged(on)
+    await harness.begin()
+    await _wait_until_converged(harness)
     async with busy():
-        await on.point(Slot.ACTIVE, on.b)
-        state = await on.look()
-        what = "a request is in flight to what active showed before"
-        must(not state.drained, f"{what}, and a look says drained")
-        must(state.busy(on.a), f"{what}, and a look says that it is to {sorted(state.in_flight or ())}")
-    await on.calls.until(drained, "the layer is drained once no request is in flight")
+        await harness.point(Slot.ACTIVE, harness.b)
+        state = await harness.observe()
+        what = "a request to the previously active revision is in flight"
+        must(not state.drained, f"{what}, but observe reports drained")
+        must(state.busy(harness.a), f"{what}, but observe reports requests only for {sorted(state.in_flight or ())}")
+    await harness.calls.until(drained, "the router to report drained after the last request ended")
 
 
-async def _converged(on: RouterHarness) -> None:
+async def _wait_until_converged(harness: RouterHarness) -> None:
     async def converged() -> bool:
-        state = await on.look()
+        state = await harness.observe()
         return state.converged and state.preview_followed is not False
 
-    await on.calls.until(converged, "the layer converges")
+    await harness.calls.until(converged, "the router to converge")
 
 
-async def _answered(on: RouterHarness, slot: Slot, when: str) -> None:
-    if on.stage.answers is None:
+async def _must_serve(harness: RouterHarness, slot: Slot, when: str) -> None:
+    if harness.stage.answers is None:
         return
-    wanted = revision_at(await on.look(), slot)
-    found = await on.stage.answers(slot)
-    must(found == wanted, f"{when}, {slot} shows {wanted}, and revision {found} answers")
+    expected = revision_at(await harness.observe(), slot)
+    actual = await harness.stage.answers(slot)
+    must(actual == expected, f"{when}: {slot} routes to {expected}, but revision {actual} served the request")
 
 
-async def cancelled_calls_can_be_repeated(on: RouterHarness) -> None:
-    """Cancelled wherever that may be, a call can be made again, and comes to the same end."""
-    for slot in await on.begin():
-        await _cancelled_writes(on, slot)
+async def cancelled_calls_can_be_repeated(harness: RouterHarness) -> None:
+    """Check that a call which is cancelled at any point can be repeated, with the same result."""
+    for slot in await harness.begin():
+        await _cancelled_writes(harness, slot)
 
     async def preparing() -> Coroutine[Any, Any, object]:
-        return on.adapter.prepare(on.targets[:2])
+        return harness.adapter.prepare(harness.targets[:2])
 
-    async def looking() -> Coroutine[Any, Any, object]:
-        return on.adapter.observe()
+    async def observing() -> Coroutine[Any, Any, object]:
+        return harness.adapter.observe()
 
-    before = await on.look()
-    async for when in cancelled_everywhere(on.calls, preparing, "prepare"):
-        must_show(await on.look(), Slot.ACTIVE, before.active, when)
-        await on.prepare(on.targets)
+    before = await harness.observe()
+    async for when in cancelled_everywhere(harness.calls, preparing, "prepare"):
+        must_route_to(await harness.observe(), Slot.ACTIVE, before.active, when)
+        await harness.prepare(harness.targets)
         if before.prepared is not None:
-            await _prepared(on, on.targets, f"{when}, and then prepared anew")
-    async for when in cancelled_everywhere(on.calls, looking, "observe"):
-        must_show(await on.look(), Slot.ACTIVE, before.active, when)
+            await _must_be_prepared(harness, harness.targets, f"after {when} and then repeated")
+    async for when in cancelled_everywhere(harness.calls, observing, "observe"):
+        must_route_to(await harness.observe(), Slot.ACTIVE, before.active, when)
 
 
-async def _cancelled_writes(on: RouterHarness, slot: Slot) -> None:
+async def _cancelled_writes(harness: RouterHarness, slot: Slot) -> None:
     async def pointing() -> Coroutine[Any, Any, object]:
-        state = await on.point(slot, on.a)
-        return on.adapter.point(slot, on.b, if_version=state.token(slot))
+        state = await harness.point(slot, harness.a)
+        return harness.adapter.point(slot, harness.b, if_version=state.token(slot))
 
-    before = await on.look()
-    async for when in cancelled_everywhere(on.calls, pointing, f"point {slot}"):
-        state = await on.look()
-        found = revision_at(state, slot)
-        must(found in (on.a, on.b), f"{when}, it shows {found}, which nobody asked for")
-        must_show(state, other_slot(slot), revision_at(before, other_slot(slot)), f"the other slot stays; {when}")
-        await repeated(lambda: on.point(slot, on.b))
+    before = await harness.observe()
+    async for when in cancelled_everywhere(harness.calls, pointing, f"point {slot}"):
+        state = await harness.observe()
+        actual = revision_at(state, slot)
+        must(
+            actual in (harness.a, harness.b),
+            f"after {when}, it routes to {actual}: neither the old nor the new revision",
+        )
+        other = other_slot(slot)
+        must_route_to(state, other, revision_at(before, other), f"{when}, which must not change the other slot")
+        await repeated(lambda: harness.point(slot, harness.b))
 
 
-async def changes_are_noticed(on: RouterHarness) -> None:
-    """`changed()` returns after what others wrote."""
-    slots = await on.begin()
-    writer = on.stage.another or on.adapter
+async def changes_are_noticed(harness: RouterHarness) -> None:
+    """Check that `changed()` returns after another client changes a slot."""
+    slots = await harness.begin()
+    writer = harness.stage.another or harness.adapter
 
     async def pointed() -> None:
-        state = await on.look(writer)
-        await on.point(slots[-1], on.b if revision_at(state, slots[-1]) == on.a else on.a, writer)
+        state = await harness.observe(writer)
+        await harness.point(slots[-1], harness.b if revision_at(state, slots[-1]) == harness.a else harness.a, writer)
 
-    changes: list[tuple[str, Step]] = [("a slot was pointed elsewhere", pointed)]
-    if (edit := on.stage.point_elsewhere) is not None:
-        changes.append(("somebody else edited a slot", lambda: edit(Slot.ACTIVE, on.c)))
-    await no_change_is_missed(on.calls, on.adapter, on.look, changes)
+    changes: list[tuple[str, Step]] = [("a slot was pointed at another revision", pointed)]
+    if (edit := harness.stage.point_elsewhere) is not None:
+        changes.append(("another client edited a slot", lambda: edit(Slot.ACTIVE, harness.c)))
+    await no_change_is_missed(harness.calls, harness.adapter, harness.observe, changes)
 
 
-async def errors_are_in_words(on: RouterHarness) -> None:
-    """What cannot be reached is an error: never a slot that shows nothing, never a `Conflict`."""
-    if (cut := on.stage.cut) is None:
+async def outages_raise_transient_errors(harness: RouterHarness) -> None:
+    """Check that an unreachable router raises a transient error, and never reports an empty slot or a `Conflict`."""
+    if (cut := harness.stage.cut) is None:
         return
-    await on.begin()
-    before = await on.look()
+    await harness.begin()
+    before = await harness.observe()
     version = before.version
     async with cut():
-        await on.calls.unreachable(on.adapter.observe(), "observe")
+        await harness.calls.unreachable(harness.adapter.observe(), "observe")
         if before.prepared is not None:
-            await on.calls.unreachable(on.adapter.prepare(on.targets), "prepare")
-        await on.calls.unreachable(on.adapter.point(Slot.ACTIVE, on.b, if_version=version), "point")
-    must_show(await on.look(), Slot.ACTIVE, on.a, "calls failed while the layer could not be reached")
-    await on.point(Slot.ACTIVE, on.b)
+            await harness.calls.unreachable(harness.adapter.prepare(harness.targets), "prepare")
+        await harness.calls.unreachable(harness.adapter.point(Slot.ACTIVE, harness.b, if_version=version), "point")
+    must_route_to(
+        await harness.observe(), Slot.ACTIVE, harness.a, "after calls failed while the router was unreachable"
+    )
+    await harness.point(Slot.ACTIVE, harness.b)

@@ -1,4 +1,4 @@
-"""A layer for the rules for routers, and calls on it that have to end well."""
+"""The test environment, configuration and call helpers of the `Router` conformance suite."""
 
 from __future__ import annotations
 
@@ -15,12 +15,16 @@ from bluegreen.testing.conformance.calls import Calls, must, must_have_types
 
 @frozen
 class RouterStage:
-    """A layer of its own, the adapter on it, and what else the rules may do there; None where that cannot be done.
+    """The test environment for one `Router` rule: the adapter under test, and optional controls.
 
-    `another` is a second adapter on the same layer, as another engine has one. `point_elsewhere` is somebody else's
-    edit of a slot. `answers` says which revision answers a new connection to a slot, None when none does. While `cut`
-    lasts the layer cannot be reached. While `busy` lasts, a request is in flight to the revision that active showed
-    when it began: for layers that know.
+    Leave a control as None if the system does not support it.
+
+    - `another` is a second adapter for the same router, such as a second engine would have.
+    - `point_elsewhere` changes a slot (active or preview) without using the adapter, as another client would.
+    - `answers` returns the revision that serves a new connection to a slot, or None if no revision does.
+    - `cut` is a context manager inside which the router is unreachable.
+    - `busy` is a context manager inside which a request is in flight to the revision that was active on entry. It is
+      for routers that track requests in flight.
     """
 
     router: Router
@@ -33,11 +37,14 @@ class RouterStage:
 
 @frozen
 class RouterCase:
-    """How to make a fresh layer, and three revisions that it may be pointed at.
+    """The configuration of the `Router` conformance suite.
 
-    Something has to answer at the targets' addresses if the layer converges only then, or the stage has `answers`. Each
-    call, and whatever has to come true, may take `limit_s` seconds. `unknown_version` looks like a version of this
-    layer and was never given out; None: only versions that were are tried, for a system may call another malformed.
+    - `make` opens a fresh `RouterStage`.
+    - `targets` are three revisions to route to. Servers must listen on their addresses if the router needs that to
+      converge, or if the stage has `answers`.
+    - `limit_s` is the timeout for each call and each awaited condition, in seconds.
+    - `unknown_version` is a well-formed version that the router never issued. If it is None, only issued versions are
+      tested, because a system may reject other strings as malformed.
     """
 
     make: Callable[[], AbstractAsyncContextManager[RouterStage]]
@@ -47,54 +54,54 @@ class RouterCase:
 
 
 class RouterHarness:
-    """The adapter on a fresh stage, with calls that raise `ConformanceError` unless they end well."""
+    """A wrapper around the `Router` adapter under test. Its calls raise `ConformanceError` unless they succeed."""
 
     def __init__(self, stage: RouterStage, case: RouterCase) -> None:
         self.stage = stage
         self.adapter = stage.router
         self.targets = case.targets
-        self.a, self.b, self.c = (one.revision for one in case.targets)
+        self.a, self.b, self.c = (target.revision for target in case.targets)
         self.calls = Calls(case.limit_s)
         self.unknown = () if case.unknown_version is None else (case.unknown_version,)
 
-    async def look(self, by: Router | None = None) -> RouterState:
-        """What a look shows; by the adapter on trial, unless another is given."""
+    async def observe(self, by: Router | None = None) -> RouterState:
+        """Return the router's state, as observed by the adapter under test or by the adapter `by`."""
         state = await self.calls.done((by or self.adapter).observe(), "observe")
         must_have_types(state, RouterState)
         return state
 
     async def prepare(self, targets: Collection[Target]) -> None:
-        """These revisions, and what the slots show, are addressable."""
-        await self.calls.done(self.adapter.prepare(targets), f"prepare {[one.revision for one in targets]}")
+        """Make these revisions addressable, in addition to those that the slots route to."""
+        await self.calls.done(self.adapter.prepare(targets), f"prepare {[target.revision for target in targets]}")
 
     async def begin(self) -> list[Slot]:
-        """All three revisions are prepared, and each slot shows the first. The slots that there are."""
+        """Prepare all three revisions, point every slot at the first, and return the slots that the router has."""
         await self.prepare(self.targets)
-        slots = [Slot.ACTIVE] if (await self.look()).preview is None else list(Slot)
+        slots = [Slot.ACTIVE] if (await self.observe()).preview is None else list(Slot)
         for slot in slots:
             await self.point(slot, self.a)
         return slots
 
     async def point(self, slot: Slot, revision: RevisionId, by: Router | None = None) -> RouterState:
-        """What the next look shows, which has to be that."""
-        version = (await self.look(by)).token(slot)
+        """Point a slot at a revision, check that the next observation shows it, and return that observation."""
+        version = (await self.observe(by)).token(slot)
         await self.calls.done((by or self.adapter).point(slot, revision, if_version=version), f"point {slot}")
-        state = await self.look(by)
-        must_show(state, slot, revision, f"right after {slot} was pointed there")
+        state = await self.observe(by)
+        must_route_to(state, slot, revision, f"right after point {slot}")
         return state
 
 
 def revision_at(state: RouterState, slot: Slot) -> Shown | None:
-    """What the slot shows."""
+    """Return the revision that the slot routes to."""
     return state.active if slot is Slot.ACTIVE else state.preview
 
 
-def must_show(state: RouterState, slot: Slot, revision: Shown | None, when: str) -> None:
-    """Raises `ConformanceError` unless the slot shows the revision."""
-    found = revision_at(state, slot)
-    must(found == revision, f"{when}: {slot} has to show {revision}, and shows {found}")
+def must_route_to(state: RouterState, slot: Slot, revision: Shown | None, when: str) -> None:
+    """Raise `ConformanceError` unless the slot routes to the revision."""
+    actual = revision_at(state, slot)
+    must(actual == revision, f"{when}: expected {slot} to route to {revision}, got {actual}")
 
 
 def other_slot(slot: Slot) -> Slot:
-    """The other slot."""
+    """Return the preview slot for the active slot, and vice versa."""
     return Slot.PREVIEW if slot is Slot.ACTIVE else Slot.ACTIVE

@@ -1,4 +1,4 @@
-"""Rules for `Workloads`: what a write needs, and what it leaves, whoever interferes."""
+"""Rules for `Workloads` adapters: versions, concurrent writes, cancellation and outages."""
 
 from __future__ import annotations
 
@@ -11,150 +11,153 @@ from bluegreen.testing.conformance.cancellation import cancelled_everywhere, rep
 from bluegreen.testing.conformance.workloads.harness import WorkloadsHarness, must_have_replicas
 
 
-async def versions_are_new(on: WorkloadsHarness) -> None:
-    """A, B, A, A, and once more after the revision was forgotten."""
+async def versions_are_new(harness: WorkloadsHarness) -> None:
+    """Check that every write produces a new version, even if it repeats a value or recreates a deleted revision."""
     versions: list[str] = []
-    for asked in (1, 1, 2, 2):
-        versions.append((await on.ensure(on.a, asked)).version)
-    for asked in (2, 1, 1):
-        versions.append((await on.retire(on.a, asked)).version)
-    for asked in (2, 2):
-        versions.append((await on.ensure(on.a, asked)).version)
-    await on.remove(on.a)
-    versions.append((await on.ensure(on.a, 1)).version)
-    must(len(set(versions)) == len(versions), f"a version came again, or did not change with a write: {versions}")
+    for replicas in (1, 1, 2, 2):
+        versions.append((await harness.ensure(harness.a, replicas)).version)
+    for replicas in (2, 1, 1):
+        versions.append((await harness.retire(harness.a, replicas)).version)
+    for replicas in (2, 2):
+        versions.append((await harness.ensure(harness.a, replicas)).version)
+    await harness.remove(harness.a)
+    versions.append((await harness.ensure(harness.a, 1)).version)
+    must(len(set(versions)) == len(versions), f"a version was reused, or a write did not change it: {versions}")
 
 
-async def old_versions_are_refused(on: WorkloadsHarness) -> None:
-    """Whoever changed it meanwhile."""
-    old = (await on.ensure(on.a, 1)).version
-    await _refused_with(on, old, await on.ensure(on.a, 2), "before ensure")
-    old = (await on.revision(on.a)).version
-    await _refused_with(on, old, await on.retire(on.a, 2), "before retire")
-    if on.stage.scale is not None:
-        old = (await on.revision(on.a)).version
-        await on.stage.scale(old_name := await on.name(on.a), 1)
-        await on.stage.scale(old_name, 2)
-        await _refused_with(on, old, await on.revision(on.a), "before somebody else's edit")
-    for unknown in on.unknown:
-        await _refused_with(on, unknown, await on.revision(on.a), "nobody gave out")
-    never = on.adapter.retire(await on.name(on.b), if_version=old, replicas=0)
-    await on.calls.refused(never, "retire of a revision that is not there")
-    empty = await on.ensure(on.b, 0)
-    now = await on.ensure(on.b, 0)
-    early = on.adapter.forget(empty.id, if_version=empty.version)
-    await on.calls.refused(early, "forget of an empty revision with a version that does not hold")
-    must((await on.revision(on.b)).version == now.version, "forget was refused, and changed the version")
+async def old_versions_are_refused(harness: WorkloadsHarness) -> None:
+    """Check that `retire` and `forget` reject a stale version, no matter which client changed the revision."""
+    old = (await harness.ensure(harness.a, 1)).version
+    await _must_reject(harness, old, await harness.ensure(harness.a, 2), "a version from before ensure")
+    old = (await harness.revision(harness.a)).version
+    await _must_reject(harness, old, await harness.retire(harness.a, 2), "a version from before retire")
+    if harness.stage.scale is not None:
+        old = (await harness.revision(harness.a)).version
+        await harness.stage.scale(old_name := await harness.name(harness.a), 1)
+        await harness.stage.scale(old_name, 2)
+        await _must_reject(harness, old, await harness.revision(harness.a), "a version from before an external edit")
+    for unknown in harness.unknown:
+        await _must_reject(harness, unknown, await harness.revision(harness.a), "a version that was never issued")
+    never = harness.adapter.retire(await harness.name(harness.b), if_version=old, replicas=0)
+    await harness.calls.refused(never, "retire of a revision that does not exist")
+    empty = await harness.ensure(harness.b, 0)
+    revision = await harness.ensure(harness.b, 0)
+    early = harness.adapter.forget(empty.id, if_version=empty.version)
+    await harness.calls.refused(early, "forget of an empty revision with a stale version")
+    after = await harness.revision(harness.b)
+    must(after.version == revision.version, "forget was rejected, but changed the version")
 
 
-async def _refused_with(on: WorkloadsHarness, version: str, now: RevisionState, which: str) -> None:
-    with_it = f"with a version from {which}" if which.startswith("before") else f"with a version {which}"
-    await on.calls.refused(on.adapter.retire(now.id, if_version=version, replicas=0), f"retire {with_it}")
-    await on.calls.refused(on.adapter.forget(now.id, if_version=version), f"forget {with_it}")
-    after = await on.revision(on.a)
+async def _must_reject(harness: WorkloadsHarness, version: str, before: RevisionState, which: str) -> None:
+    retiring = harness.adapter.retire(before.id, if_version=version, replicas=0)
+    await harness.calls.refused(retiring, f"retire with {which}")
+    await harness.calls.refused(harness.adapter.forget(before.id, if_version=version), f"forget with {which}")
+    after = await harness.revision(harness.a)
     must(
-        (after.replicas, after.version) == (now.replicas, now.version),
-        f"retire {with_it} was refused, and changed {now.replicas} replicas to {after.replicas}, or the version",
+        (after.replicas, after.version) == (before.replicas, before.version),
+        f"retire with {which} was rejected, but changed the version or the replica count "
+        f"({before.replicas} before, {after.replicas} after)",
     )
 
 
-async def own_writes_are_seen(on: WorkloadsHarness) -> None:
-    """The look after an accepted write shows it, and so does another adapter's."""
-    for rollout, asked in ((on.a, 2), (on.b, 1), (on.a, 3)):
-        must_have_replicas(await on.ensure(rollout, asked), asked, f"right after ensure {asked}")
-        if on.stage.another is not None:
-            must_have_replicas(
-                await on.revision(rollout, on.stage.another), asked, f"for another adapter, right after ensure {asked},"
-            )
-    for asked in (1, 0):
-        must_have_replicas(await on.retire(on.a, asked), asked, f"right after retire to {asked}")
-    must((await on.revision(on.b)).replicas == 1, "writes to one revision changed another")
+async def own_writes_are_seen(harness: WorkloadsHarness) -> None:
+    """Check that a successful write is immediately visible, both to this adapter and to a second one."""
+    for rollout, replicas in ((harness.a, 2), (harness.b, 1), (harness.a, 3)):
+        must_have_replicas(await harness.ensure(rollout, replicas), replicas, f"right after ensure {replicas}")
+        if harness.stage.another is not None:
+            revision = await harness.revision(rollout, harness.stage.another)
+            must_have_replicas(revision, replicas, f"on a second adapter, right after ensure {replicas}")
+    for replicas in (1, 0):
+        must_have_replicas(await harness.retire(harness.a, replicas), replicas, f"right after retire to {replicas}")
+    must((await harness.revision(harness.b)).replicas == 1, "writes to one revision changed another")
 
 
-async def one_of_two_wins(on: WorkloadsHarness) -> None:
-    """Two engines retire with the same version."""
-    if (another := on.stage.another) is None:
+async def one_of_two_wins(harness: WorkloadsHarness) -> None:
+    """Check that exactly one of two concurrent scale-downs with the same version succeeds."""
+    if (another := harness.stage.another) is None:
         return
     for _ in range(5):
-        now = await on.ensure(on.a, 3)
-        won = await on.calls.one_wins(
-            on.adapter.retire(now.id, if_version=now.version, replicas=2),
-            another.retire(now.id, if_version=now.version, replicas=1),
-            "two scale-downs at once with the same version",
+        revision = await harness.ensure(harness.a, 3)
+        won = await harness.calls.one_wins(
+            harness.adapter.retire(revision.id, if_version=revision.version, replicas=2),
+            another.retire(revision.id, if_version=revision.version, replicas=1),
+            "two concurrent scale-downs with the same version",
         )
-        now = await on.revision(on.a)
-        must_have_replicas(now, (2, 1)[won], "after two scale-downs at once, of which one was refused,")
+        revision = await harness.revision(harness.a)
+        must_have_replicas(revision, (2, 1)[won], "after one of two concurrent scale-downs was rejected")
 
 
-async def cancelled_writes_can_be_repeated(on: WorkloadsHarness) -> None:
-    """Cancelled wherever that may be, a call can be made again, and comes to the same end."""
-    name = await on.name(on.a)
+async def cancelled_writes_can_be_repeated(harness: WorkloadsHarness) -> None:
+    """Check that a call which is cancelled at any point can be repeated, with the same result."""
+    name = await harness.name(harness.a)
 
-    async def looking() -> Coroutine[Any, Any, object]:
-        return on.adapter.observe(on.a)
+    async def observing() -> Coroutine[Any, Any, object]:
+        return harness.adapter.observe(harness.a)
 
     async def ensuring() -> Coroutine[Any, Any, object]:
-        return on.adapter.ensure(on.a, name, 2)
+        return harness.adapter.ensure(harness.a, name, 2)
 
     async def retiring() -> Coroutine[Any, Any, object]:
-        return on.adapter.retire(name, if_version=(await on.ensure(on.a, 2)).version, replicas=1)
+        return harness.adapter.retire(name, if_version=(await harness.ensure(harness.a, 2)).version, replicas=1)
 
-    async for _ in cancelled_everywhere(on.calls, ensuring, "ensure"):
-        must(len(left := (await on.look()).revisions) <= 1, f"a cancelled ensure left {len(left)} revisions")
-        must_have_replicas(await on.ensure(on.a, 2), 2, "after a cancelled ensure was repeated")
-        await on.remove(on.a)
-    async for _ in cancelled_everywhere(on.calls, retiring, "retire"):
-        must_have_replicas(await repeated(lambda: on.retire(on.a, 1)), 1, "after a cancelled retire was repeated")
-    async for _ in cancelled_everywhere(on.calls, looking, "observe"):
-        must_have_replicas(await on.revision(on.a), 1, "after a cancelled observe")
-    await on.remove(on.a)
-    await _cancelled_forgets(on)
+    async for _ in cancelled_everywhere(harness.calls, ensuring, "ensure"):
+        must(len(left := (await harness.observe()).revisions) <= 1, f"a cancelled ensure left {len(left)} revisions")
+        must_have_replicas(await harness.ensure(harness.a, 2), 2, "after a cancelled ensure was repeated")
+        await harness.remove(harness.a)
+    async for _ in cancelled_everywhere(harness.calls, retiring, "retire"):
+        must_have_replicas(
+            await repeated(lambda: harness.retire(harness.a, 1)), 1, "after a cancelled retire was repeated"
+        )
+    async for _ in cancelled_everywhere(harness.calls, observing, "observe"):
+        must_have_replicas(await harness.revision(harness.a), 1, "after a cancelled observe")
+    await harness.remove(harness.a)
+    await _cancelled_forgets(harness)
 
 
-async def _cancelled_forgets(on: WorkloadsHarness) -> None:
-    """Before each there has to be something to forget."""
+async def _cancelled_forgets(harness: WorkloadsHarness) -> None:
+    """Check that a cancelled `forget` can be repeated. The revision is recreated before each call."""
 
     async def forgetting() -> Coroutine[Any, Any, object]:
-        await on.ensure(on.a, 0)
-        now = await on.retire(on.a, 0)
-        return on.adapter.forget(now.id, if_version=now.version)
+        await harness.ensure(harness.a, 0)
+        revision = await harness.retire(harness.a, 0)
+        return harness.adapter.forget(revision.id, if_version=revision.version)
 
-    async for _ in cancelled_everywhere(on.calls, forgetting, "forget"):
-        await on.ensure(on.a, 0)
-        await on.remove(on.a)
-        must(not (await on.look()).revisions, "after a cancelled forget was repeated, the revision is still there")
+    async for _ in cancelled_everywhere(harness.calls, forgetting, "forget"):
+        await harness.ensure(harness.a, 0)
+        await harness.remove(harness.a)
+        must(not (await harness.observe()).revisions, "the revision still exists after a cancelled forget was repeated")
 
 
-async def changes_are_noticed(on: WorkloadsHarness) -> None:
-    """`changed()` returns after what others did, and after what failed."""
-    writer = on.stage.another or on.adapter
-    name = await on.name(on.a)
-    await on.ensure(on.a, 2)
-    await on.until_available(on.a, 2)
+async def changes_are_noticed(harness: WorkloadsHarness) -> None:
+    """Check that `changed()` returns after another client's write, and after a replica fails."""
+    writer = harness.stage.another or harness.adapter
+    name = await harness.name(harness.a)
+    await harness.ensure(harness.a, 2)
+    await harness.until_available(harness.a, 2)
 
     async def ensured() -> None:
-        await on.calls.done(writer.ensure(on.a, name, 2), "ensure")
+        await harness.calls.done(writer.ensure(harness.a, name, 2), "ensure")
 
     changes: list[tuple[str, Step]] = [("a revision was ensured", ensured)]
-    if (scale := on.stage.scale) is not None:
-        changes.append(("somebody else scaled a revision", lambda: scale(name, 2)))
-    await no_change_is_missed(on.calls, on.adapter, lambda: on.look(on.a), changes)
-    if (fail := on.stage.fail) is not None:
-        await on.until_available(on.a, 2)
+    if (scale := harness.stage.scale) is not None:
+        changes.append(("another client scaled a revision", lambda: scale(name, 2)))
+    await no_change_is_missed(harness.calls, harness.adapter, lambda: harness.observe(harness.a), changes)
+    if (fail := harness.stage.fail) is not None:
+        await harness.until_available(harness.a, 2)
         failed: list[tuple[str, Step]] = [("a replica failed", lambda: fail(name))]
-        await no_change_is_missed(on.calls, on.adapter, lambda: on.until_available(on.a, 2), failed)
+        await no_change_is_missed(harness.calls, harness.adapter, lambda: harness.until_available(harness.a, 2), failed)
 
 
-async def errors_are_in_words(on: WorkloadsHarness) -> None:
-    """What cannot be reached is an error: never nothing, never a `Conflict`."""
-    if (cut := on.stage.cut) is None:
+async def outages_raise_transient_errors(harness: WorkloadsHarness) -> None:
+    """Check that an unreachable system raises a transient error, and never reports no revisions or a `Conflict`."""
+    if (cut := harness.stage.cut) is None:
         return
-    now = await on.ensure(on.a, 1)
+    revision = await harness.ensure(harness.a, 1)
     async with cut():
-        await on.calls.unreachable(on.adapter.observe(on.a), "observe")
-        await on.calls.unreachable(on.adapter.ensure(on.a, now.id, 2), "ensure")
-        await on.calls.unreachable(on.adapter.retire(now.id, if_version=now.version), "retire")
-        await on.calls.unreachable(on.adapter.forget(now.id, if_version=now.version), "forget")
-    after = await on.revision(on.a)
-    must(after.replicas == 1, f"calls that failed changed 1 replica to {after.replicas}")
-    must_have_replicas(await on.ensure(on.a, 2), 2, "once the system can be reached again")
+        await harness.calls.unreachable(harness.adapter.observe(harness.a), "observe")
+        await harness.calls.unreachable(harness.adapter.ensure(harness.a, revision.id, 2), "ensure")
+        await harness.calls.unreachable(harness.adapter.retire(revision.id, if_version=revision.version), "retire")
+        await harness.calls.unreachable(harness.adapter.forget(revision.id, if_version=revision.version), "forget")
+    after = await harness.revision(harness.a)
+    must(after.replicas == 1, f"failed calls changed the replica count from 1 to {after.replicas}")
+    must_have_replicas(await harness.ensure(harness.a, 2), 2, "after the system became reachable again")

@@ -1,4 +1,4 @@
-"""A world for the rules for `Workloads`, and calls on it that have to end well."""
+"""The test environment, configuration and call helpers of the `Workloads` conformance suite."""
 
 from __future__ import annotations
 
@@ -16,11 +16,14 @@ from bluegreen.testing.conformance.calls import Calls, must, must_have_types
 
 @frozen
 class WorkloadsStage:
-    """A world of its own, the adapter on it, and what else the rules may do there; None where that cannot be done.
+    """The test environment for one `Workloads` rule: the adapter under test, and optional controls.
 
-    `another` is a second adapter on the same world, as another engine has one. `fail` makes one available replica of a
-    revision unavailable, be it for a moment; it comes back by itself. `scale` is somebody else's edit: so many
-    replicas. While `cut` lasts the system cannot be reached.
+    Leave a control as None if the system does not support it.
+
+    - `another` is a second adapter for the same system, such as a second engine would have.
+    - `fail` makes one available replica of a revision unavailable, at least briefly. It must recover by itself.
+    - `scale` sets a revision's replica count without using the adapter, as another client would.
+    - `cut` is a context manager inside which the system is unreachable.
     """
 
     workloads: Workloads
@@ -32,12 +35,14 @@ class WorkloadsStage:
 
 @frozen
 class WorkloadsCase:
-    """How to make a fresh world, and what may run there.
+    """The configuration of the `Workloads` conformance suite.
 
-    `rollouts` are one rollout with three templates, whose replicas become available by themselves; the rules run three
-    of each at most. Each call, and whatever has to come true, may take `limit_s` seconds. `unknown_version` looks like
-    a version of this system and was never given out; None: only versions that were are tried, for a system may call
-    another malformed.
+    - `make` opens a fresh `WorkloadsStage`.
+    - `rollouts` are three copies of one rollout with different templates. Their replicas must become available by
+      themselves. The rules run at most three replicas of each.
+    - `limit_s` is the timeout for each call and each awaited condition, in seconds.
+    - `unknown_version` is a well-formed version that the system never issued. If it is None, only issued versions are
+      tested, because a system may reject other strings as malformed.
     """
 
     make: Callable[[], AbstractAsyncContextManager[WorkloadsStage]]
@@ -47,7 +52,7 @@ class WorkloadsCase:
 
 
 class WorkloadsHarness:
-    """The adapter on a fresh stage, with calls that raise `ConformanceError` unless they end well."""
+    """A wrapper around the `Workloads` adapter under test. Its calls raise `ConformanceError` unless they succeed."""
 
     def __init__(self, stage: WorkloadsStage, case: WorkloadsCase) -> None:
         self.stage = stage
@@ -56,62 +61,62 @@ class WorkloadsHarness:
         self.calls = Calls(case.limit_s)
         self.unknown = () if case.unknown_version is None else (case.unknown_version,)
 
-    async def look(self, rollout: Rollout | None = None, by: Workloads | None = None) -> WorkloadsState:
-        """What a look shows; by the adapter on trial, unless another is given."""
+    async def observe(self, rollout: Rollout | None = None, by: Workloads | None = None) -> WorkloadsState:
+        """Return the state of the workloads, as observed by the adapter under test or by the adapter `by`."""
         state = await self.calls.done((by or self.adapter).observe(rollout or self.a), "observe")
         must_have_types(state, WorkloadsState)
         return state
 
     async def name(self, rollout: Rollout) -> RevisionId:
-        """The name of the revision that the rollout's template makes."""
-        return (await self.look(rollout)).template
+        """Return the revision id of the rollout's template."""
+        return (await self.observe(rollout)).template
 
     async def revision(self, rollout: Rollout, by: Workloads | None = None) -> RevisionState:
-        """The revision that the rollout's template makes, which has to be there."""
-        state = await self.look(rollout, by)
-        found = [one for one in state.revisions if one.id == state.template]
-        must(len(found) == 1, f"revision {state.template} was made, and observe shows it {len(found)} times")
-        return found[0]
+        """Return the state of the revision for the rollout's template, which must exist."""
+        state = await self.observe(rollout, by)
+        matches = [revision for revision in state.revisions if revision.id == state.template]
+        must(len(matches) == 1, f"revision {state.template} was created, but observe lists it {len(matches)} times")
+        return matches[0]
 
     async def ensure(self, rollout: Rollout, replicas: int, by: Workloads | None = None) -> RevisionState:
-        """The revision as it is after that."""
+        """Create or scale up the revision for the rollout's template, and return its new state."""
         name = await self.name(rollout)
-        await self.calls.done((by or self.adapter).ensure(rollout, name, replicas), f"ensure {replicas} replicas")
+        await self.calls.done((by or self.adapter).ensure(rollout, name, replicas), f"ensure (replicas={replicas})")
         return await self.revision(rollout)
 
     async def retire(self, rollout: Rollout, replicas: int) -> RevisionState:
-        """The revision as it is after that."""
-        now = await self.revision(rollout)
-        lowered = self.adapter.retire(now.id, if_version=now.version, replicas=replicas)
-        await self.calls.done(lowered, f"retire to {replicas} replicas")
+        """Scale down the revision for the rollout's template, and return its new state."""
+        current = await self.revision(rollout)
+        lowered = self.adapter.retire(current.id, if_version=current.version, replicas=replicas)
+        await self.calls.done(lowered, f"retire (replicas={replicas})")
         return await self.revision(rollout)
 
     async def remove(self, rollout: Rollout) -> None:
-        """The revision is retired, and forgotten as soon as its replicas have left."""
+        """Scale the revision for the rollout's template to zero, and delete it once its replicas are gone."""
         await self.retire(rollout, 0)
         name = await self.name(rollout)
 
         async def forgotten() -> bool:
-            left = [one for one in (await self.look()).revisions if one.id == name]
+            left = [revision for revision in (await self.observe()).revisions if revision.id == name]
             try:
-                for one in left:
-                    await self.adapter.forget(name, if_version=one.version)
+                for revision in left:
+                    await self.adapter.forget(name, if_version=revision.version)
             except Conflict:
                 return False
             return not left
 
-        await self.calls.until(forgotten, "a revision without replicas can be forgotten")
+        await self.calls.until(forgotten, "forget to delete a revision without replicas")
 
     async def until_available(self, rollout: Rollout, available: int) -> RevisionState:
-        """The revision as soon as so many of its replicas are available."""
+        """Wait until the revision has exactly this many available replicas, and return its state."""
 
-        async def there() -> bool:
+        async def reached() -> bool:
             return (await self.revision(rollout)).available == available
 
-        await self.calls.until(there, f"{available} replicas are available")
+        await self.calls.until(reached, f"the number of available replicas to reach {available}")
         return await self.revision(rollout)
 
 
-def must_have_replicas(state: RevisionState, wanted: int, when: str) -> None:
-    """Raises `ConformanceError` unless the revision has so many replicas."""
-    must(state.replicas == wanted, f"{when} a revision has {wanted} replicas, and observe shows {state.replicas}")
+def must_have_replicas(state: RevisionState, expected: int, when: str) -> None:
+    """Raise `ConformanceError` unless the revision has the expected number of replicas."""
+    must(state.replicas == expected, f"{when}: expected replicas={expected}, got {state.replicas}")

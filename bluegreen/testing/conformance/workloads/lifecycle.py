@@ -1,4 +1,4 @@
-"""Rules for `Workloads`: what becomes of a revision, and what a look shows of it."""
+"""Rules for `Workloads` adapters: creating, scaling, observing and deleting revisions."""
 
 from __future__ import annotations
 
@@ -8,127 +8,143 @@ from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.testing.conformance.calls import must
 from bluegreen.testing.conformance.workloads.harness import WorkloadsHarness, must_have_replicas
 
-LONG_S = 3600
-"""So long no replica of a rule has been ready."""
+LONG_MIN_READY_S = 3600
+"""A `minReadySeconds` value, in seconds, that no replica reaches while a rule runs."""
 
 
-def _same(state: WorkloadsState) -> list[tuple[object, ...]]:
-    """What no look may change."""
-    return [(one.id, one.ordinal, one.replicas, one.version) for one in state.revisions]
+def _revision_summary(state: WorkloadsState) -> list[tuple[object, ...]]:
+    """Return the fields of each revision that `observe` must not change."""
+    return [(revision.id, revision.ordinal, revision.replicas, revision.version) for revision in state.revisions]
 
 
-async def names_stay(on: WorkloadsHarness) -> None:
-    """Whoever asks, whatever was made since, and whatever else the rollout declares."""
-    names = [await on.name(one) for one in (on.a, on.b, on.c)]
-    must(len(set(names)) == len(names), f"three templates have three names, and these came: {names}")
-    await on.ensure(on.a, 1)
-    await on.ensure(on.b, 1)
-    again = [await on.name(one) for one in (on.a, on.b, on.c)]
-    must(again == names, f"a template's name changed from {names} to {again}")
-    other = evolve(on.a, replicas=on.a.replicas + 1, progress_deadline_seconds=on.a.progress_deadline_seconds + 1)
-    must(await on.name(other) == names[0], "the name changed although the template did not")
-    if on.stage.another is not None:
-        told = (await on.look(on.a, on.stage.another)).template
-        must(told == names[0], f"another adapter calls the revision {told}, and this one {names[0]}")
+async def revision_ids_are_stable(harness: WorkloadsHarness) -> None:
+    """Check that a revision id depends only on the template, not on the adapter, other revisions or other fields."""
+    names = [await harness.name(rollout) for rollout in (harness.a, harness.b, harness.c)]
+    must(len(set(names)) == len(names), f"three different templates must have three revision ids, got {names}")
+    await harness.ensure(harness.a, 1)
+    await harness.ensure(harness.b, 1)
+    again = [await harness.name(rollout) for rollout in (harness.a, harness.b, harness.c)]
+    must(again == names, f"the revision ids of unchanged templates changed from {names} to {again}")
+    other = evolve(
+        harness.a, replicas=harness.a.replicas + 1, progress_deadline_seconds=harness.a.progress_deadline_seconds + 1
+    )
+    must(await harness.name(other) == names[0], "the revision id changed although the template did not")
+    if harness.stage.another is not None:
+        other_id = (await harness.observe(harness.a, harness.stage.another)).template
+        must(other_id == names[0], f"two adapters return different ids for one template: {other_id} and {names[0]}")
 
 
-async def looking_changes_nothing(on: WorkloadsHarness) -> None:
-    """Also when it is asked about a template of which there is no revision."""
-    await on.ensure(on.a, 2)
-    before = await on.look()
-    for rollout in (on.a, on.b, on.a):
-        now = await on.look(rollout)
-        must(_same(now) == _same(before), f"observe changed {_same(before)} to {_same(now)}")
+async def observe_changes_nothing(harness: WorkloadsHarness) -> None:
+    """Check that `observe` changes nothing, even when it is given a template that has no revision."""
+    await harness.ensure(harness.a, 2)
+    before = _revision_summary(await harness.observe())
+    for rollout in (harness.a, harness.b, harness.a):
+        after = _revision_summary(await harness.observe(rollout))
+        must(after == before, f"observe changed the revisions from {before} to {after}")
 
 
-async def ensure_makes_its_own(on: WorkloadsHarness) -> None:
-    """A revision that is there may be scaled up under another template, and none is made but the declared one."""
-    a = await on.name(on.a)
-    b = await on.name(on.b)
-    await on.calls.refused(on.adapter.ensure(on.a, b, 1), "ensure of a revision that another template makes")
-    must(not (await on.look()).revisions, "ensure was refused, and a revision is there all the same")
-    made = await on.ensure(on.a, 1)
-    must(made.id == a, f"ensure made revision {made.id}, and was asked for {a}")
-    await on.calls.done(on.adapter.ensure(on.b, a, 2), "ensure of a revision that is there, once another is declared")
-    now = await on.look()
-    must([one.id for one in now.revisions] == [a], f"ensure of {a} made {[one.id for one in now.revisions]}")
-    must_have_replicas(now.revisions[0], 2, "once another template is declared and it was ensured,")
+async def ensure_creates_only_its_template(harness: WorkloadsHarness) -> None:
+    """Check that `ensure` creates only the revision of the given template, but scales up any existing revision."""
+    a = await harness.name(harness.a)
+    b = await harness.name(harness.b)
+    await harness.calls.refused(
+        harness.adapter.ensure(harness.a, b, 1), "ensure of another template's missing revision"
+    )
+    must(not (await harness.observe()).revisions, "ensure was rejected, but still created a revision")
+    created = await harness.ensure(harness.a, 1)
+    must(created.id == a, f"ensure created revision {created.id} instead of {a}")
+    what = "ensure of an existing revision after the template changed"
+    await harness.calls.done(harness.adapter.ensure(harness.b, a, 2), what)
+    state = await harness.observe()
+    ids = [revision.id for revision in state.revisions]
+    must(ids == [a], f"after ensure of {a}: expected only that revision, got {ids}")
+    must_have_replicas(state.revisions[0], 2, what)
 
 
-async def ensure_never_lowers(on: WorkloadsHarness) -> None:
-    """Asked for fewer replicas than there are, it leaves them."""
-    for asked, left in ((2, 2), (1, 2), (0, 2), (3, 3), (2, 3)):
-        must_have_replicas(await on.ensure(on.a, asked), left, f"ensure never lowers: asked for {asked},")
+async def ensure_never_scales_down(harness: WorkloadsHarness) -> None:
+    """Check that `ensure` never reduces the number of replicas."""
+    for requested, expected in ((2, 2), (1, 2), (0, 2), (3, 3), (2, 3)):
+        revision = await harness.ensure(harness.a, requested)
+        must_have_replicas(revision, expected, f"after ensure {requested}, which must never scale down")
 
 
-async def retire_never_raises(on: WorkloadsHarness) -> None:
-    """Asked for more replicas than there are, it adds none."""
-    await on.ensure(on.a, 2)
-    for asked, left in ((3, 2), (1, 1), (2, 1), (0, 0), (1, 0)):
-        must_have_replicas(await on.retire(on.a, asked), left, f"retire never raises: asked for {asked},")
+async def retire_never_scales_up(harness: WorkloadsHarness) -> None:
+    """Check that `retire` never increases the number of replicas."""
+    await harness.ensure(harness.a, 2)
+    for requested, expected in ((3, 2), (1, 1), (2, 1), (0, 0), (1, 0)):
+        revision = await harness.retire(harness.a, requested)
+        must_have_replicas(revision, expected, f"after retire to {requested}, which must never scale up")
 
 
-async def only_the_empty_is_forgotten(on: WorkloadsHarness) -> None:
-    """Its neighbours stay."""
-    now = await on.ensure(on.a, 1)
-    await on.calls.refused(on.adapter.forget(now.id, if_version=now.version), "forget of a revision with replicas")
-    must_have_replicas(await on.revision(on.a), 1, "after a forget that was refused")
-    await on.ensure(on.b, 1)
-    await on.remove(on.a)
-    left = [one.id for one in (await on.look()).revisions]
-    must(left == [await on.name(on.b)], f"one revision of two was forgotten, and these are left: {left}")
-    await on.calls.done(on.adapter.forget(now.id, if_version=now.version), "forget of what is gone")
-    must_have_replicas(await on.revision(on.b), 1, "after another was forgotten")
+async def forget_requires_zero_replicas(harness: WorkloadsHarness) -> None:
+    """Check that `forget` deletes only a revision without replicas, is idempotent, and leaves other revisions alone."""
+    first = await harness.ensure(harness.a, 1)
+    await harness.calls.refused(
+        harness.adapter.forget(first.id, if_version=first.version), "forget of a revision with replicas"
+    )
+    must_have_replicas(await harness.revision(harness.a), 1, "after a rejected forget")
+    await harness.ensure(harness.b, 1)
+    await harness.remove(harness.a)
+    left = [revision.id for revision in (await harness.observe()).revisions]
+    must(
+        left == [await harness.name(harness.b)], f"after forget of one of two revisions, the remaining ones are {left}"
+    )
+    await harness.calls.done(harness.adapter.forget(first.id, if_version=first.version), "forget of a deleted revision")
+    must_have_replicas(await harness.revision(harness.b), 1, "after forget of another revision")
 
 
-async def ordinals_grow(on: WorkloadsHarness) -> None:
-    """A revision's ordinal stays, and a new one's is greater than those that are there."""
-    made = [await on.ensure(one, 1) for one in (on.a, on.b)]
-    must(made[0].ordinal < made[1].ordinal, f"ordinals grow, and {made[0].ordinal} came before {made[1].ordinal}")
-    await on.ensure(on.a, 2)
-    await on.retire(on.a, 0)
-    now = [(await on.revision(one)).ordinal for one in (on.a, on.b)]
-    must(now == [one.ordinal for one in made], f"writes changed the ordinals from {[o.ordinal for o in made]} to {now}")
-    await on.remove(on.a)
-    again = (await on.ensure(on.a, 1)).ordinal
-    must(again > now[1], f"a revision made anew is the youngest, and has ordinal {again} beside {now[1]}")
-    must((await on.revision(on.b)).ordinal == now[1], "another revision's birth changed an ordinal")
+async def ordinals_grow(harness: WorkloadsHarness) -> None:
+    """Check that a revision's ordinal never changes, and that a new revision gets the highest ordinal."""
+    before = [(await harness.ensure(rollout, 1)).ordinal for rollout in (harness.a, harness.b)]
+    must(before[0] < before[1], f"ordinals must increase, but {before[0]} was followed by {before[1]}")
+    await harness.ensure(harness.a, 2)
+    await harness.retire(harness.a, 0)
+    after = [(await harness.revision(rollout)).ordinal for rollout in (harness.a, harness.b)]
+    must(after == before, f"writes changed the ordinals from {before} to {after}")
+    await harness.remove(harness.a)
+    again = (await harness.ensure(harness.a, 1)).ordinal
+    must(again > after[1], f"a recreated revision must get the highest ordinal: got {again}, but {after[1]} exists")
+    must((await harness.revision(harness.b)).ordinal == after[1], "creating a revision changed the ordinal of another")
 
 
-async def what_is_there_is_told(on: WorkloadsHarness) -> None:
-    """Availability, addresses and templates, as they come."""
-    made = await on.ensure(on.a, 2)
-    must(made.template == on.a.template, f"revision {made.id} was made from another template than {made.template!r}")
-    now = await on.until_available(on.a, 2)
-    told = now.addresses
-    must(told == tuple(sorted(set(told))), f"addresses are sorted, each once, and these came: {told}")
-    must(len(told) in (0, 2), f"two replicas are available, and these addresses came: {told}")
-    must(all(one.rpartition(":")[2].isdigit() for one in told), f"addresses are host:port, and these came: {told}")
-    await on.ensure(on.b, 1)
-    other = await on.until_available(on.b, 1)
-    must(other.template == on.b.template, f"revision {other.id} shows another template: {other.template!r}")
-    must(not set(other.addresses) & set(told), f"two revisions have an address in common: {told}, {other.addresses}")
-    if on.stage.fail is not None:
-        await on.stage.fail(now.id)
-        await on.calls.until(
-            lambda: _one_is_missing(on), "a replica that failed is not available, nor its address told"
+async def what_is_there_is_told(harness: WorkloadsHarness) -> None:
+    """Check that `observe` reports each revision's availability, addresses and template."""
+    created = await harness.ensure(harness.a, 2)
+    must(
+        created.template == harness.a.template,
+        f"new revision {created.id} has the wrong template: {created.template!r}",
+    )
+    first = await harness.until_available(harness.a, 2)
+    addresses = first.addresses
+    must(addresses == tuple(sorted(set(addresses))), f"addresses must be sorted and unique, got {addresses}")
+    must(len(addresses) in (0, 2), f"two available replicas must have two addresses or none, got {addresses}")
+    have_ports = all(address.rpartition(":")[2].isdigit() for address in addresses)
+    must(have_ports, f"addresses must have the form host:port, got {addresses}")
+    await harness.ensure(harness.b, 1)
+    other = await harness.until_available(harness.b, 1)
+    must(other.template == harness.b.template, f"revision {other.id} reports the wrong template: {other.template!r}")
+    must(not set(other.addresses) & set(addresses), f"two revisions share an address: {addresses}, {other.addresses}")
+    if harness.stage.fail is not None:
+        await harness.stage.fail(first.id)
+        await harness.calls.until(
+            lambda: _replica_is_missing(harness), "a failed replica to become unavailable and lose its address"
         )
 
 
-async def _one_is_missing(on: WorkloadsHarness) -> bool:
-    now = await on.revision(on.a)
-    return now.available < 2 and len(now.addresses) < 2
+async def _replica_is_missing(harness: WorkloadsHarness) -> bool:
+    revision = await harness.revision(harness.a)
+    return revision.available < 2 and len(revision.addresses) < 2
 
 
-async def availability_takes_its_time(on: WorkloadsHarness) -> None:
-    """Ready is not available, before minReadySeconds."""
-    await on.ensure(on.a, 1)
-    await on.until_available(on.a, 1)
-    deadline = LONG_S + on.a.progress_deadline_seconds
-    slow = evolve(on.a, min_ready_seconds=LONG_S, progress_deadline_seconds=deadline)
-    await on.ensure(slow, 1)
+async def availability_respects_min_ready(harness: WorkloadsHarness) -> None:
+    """Check that a replica counts as available only after it has been ready for `minReadySeconds`."""
+    await harness.ensure(harness.a, 1)
+    await harness.until_available(harness.a, 1)
+    deadline = LONG_MIN_READY_S + harness.a.progress_deadline_seconds
+    slow = evolve(harness.a, min_ready_seconds=LONG_MIN_READY_S, progress_deadline_seconds=deadline)
+    await harness.ensure(slow, 1)
 
     async def unavailable() -> bool:
-        return (await on.revision(slow)).available == 0
+        return (await harness.revision(slow)).available == 0
 
-    await on.calls.until(unavailable, f"with minReadySeconds {LONG_S} nothing is available yet")
+    await harness.calls.until(unavailable, f"no replica to count as available with minReadySeconds {LONG_MIN_READY_S}")
