@@ -1,14 +1,15 @@
-"""Verification of a rollout policy: simulates a family of releases, and answers questions about their outcomes.
+"""Verify a rollout policy by simulating many releases and reporting on their outcomes.
 
     report = verify(load_path("shop.yaml"), Assumptions.of("detect=2m"))
     assert not report.of(Verdict.FAULT), report
 
-`verify` plays each `Scenario` under the same `Assumptions`, reduces its trace to a `ReleaseOutcome`, and gives the
-results to the questions as `Evidence`; their answers are the `Report`. Nothing outside is called, and the same rollout
-and assumptions give the same answers. A sentence about a length of time is the worst of what was tried, and names it.
+`verify` simulates each `Scenario` under the same `Assumptions` and reduces its trace to a `ReleaseOutcome`. It passes
+the results to the questions as `Evidence`, and their answers form the `Report`. No external system is called. The same
+rollout and assumptions always give the same answers. A duration in an answer is the worst case among the simulated
+scenarios, and the answer names that scenario.
 
-Where to read on: `questions` (by what they are about: gates, traffic, progress), `families` (the scenarios),
-`scenario`, `declaration` (what can be told without a simulation), `report`, `verify`.
+See `questions` (grouped into gates, traffic and progress), `families` (the scenarios), `scenario`, `declaration` (facts
+that need no simulation), `report` and `verify`.
 """
 
 from __future__ import annotations

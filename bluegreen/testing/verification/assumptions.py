@@ -1,4 +1,4 @@
-"""What a verification assumes about builds, people and machines. Each assumption has a default, and can be set."""
+"""The assumptions that verification makes about builds, operators and infrastructure, with their defaults."""
 
 from __future__ import annotations
 
@@ -17,67 +17,80 @@ NEVER: Final = "never"
 
 @frozen
 class Assumptions:
-    """Times are in seconds. `promote_s` None: nobody comes to promote; `capacity`, `tolerate_s` None: it is not known.
+    """The timings and limits that verification assumes. Durations are in seconds.
 
-    What nobody has said is a guess. `told` names what was said although it is the default, `fitted` the guesses that
-    were shortened for a rollout with which no release could succeed otherwise.
+    If `promote_s` is None, no operator ever promotes. If `capacity` or `tolerate_s` is None, the value is unknown.
+
+    An assumption that the user has not set is a guess. `told` holds the names that were set explicitly, even to their
+    default. `fitted` holds the names of guesses that were shortened because no release could succeed otherwise.
     """
 
-    ready_s: float = field(default=30.0, metadata={"says": "a replica is available so long after it was started"})
-    detect_s: float = field(default=30.0, metadata={"says": "a bad build shows in metrics so long after it is live"})
+    ready_s: float = field(default=30.0, metadata={"help": "time until a new replica is available"})
+    detect_s: float = field(default=30.0, metadata={"help": "time from going live until a bad build shows in metrics"})
     promote_s: float | None = field(
-        default=300.0, metadata={"says": "a person promotes what has waited so long for one (or: never)"}
+        default=300.0, metadata={"help": "time until an operator promotes a waiting release (or: never)"}
     )
     react_s: float = field(
-        default=300.0, metadata={"says": "a person aborts so long after a bad build shows, where nothing else does"}
+        default=300.0, metadata={"help": "time from the first bad metrics until an operator aborts, if no gate does"}
     )
-    measure_s: float = field(default=1.0, metadata={"says": "one measurement takes so long; a load, its duration"})
-    converge_s: float = field(default=1.0, metadata={"says": "a layer follows a write after so long"})
-    restart_s: float = field(default=30.0, metadata={"says": "an engine that died is back after so long"})
-    away_s: float = field(default=60.0, metadata={"says": "a part that fails is out of reach for so long"})
-    patience_s: float = field(default=3600.0, metadata={"says": "what holds a release for longer counts as for ever"})
+    measure_s: float = field(
+        default=1.0, metadata={"help": "time for one measurement (a load test takes its own duration)"}
+    )
+    converge_s: float = field(default=1.0, metadata={"help": "time until a router change has propagated"})
+    restart_s: float = field(default=30.0, metadata={"help": "time until a crashed engine is running again"})
+    away_s: float = field(default=60.0, metadata={"help": "time for which a failing component is unreachable"})
+    patience_s: float = field(default=3600.0, metadata={"help": "time after which a blocked release counts as stuck"})
     capacity: float | None = field(
-        default=None, metadata={"says": "requests per second that one replica can answer (default: not known)"}
+        default=None, metadata={"help": "requests per second that one replica can handle (default: unknown)"}
     )
     begins: datetime = field(
-        default=START, metadata={"says": "what clocks show when a release begins, for gates that look at them (UTC)"}
+        default=START, metadata={"help": "date and time at which a release starts, for time-based gates (UTC)"}
     )
     tolerate_s: float | None = field(
-        default=None, metadata={"says": "a bad build may keep live traffic for so long (default: not known)"}
+        default=None, metadata={"help": "longest acceptable time for a bad build to be live (default: unknown)"}
     )
     told: frozenset[str] = field(default=frozenset(), eq=False, repr=False, kw_only=True)
     fitted: frozenset[str] = field(default=frozenset(), eq=False, repr=False, kw_only=True)
 
     @staticmethod
     def of(*texts: str) -> Assumptions:
-        """The defaults, but for what texts like `ready=60s,detect=2m` say. Raises `ValueError`, in words."""
+        """Return the default assumptions, overridden by strings such as `ready=60s,detect=2m`.
+
+        Raises `ValueError` if a name or a value is invalid.
+        """
         assumptions = Assumptions()
-        for name, value in _pairs(texts):
-            changed: dict[str, Any] = {_attribute(name): _value(name, value), "told": assumptions.told | {name}}
+        for name, value in _parse_pairs(texts):
+            changed: dict[str, Any] = {
+                _attribute_name(name): _parse_value(name, value),
+                "told": assumptions.told | {name},
+            }
             assumptions = evolve(assumptions, **changed)
         return assumptions
 
     def guessed(self, name: str) -> bool:
-        """Nobody has said it."""
-        said = name in self.told or self.written(name) != Assumptions().written(name)
-        return name in self.fitted or not said
+        """Return True if the named assumption is a default or a shortened default, rather than set by the user."""
+        explicit = name in self.told or self.written(name) != Assumptions().written(name)
+        return name in self.fitted or not explicit
 
     def within(self, limits: Mapping[str, float]) -> Assumptions:
-        """The same, with each guess that reaches its limit (in seconds, by its name) shortened to half of that."""
+        """Return a copy in which each guessed duration that reaches its limit is shortened to half of that limit.
+
+        `limits` maps the names of assumptions to seconds.
+        """
         assumed = self
-        for name, most_s in limits.items():
-            if assumed.guessed(name) and (getattr(assumed, _attribute(name)) or 0.0) >= most_s:
-                changed: dict[str, Any] = {_attribute(name): most_s / 2, "fitted": assumed.fitted | {name}}
+        for name, limit_s in limits.items():
+            if assumed.guessed(name) and (getattr(assumed, _attribute_name(name)) or 0.0) >= limit_s:
+                changed: dict[str, Any] = {_attribute_name(name): limit_s / 2, "fitted": assumed.fitted | {name}}
                 assumed = evolve(assumed, **changed)
         return assumed
 
     def rows(self) -> list[tuple[str, str, str]]:
-        """Each assumption's name, its value as it is written, and what it means."""
-        return [(name, self.written(name), said) for name, said in _MEANINGS.items()]
+        """Return the name, formatted value and description of each assumption."""
+        return [(name, self.written(name), description) for name, description in _DESCRIPTIONS.items()]
 
     def written(self, name: str) -> str:
-        """The value of one, as `of` reads it; `unknown` for a capacity that is not known."""
-        value = getattr(self, _attribute(name))
+        """Format the named assumption's value in the syntax that `of` accepts, or as `unknown` if it has none."""
+        value = getattr(self, _attribute_name(name))
         if name in _UNKNOWN and value is None:
             return "unknown"
         if name == "capacity":
@@ -88,32 +101,36 @@ class Assumptions:
 
     @property
     def flags(self) -> str:
-        """What the command line is given to assume the same, with a leading blank; empty for the defaults."""
-        usual = Assumptions()
-        other = [f"{name}={self.written(name)}" for name in _MEANINGS if self.written(name) != usual.written(name)]
-        return f" --assume {','.join(other)}" if other else ""
+        """The `--assume` option that reproduces these assumptions, with a leading space. Empty for the defaults."""
+        defaults = Assumptions()
+        overrides = [
+            f"{name}={self.written(name)}" for name in _DESCRIPTIONS if self.written(name) != defaults.written(name)
+        ]
+        return f" --assume {','.join(overrides)}" if overrides else ""
 
 
-_MEANINGS: Final = {
-    one.name.removesuffix("_s"): str(one.metadata["says"]) for one in fields(Assumptions) if "says" in one.metadata
+_DESCRIPTIONS: Final = {
+    attribute.name.removesuffix("_s"): str(attribute.metadata["help"])
+    for attribute in fields(Assumptions)
+    if "help" in attribute.metadata
 }
 
 
 _UNKNOWN: Final = ("capacity", "tolerate")
-"""What may be left open."""
+"""The names of the assumptions whose value may be unknown."""
 
 
-def _attribute(name: str) -> str:
+def _attribute_name(name: str) -> str:
     return name if name in ("capacity", "begins") else f"{name}_s"
 
 
-def _pairs(texts: Iterable[str]) -> Iterable[tuple[str, str]]:
+def _parse_pairs(texts: Iterable[str]) -> Iterable[tuple[str, str]]:
     for text in ",".join(texts).split(","):
         name, sign, value = text.strip().partition("=")
         if not text.strip():
             continue
-        if name not in _MEANINGS:
-            raise ValueError(f"nothing is assumed about {name!r}; there are: {', '.join(_MEANINGS)}")
+        if name not in _DESCRIPTIONS:
+            raise ValueError(f"unknown assumption {name!r}; choose from: {', '.join(_DESCRIPTIONS)}")
         if not sign or not value:
             raise ValueError(f"{name} needs a value: write {name}={_EXAMPLES.get(name, '60s')}")
         yield name, value
@@ -123,42 +140,45 @@ _EXAMPLES: Final = {"capacity": "50", "begins": "2026-12-24T23:30"}
 
 
 def moment(text: str) -> datetime:
-    """A date and time as clocks show it, in UTC unless it names another zone. Raises `ValueError`, in words."""
+    """Parse an ISO 8601 date and time and return it in UTC. A value without a time zone is read as UTC.
+
+    Raises `ValueError` if the string is malformed or the year is not between 2000 and 2999.
+    """
     try:
-        found = datetime.fromisoformat(text)
-        found = found.astimezone(UTC) if found.tzinfo else found.replace(tzinfo=UTC)
+        parsed = datetime.fromisoformat(text)
+        parsed = parsed.astimezone(UTC) if parsed.tzinfo else parsed.replace(tzinfo=UTC)
     except (ValueError, OverflowError):
-        found = None
-    if found is None or not 2000 <= found.year < 3000:
-        raise ValueError(f"{text} is no date and time that can be simulated; write {_EXAMPLES['begins']}")
-    return found
+        parsed = None
+    if parsed is None or not 2000 <= parsed.year < 3000:
+        raise ValueError(f"{text} is not a date and time that can be simulated; use a value like {_EXAMPLES['begins']}")
+    return parsed
 
 
-def _value(name: str, value: str) -> float | datetime | None:
+def _parse_value(name: str, value: str) -> float | datetime | None:
     if name == "promote" and value == NEVER:
         return None
     if name == "begins":
         return moment(value)
     try:
-        found = _number(value) if name == "capacity" else duration_s(value)
+        number = _parse_capacity(value) if name == "capacity" else duration_s(value)
     except UnitError as error:
         raise ValueError(f"{name}: {error}; {error.remedy}") from error
-    if found < 0 or (found == 0 and name in ("capacity", "patience", "away")):
+    if number < 0 or (number == 0 and name in ("capacity", "patience", "away")):
         raise ValueError(f"{name}: {value} is too small")
-    if name != "capacity" and found > LONGEST_S:
-        raise ValueError(f"{name}: {value} is too long; the most is {span(LONGEST_S, exactly=True)}")
-    return found
+    if name != "capacity" and number > LONGEST_S:
+        raise ValueError(f"{name}: {value} is too long; the maximum is {span(LONGEST_S, exactly=True)}")
+    return number
 
 
 LONGEST_S: Final = 24 * 3600.0
-"""Virtual time passes quickly, and still passes."""
+"""The longest duration that can be assumed, in seconds. Simulating virtual time is fast, but not free."""
 
 
-def _number(value: str) -> float:
+def _parse_capacity(value: str) -> float:
     try:
-        found = float(value)
+        number = float(value)
     except ValueError:
-        raise ValueError(f"capacity: {value} is no number; write capacity=50, requests per second") from None
-    if not found < float("inf"):
-        raise ValueError(f"capacity: {value} is no number that helps; write capacity=50, requests per second")
-    return found
+        raise ValueError(f"capacity: {value} is not a number; give requests per second, as in capacity=50") from None
+    if not number < float("inf"):
+        raise ValueError(f"capacity: {value} is not a finite number; give requests per second, as in capacity=50")
+    return number

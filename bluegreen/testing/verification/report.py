@@ -1,4 +1,4 @@
-"""The report of a verification: answers to questions, each made of simulated scenarios and with one that shows it."""
+"""The verification report, and the evidence from simulated scenarios that its answers are built from."""
 
 from __future__ import annotations
 
@@ -12,9 +12,23 @@ from bluegreen.testing.verification.assumptions import Assumptions
 from bluegreen.testing.verification.phrases import counted
 from bluegreen.testing.verification.scenario import ReleaseOutcome, Scenario
 
+FROM_MANIFEST = "the manifest"
+"""The `Answer.rests_on` value of an answer that needs no simulation."""
+
+# The `question` strings identify the questions in JSON output and must not change. These have a clearer heading.
+_TITLES = {
+    "Can it get stuck?": "Can a release get stuck?",
+    "Can it promote with no data?": "Can a build be promoted without metric data?",
+    "Can it promote a build that its metrics call bad?": "Can a build with bad metrics be promoted?",
+    "How long does the way back take?": "How long does a rollback take?",
+    "Is what the way back needs retained?": "Is the previous build kept long enough for a rollback?",
+    "Does the preview carry the load that it is checked with?": "Can the preview handle its load test?",
+    "How long can layers differ?": "How long can routers point to different revisions?",
+}
+
 
 class Verdict(StrEnum):
-    """How bad an answer is. FAULT: the policy does not do what it is there for. WARNING: it may be meant so."""
+    """The severity of an answer. FAULT means the policy fails at its job. WARNING means it may be intentional."""
 
     FAULT = "fault"
     WARNING = "warning"
@@ -23,7 +37,7 @@ class Verdict(StrEnum):
 
 @frozen
 class ExampleScenario:
-    """The scenario that shows an answer: its name, what happens in it, and how the release went (a line)."""
+    """The scenario that demonstrates an answer: its name, its description (`story`) and its phases (`course`)."""
 
     name: str
     story: str
@@ -32,9 +46,11 @@ class ExampleScenario:
 
 @frozen
 class Answer:
-    """One answer. `says` is a sentence; `rests_on` is how it is known; `remedy` is what to write instead, if anything.
+    """One finding of a verification.
 
-    `fault` is a short name for what is wrong (`no-way-back`), the same in every version; empty where nothing is.
+    `says` is the finding in prose, and `rests_on` names the evidence for it. `remedy` is the suggested change, if there
+    is one. `shown` is a scenario that demonstrates the finding. `fault` is a short id for the problem, such as
+    `no-way-back`, that is stable across versions. It is empty if there is no problem.
     """
 
     question: str
@@ -45,10 +61,18 @@ class Answer:
     remedy: str = ""
     shown: ExampleScenario | None = None
 
+    @property
+    def title(self) -> str:
+        """The question as a heading for readers. Programs should match on `question` or `fault` instead."""
+        return _TITLES.get(self.question, self.question)
+
 
 @frozen
 class Report:
-    """All answers about one rollout, the worst first. `scenarios` is how many were simulated, in `took_s` seconds."""
+    """The answers for one rollout, most severe first.
+
+    `scenarios` is the number of simulated scenarios, and `took_s` is how long they took, in seconds.
+    """
 
     rollout: str
     assumptions: Assumptions
@@ -57,57 +81,57 @@ class Report:
     took_s: float
 
     def of(self, verdict: Verdict) -> list[Answer]:
-        """The answers of this verdict."""
-        return [one for one in self.answers if one.verdict is verdict]
+        """Return the answers that have this verdict."""
+        return [answer for answer in self.answers if answer.verdict is verdict]
 
     @property
     def worst(self) -> Verdict:
-        """The verdict of the worst answer."""
-        return next((one for one in Verdict if self.of(one)), Verdict.OK)
+        """The most severe verdict among the answers."""
+        return next((verdict for verdict in Verdict if self.of(verdict)), Verdict.OK)
 
     def data(self) -> dict[str, JSON]:
-        """The whole of it as plain JSON."""
+        """Return the report as JSON-compatible data."""
         return {
             "rollout": self.rollout,
             "verdict": str(self.worst),
             "scenarios": self.scenarios,
             "seconds": round(self.took_s, 1),
             "assumptions": {name: value for name, value, _ in self.assumptions.rows()},
-            "answers": [_answer(one) for one in self.answers],
+            "answers": [_answer_to_json(answer) for answer in self.answers],
         }
 
     @staticmethod
     def from_data(data: dict[str, JSON]) -> Report:
-        """The report that `data` was made of (a JSON document's, say)."""
+        """Build a report from the output of `data()`, for example after loading it from a JSON document."""
         assumed = [f"{name}={value}" for name, value in data["assumptions"].items() if value != "unknown"]
-        answers = tuple(_read(one) for one in data["answers"])
+        answers = tuple(_answer_from_json(answer) for answer in data["answers"])
         return Report(data["rollout"], Assumptions.of(*assumed), answers, data["scenarios"], data["seconds"])
 
 
-def _answer(one: Answer) -> dict[str, JSON]:
+def _answer_to_json(answer: Answer) -> dict[str, JSON]:
     return {
-        "question": one.question,
-        "verdict": str(one.verdict),
-        "fault": one.fault,
-        "says": one.says,
-        "restsOn": one.rests_on,
-        "remedy": one.remedy,
-        "scenario": asdict(one.shown) if one.shown else None,
+        "question": answer.question,
+        "verdict": str(answer.verdict),
+        "fault": answer.fault,
+        "says": answer.says,
+        "restsOn": answer.rests_on,
+        "remedy": answer.remedy,
+        "scenario": asdict(answer.shown) if answer.shown else None,
     }
 
 
-def _read(data: dict[str, JSON]) -> Answer:
+def _answer_from_json(data: dict[str, JSON]) -> Answer:
     shown = ExampleScenario(**data["scenario"]) if data["scenario"] else None
     verdict = Verdict(data["verdict"])
     return Answer(data["question"], verdict, data["says"], data["restsOn"], data["fault"], data["remedy"], shown)
 
 
-# What answers are made of.
+# The inputs and helpers for building answers.
 
 
 @frozen
 class ScenarioResult:
-    """A scenario, and its outcome."""
+    """A scenario and the outcome of simulating it."""
 
     scenario: Scenario
     outcome: ReleaseOutcome
@@ -115,66 +139,66 @@ class ScenarioResult:
 
 @frozen
 class Evidence:
-    """The results of all scenarios that were tried with one rollout, by their names."""
+    """The results of all scenarios simulated for one rollout, keyed by scenario name."""
 
     rollout: Rollout
     assumptions: Assumptions
     results: Mapping[str, ScenarioResult]
 
     def get(self, name: str) -> ScenarioResult | None:
-        """One result; None where the scenario has no meaning for this rollout."""
+        """Return the result of the named scenario, or None if the scenario does not apply to this rollout."""
         return self.results.get(name)
 
     def starting_with(self, prefix: str) -> list[ScenarioResult]:
-        """Those whose names begin so, in the order in which they were tried."""
-        return [one for name, one in self.results.items() if name.startswith(prefix)]
+        """Return the results whose scenario names start with `prefix`, in the order they were simulated."""
+        return [result for name, result in self.results.items() if name.startswith(prefix)]
 
     @property
     def good(self) -> ReleaseOutcome:
-        """How a good release goes."""
+        """The outcome of releasing a good build with no injected faults."""
         return self.results["good"].outcome
 
 
 @frozen
 class AnswerBuilder:
-    """Makes the answers to one question. `rests_on` is for those that name nothing else."""
+    """A factory for the answers to one question. `rests_on` is the evidence that they cite by default."""
 
     question: str
     rests_on: str = ""
 
     def fault(
-        self, name: str, says: str, remedy: str, shown: ScenarioResult | None = None, rests_on: str = ""
+        self, name: str, message: str, remedy: str, shown: ScenarioResult | None = None, rests_on: str = ""
     ) -> Answer:
-        """Something is wrong; `name` is what the fault is called."""
-        return self._answer(Verdict.FAULT, says, rests_on, name, remedy, shown)
+        """Return an answer with the verdict FAULT. `name` is the stable id of the problem."""
+        return self._answer(Verdict.FAULT, message, rests_on, name, remedy, shown)
 
     def warning(
-        self, name: str, says: str, remedy: str = "", shown: ScenarioResult | None = None, rests_on: str = ""
+        self, name: str, message: str, remedy: str = "", shown: ScenarioResult | None = None, rests_on: str = ""
     ) -> Answer:
-        """Something may not be meant so."""
-        return self._answer(Verdict.WARNING, says, rests_on, name, remedy, shown)
+        """Return an answer with the verdict WARNING, for behavior that may be unintended."""
+        return self._answer(Verdict.WARNING, message, rests_on, name, remedy, shown)
 
-    def fine(self, says: str, shown: ScenarioResult | None = None, rests_on: str = "") -> Answer:
-        """Nothing is wrong."""
-        return self._answer(Verdict.OK, says, rests_on, "", "", shown)
+    def fine(self, message: str, shown: ScenarioResult | None = None, rests_on: str = "") -> Answer:
+        """Return an answer with the verdict OK."""
+        return self._answer(Verdict.OK, message, rests_on, "", "", shown)
 
     def _answer(
-        self, verdict: Verdict, says: str, rests_on: str, fault: str, remedy: str, result: ScenarioResult | None
+        self, verdict: Verdict, message: str, rests_on: str, fault: str, remedy: str, result: ScenarioResult | None
     ) -> Answer:
-        rests_on = rests_on or self.rests_on or ("one simulation" if result else "the declaration")
+        rests_on = rests_on or self.rests_on or ("one simulation" if result else FROM_MANIFEST)
         shown = None
         if result:
             story = f"the new build {result.scenario.story}"
             shown = ExampleScenario(result.scenario.name, story, result.outcome.course)
-        return Answer(self.question, verdict, says, rests_on, fault, remedy, shown)
+        return Answer(self.question, verdict, message, rests_on, fault, remedy, shown)
 
 
-def tried_text(tried: list[ScenarioResult]) -> str:
-    """What an answer rests on that is a maximum, or an absence, over scenarios."""
-    names = ", ".join(one.scenario.name for one in tried)
-    return counted(len(tried), "simulation") + (f" ({names})" if len(tried) <= 6 else "")
+def describe_evidence(results: list[ScenarioResult]) -> str:
+    """Return the `rests_on` text for an answer based on these results: their count, and their names if at most six."""
+    names = ", ".join(result.scenario.name for result in results)
+    return counted(len(results), "simulation") + (f" ({names})" if len(results) <= 6 else "")
 
 
-def worst_of(tried: list[ScenarioResult], seconds: Callable[[ScenarioResult], float]) -> ScenarioResult | None:
-    """The one of which this is the most; the first of equals; None of none."""
-    return max(tried, key=seconds, default=None)
+def worst_of(results: list[ScenarioResult], seconds: Callable[[ScenarioResult], float]) -> ScenarioResult | None:
+    """Return the first result with the highest value of `seconds`, or None if there are no results."""
+    return max(results, key=seconds, default=None)

@@ -1,4 +1,4 @@
-"""One scenario (a build, people, and what goes wrong), and the outcome of its simulation in a few numbers and words."""
+"""A verification scenario (a build, operator commands and faults), and a summary of its simulated outcome."""
 
 from __future__ import annotations
 
@@ -15,36 +15,41 @@ from bluegreen.testing.simulator import Ask, Build, Faults, Happening, LayerBeha
 from bluegreen.testing.trace import Trace, Truth
 from bluegreen.testing.verification.assumptions import Assumptions
 from bluegreen.testing.verification.declaration import fitting, horizon_s, measurement_s, promotes_after_s, too_slow
-from bluegreen.testing.verification.phrases import FOR_EVER, span
+from bluegreen.testing.verification.phrases import FOREVER, span
 
 
 @frozen
 class Scenario:
-    """What happens, in words and as data. `story` ends a sentence that begins with "the new build"."""
+    """A release to simulate: the build, and the commands and faults that happen during the release.
+
+    `story` describes the scenario. It completes a sentence that starts with "the new build".
+    """
 
     name: str
     story: str
     build: Build
     happenings: tuple[Happening, ...] = ()
     attended: bool = True
-    """Somebody promotes, and approves what waits for a person."""
+    """Whether an operator promotes the release and approves its manual gates."""
     for_s: float | None = None
-    """How long the simulation goes on once all has happened; None: as long as the rollout declares anything to take."""
+    """Seconds to keep simulating after the last event. None means long enough for every duration in the spec."""
     finishes: bool = True
-    """The release has to be at rest in the end."""
+    """Whether the release must have settled by the end of the simulation."""
 
     def play(self, rollout: Rollout, assumptions: Assumptions) -> Trace:
-        """What happens: a trace. The same scenario gives the same trace."""
+        """Simulate the scenario and return its trace. The same scenario always gives the same trace."""
         assumptions = fitting(rollout, assumptions)
-        own = [one.name for one in rollout.gates if isinstance(one, ManualGate) and one.stage is not Stage.ON_ABORT]
-        approvals = [Ask(promotes_after_s(assumptions), f"approve {name}") for name in own if self.attended]
+        manual_gates = [
+            gate.name for gate in rollout.gates if isinstance(gate, ManualGate) and gate.stage is not Stage.ON_ABORT
+        ]
+        approvals = [Ask(promotes_after_s(assumptions), f"approve {name}") for name in manual_gates if self.attended]
         for_s = horizon_s(rollout, assumptions) if self.for_s is None else self.for_s
-        resumed = evolve(rollout, paused=False)  # what it does once it goes on is asked, too
+        resumed = evolve(rollout, paused=False)  # A paused rollout is verified as if it had been resumed.
         faults = Faults((*self.happenings, *approvals))
         return simulate(resumed, self.world(rollout, assumptions), faults, for_s=for_s)
 
     def seen(self, rollout: Rollout, assumptions: Assumptions) -> ReleaseOutcome:
-        """What it comes to."""
+        """Simulate the scenario and return a summary of its outcome."""
         world = self.world(rollout, assumptions)
         trace = self.play(rollout, assumptions)
         stable = world.revision(world.stable)
@@ -52,11 +57,14 @@ class Scenario:
         return outcome_of(trace, stable, released, all_invariants=self.finishes)
 
     def world(self, rollout: Rollout, assumptions: Assumptions) -> SimulatedWorld:
-        """The world that it is played in. Its stable build is ready in time, even where nothing new could be."""
+        """Return the simulated world for the scenario.
+
+        Its stable build always becomes ready in time, even if a new build cannot meet the progress deadline.
+        """
         assumptions = fitting(rollout, assumptions)
         layers = {
-            one.name: LayerBehaviour(assumptions.converge_s, probed=one.probe is not None)
-            for one in rollout.policy.routers
+            router.name: LayerBehaviour(assumptions.converge_s, probed=router.probe is not None)
+            for router in rollout.policy.routers
         }
         return SimulatedWorld.of(
             rollout,
@@ -66,13 +74,13 @@ class Scenario:
             promotes_after_s=promotes_after_s(assumptions) if self.attended else None,
             measure_s=assumptions.measure_s,
             begins_at=None if assumptions.guessed("begins") else assumptions.begins,
-            measures={one.name: measurement_s(one, assumptions) for one in rollout.strategy.metrics},
+            measures={metric.name: measurement_s(metric, assumptions) for metric in rollout.strategy.metrics},
         )
 
 
 @frozen
 class PhaseEntry:
-    """A phase: since when it held, its kind, why, which gate it waits for, and its message."""
+    """One phase of a simulated release: its start time, name, reason, blocking gate and message."""
 
     at_s: float
     phase: str
@@ -81,18 +89,26 @@ class PhaseEntry:
     message: str = ""
 
     def __str__(self) -> str:
-        """`1m3s Paused (Gate)`."""
+        """Format the entry like `1m3s Paused (Gate)`."""
         return f"{span(self.at_s)} {self.phase}" + (f" ({self.reason})" if self.reason else "")
 
 
 @frozen
 class ReleaseOutcome:
-    """What became of the first build that was released. Seconds count from its release; None: it did not happen.
+    """A summary of what happened to the first build released in a simulation.
 
-    `live_at_s`: it first had live traffic on some layer; `back_at_s`: it last lost it (None while it has it);
-    `live_s`: how long it had it, all in all. `healthy_at_s`: its release was complete. `retired_at_s`: the revision
-    before it had no replicas any more. `split_s`: the longest that layers showed different revisions. `ended_s`: the
-    simulation's end. `violations` are sentences about broken invariants.
+    Times are in seconds since the release started. None means that the event did not happen.
+
+    - `available_at_s`: when the build first had an available replica.
+    - `live_at_s`: when it first received live traffic on any router.
+    - `back_at_s`: when it last lost live traffic. None if it still has traffic.
+    - `live_s`: the total time for which it had live traffic.
+    - `healthy_at_s`: when its release completed.
+    - `retired_at_s`: when the previous revision reached zero replicas.
+    - `split_s`: the longest time for which routers pointed to different revisions.
+    - `dark_s`: the total downtime.
+    - `ended_s`: when the simulation ended.
+    - `violations`: a message for each invariant violation.
     """
 
     phases: tuple[PhaseEntry, ...]
@@ -109,48 +125,54 @@ class ReleaseOutcome:
 
     @property
     def last(self) -> PhaseEntry:
-        """The phase in the end."""
+        """The final phase of the release."""
         return self.phases[-1]
 
     @property
     def keeps_traffic(self) -> bool:
-        """It had live traffic in the end."""
+        """Whether the build still had live traffic when the simulation ended."""
         return self.live_at_s is not None and self.back_at_s is None
 
     @property
     def lives_s(self) -> float:
-        """How long it had live traffic; `FOR_EVER` when it still had it in the end."""
-        return FOR_EVER if self.keeps_traffic else self.live_s
+        """The seconds for which the build had live traffic, or `FOREVER` if it still had traffic at the end."""
+        return FOREVER if self.keeps_traffic else self.live_s
 
     @property
     def course(self) -> str:
-        """How it went, on one line."""
-        found = [str(one) for one in self.phases[1:]] or [str(self.phases[0])]
-        if len(found) > 7:
-            found = [*found[:3], "...", *found[-3:]]
-        where = "the new build has the traffic" if self.keeps_traffic else "the old build has the traffic"
-        return f"{', '.join(found)}; after {span(self.ended_s)} {where}"
+        """A one-line summary of the release's phases, and of which build is live at the end."""
+        steps = [str(entry) for entry in self.phases[1:]] or [str(self.phases[0])]
+        if len(steps) > 7:
+            steps = [*steps[:3], "...", *steps[-3:]]
+        live_build = "new" if self.keeps_traffic else "previous"
+        return f"{', '.join(steps)}; after {span(self.ended_s)} the {live_build} build is live"
 
 
 def outcome_of(
     trace: Trace, stable: RevisionId, released: RevisionId, *, all_invariants: bool = True
 ) -> ReleaseOutcome:
-    """What became of the revision `released`, which was to follow `stable`. Without `all_invariants` the one that
-    demands an end (7) is left out."""
+    """Summarize what happened in a trace to the revision `released`, which was meant to replace `stable`.
+
+    If `all_invariants` is False, invariant 7, which requires the release to end, is not checked.
+    """
     moments = trace.since_release
     began_s = moments[0].at_s
 
     def first(holds: Callable[[Truth], bool], from_s: float = 0.0) -> float | None:
-        found = (one.at_s - began_s for one in moments if one.at_s - began_s >= from_s and holds(one.truth))
-        return next(found, None)
+        times = (moment.at_s - began_s for moment in moments if moment.at_s - began_s >= from_s and holds(moment.truth))
+        return next(times, None)
 
     def is_live(truth: Truth) -> bool:
         return any(layer.active == released for layer in truth.layers.values())
 
     live_at_s = first(is_live)
-    lost = [after.at_s - began_s for one, after in pairwise(moments) if is_live(one.truth) and not is_live(after.truth)]
-    promoted = [one.at.total_seconds() for one in trace.promotions if one.revision == released]
-    numbers = [one for one in invariants.INVARIANTS if all_invariants or one != 7]
+    lost = [
+        after.at_s - began_s
+        for before, after in pairwise(moments)
+        if is_live(before.truth) and not is_live(after.truth)
+    ]
+    promoted = [promotion.at.total_seconds() for promotion in trace.promotions if promotion.revision == released]
+    numbers = [number for number in invariants.INVARIANTS if all_invariants or number != 7]
     return ReleaseOutcome(
         phases=_phases(trace),
         available_at_s=first(lambda truth: truth.available(released) > 0),
@@ -170,7 +192,7 @@ def _longest_split_s(trace: Trace) -> float:
     longest = 0.0
     since_s = None
     for moment in trace.since_release:
-        if len({one.active for one in moment.truth.layers.values()}) <= 1:
+        if len({router.active for router in moment.truth.layers.values()}) <= 1:
             since_s = None
         else:
             since_s = moment.at_s if since_s is None else since_s
@@ -179,11 +201,11 @@ def _longest_split_s(trace: Trace) -> float:
 
 
 def _phases(trace: Trace) -> tuple[PhaseEntry, ...]:
-    found = [_entry(at.total_seconds(), phase) for at, phase in trace.phases]
-    if found and trace.phase is not None:  # what it says in the end may be more than when it began
-        last = _entry(found[-1].at_s, trace.phase)
-        found[-1] = evolve(found[-1], gate=last.gate, message=last.message)
-    return tuple(found) or (PhaseEntry(0.0, "nothing"),)
+    entries = [_entry(at.total_seconds(), phase) for at, phase in trace.phases]
+    if entries and trace.phase is not None:  # The last phase's gate and message may have changed since it began.
+        last = _entry(entries[-1].at_s, trace.phase)
+        entries[-1] = evolve(entries[-1], gate=last.gate, message=last.message)
+    return tuple(entries) or (PhaseEntry(0.0, "nothing"),)
 
 
 def _entry(at_s: float, phase: Phase) -> PhaseEntry:

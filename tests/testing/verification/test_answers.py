@@ -10,12 +10,12 @@ from bluegreen.core.spec import Hook, HookPoint, OnDeadline, OnNoData, Rollout
 from bluegreen.testing.verification import Assumptions, Report, Verdict, scenario, scenarios, verify
 from bluegreen.testing.verification.declaration import fitting
 from bluegreen.testing.verification.phrases import with_verb
-from bluegreen.testing.verification.questions.gates import which_gates_can_be_skipped, with_no_data
+from bluegreen.testing.verification.questions.gates import check_no_data, check_skippable_gates
 from bluegreen.testing.verification.questions.progress import (
-    whether_it_can_get_stuck,
-    whether_the_preview_carries_the_load,
+    check_preview_capacity,
+    check_stuck,
 )
-from bluegreen.testing.verification.questions.traffic import how_long_a_bad_build_stays, how_long_layers_differ
+from bluegreen.testing.verification.questions.traffic import check_bad_build_duration, check_router_disagreement
 from bluegreen.testing.verification.report import Evidence, ScenarioResult
 from tests.testing.simulator.test_wall_clocks import OfficeHours
 from tests.testing.verification.conftest import Reports
@@ -48,14 +48,14 @@ def test_a_bad_build_is_taken_back_when_its_second_measurement_has_failed(articl
     after it went live: the one that ends at 35 is its first failure, the one that ends at 66 its second, which is one
     more than failureLimit forgives."""
     found = answers(article, "How long can a bad build")
-    assert any("1m6s when nothing does" in one.says for one in found), found
+    assert any("for 1m6s otherwise" in one.says for one in found), found
 
 
 def test_what_shows_itself_too_late_for_two_failures_is_never_noticed(article: Report) -> None:
     """Two of the five measurements have to fail: the fourth, which ends at 97, is the last that can be the first of
     them."""
     late = named(article, "later-is-not-noticed")
-    assert "1m35s after it went live was noticed, 1m38s was not" in late.says
+    assert "1m35s after going live was detected, but one at 1m38s was not" in late.says
     assert late.shown is not None
     assert late.shown.name == "bad-after-1m38s"
 
@@ -69,24 +69,24 @@ def test_the_build_before_is_retained_from_the_verdict_on(article: Report) -> No
 
 def test_the_way_back_is_a_moment_and_later_a_deployment(article: Report) -> None:
     while_retained, afterwards = answers(article, "How long does the way back take?")
-    assert while_retained.says.startswith("1s at worst")
+    assert while_retained.says.startswith("An abort takes at most 1s while")
     # A layer that is out of reach just before the abort comes back a minute later, and follows a second after that.
-    assert while_retained.says.endswith("When something else goes wrong just before, 1m1s at worst.")
+    assert while_retained.says.endswith("If another failure happens just before the abort, it takes at most 1m1s.")
     # A replica takes 30 s, the preview 2 s to settle; then there are five measurements of 1 s, 30 s apart.
-    assert "31s with undo and promote --full, 3m7s through the gates" in afterwards.says
+    assert "31s with undo and promote --full, or 3m7s through the gates" in afterwards.says
 
 
 @pytest.mark.parametrize("name", [AS_WRITTEN, WITH_LOAD])
 def test_no_data_is_no_promotion_in_either_example(name: str) -> None:
     found = asked(Assumptions(), "no-data", "nan", "errors", "no-data-when-live", rollout=rollout_of(name))
-    assert [one.verdict for one in with_no_data(found)] == [Verdict.OK]
+    assert [one.verdict for one in check_no_data(found)] == [Verdict.OK]
 
 
 def test_the_preview_of_three_is_held_against_the_six_that_go_live() -> None:
-    (smaller,) = whether_the_preview_carries_the_load(Evidence(rollout_of(WITH_LOAD), Assumptions(), {}))
+    (smaller,) = check_preview_capacity(Evidence(rollout_of(WITH_LOAD), Assumptions(), {}))
     assert smaller.fault == "preview-smaller"
-    assert "50 requests per second to 3 replicas: 16.7 to each" in smaller.says
-    assert "the 6 that get live traffic would have 8.33 each" in smaller.says
+    assert "50 requests per second to 3 preview replicas (16.7 per replica)" in smaller.says
+    assert "The 6 live replicas would get 8.33 each" in smaller.says
 
 
 def test_the_invariants_hold_throughout(article: Report) -> None:
@@ -107,9 +107,7 @@ def test_what_is_assumed_changes_what_is_answered(reports: Reports) -> None:
 def test_nobody_who_promotes_is_a_fault_where_somebody_has_to() -> None:
     rollout = rollout_of(AS_WRITTEN)
     found = asked(Assumptions.of("promote=never"), "good", "nobody-comes", "never-ready")
-    assert [one.fault for one in whether_it_can_get_stuck(found) if one.verdict is Verdict.FAULT] == [
-        "gate-without-deadline"
-    ]
+    assert [one.fault for one in check_stuck(found) if one.verdict is Verdict.FAULT] == ["gate-without-deadline"]
     assert not rollout.strategy.auto_promotion_enabled
 
 
@@ -124,7 +122,7 @@ def asked(assumptions: Assumptions, *names: str, rollout: Rollout | None = None)
 @pytest.mark.parametrize(
     ("text", "words"),
     [
-        ("redy=60s", "nothing is assumed about 'redy'"),
+        ("redy=60s", "unknown assumption 'redy'"),
         ("ready", "write ready=60s"),
         ("ready=60", "write 60s"),
         ("ready=-1s", "too small"),
@@ -135,7 +133,7 @@ def asked(assumptions: Assumptions, *names: str, rollout: Rollout | None = None)
         ("capacity=many", "requests per second"),
         ("capacity=nan", "requests per second"),
         ("begins", "write begins=2026-12-24T23:30"),
-        ("begins=friday", "friday is no date and time"),
+        ("begins=friday", "friday is not a date and time"),
         ("begins=9999-12-31", "can be simulated"),
         ("tolerate=-1s", "too small"),
     ],
@@ -168,7 +166,7 @@ def test_a_gate_that_looks_at_the_clock_is_asked_at_the_time_that_is_assumed() -
 
 @pytest.mark.parametrize(("assume", "faults"), [("", []), ("tolerate=1h", []), ("tolerate=40s", ["live-too-long"])])
 def test_a_bad_build_that_is_live_for_longer_than_is_tolerated_is_a_fault(assume: str, faults: list[str]) -> None:
-    found = how_long_a_bad_build_stays(asked(Assumptions.of(assume), "good", "bad-after-30s"))
+    found = check_bad_build_duration(asked(Assumptions.of(assume), "good", "bad-after-30s"))
     assert [one.fault for one in found if one.verdict is Verdict.FAULT] == faults
 
 
@@ -179,16 +177,16 @@ def test_two_layers_differ_for_as_long_as_one_that_has_moved_is_out_of_reach() -
     """The first moves, and is given 1 s to follow and 2 s to settle before the second does: 3 s. Where it is out of
     reach right after it has moved, that is what is assumed, and a look more."""
     found = asked(Assumptions.of("away=3m"), "good", "service-away", "edge-away", rollout=rollout_of(TWO_LAYERS))
-    differ, blind = how_long_layers_differ(found)
+    differ, blind = check_router_disagreement(found)
     assert differ.shown is not None
     assert differ.shown.name == "service-away"
-    assert differ.says.startswith("3s when nothing goes wrong, 3m1s at worst")
+    assert differ.says.startswith("Routers disagree for 3s in a normal release, and for at most 3m1s")
     assert blind.says.startswith("service has no probe")
 
 
 def test_a_gate_of_ones_own_without_a_deadline_is_named() -> None:
     rollout = evolve(rollout_of("no-way-back"), gates=(ManualGate("change-board"),))
-    found = list(whether_it_can_get_stuck(asked(Assumptions(), "good", "nobody-comes", rollout=rollout)))
+    found = list(check_stuck(asked(Assumptions(), "good", "nobody-comes", rollout=rollout)))
     assert [one.fault for one in found] == ["gate-without-deadline"]
     assert found[0].says.startswith("Gate change-board has no deadline")
 
@@ -197,8 +195,8 @@ def test_a_gate_that_opens_by_being_late_is_named() -> None:
     rollout, assumptions = rollout_of(AS_WRITTEN), Assumptions()
     hook = Hook("smoke", HookPoint.BEFORE_PROMOTION, "command", on_deadline=OnDeadline.CONTINUE)
     evidence = Evidence(evolve(rollout, policy=evolve(rollout.policy, hooks=(hook,))), assumptions, {})
-    (late,) = (one for one in which_gates_can_be_skipped(evidence) if one.fault == "skipped-by-time")
-    assert late.says.startswith("By the clock alone: beforePromotion/smoke (after 10m) is taken for a yes")
+    (late,) = (one for one in check_skippable_gates(evidence) if one.fault == "skipped-by-time")
+    assert late.says.startswith("beforePromotion/smoke (after 10m) passes automatically at the deadline")
 
 
 def test_live_traffic_that_moves_with_no_data_is_said_to_stay() -> None:
@@ -209,9 +207,9 @@ def test_live_traffic_that_moves_with_no_data_is_said_to_stay() -> None:
     assert post is not None
     waits = evolve(post, metrics=tuple(evolve(one, on_no_data=OnNoData.INCONCLUSIVE) for one in post.metrics))
     rollout = evolve(rollout, strategy=evolve(rollout.strategy, post_promotion_analysis=waits))
-    found = list(with_no_data(asked(Assumptions(), "no-data", rollout=rollout)))
+    found = list(check_no_data(asked(Assumptions(), "no-data", rollout=rollout)))
     assert [one.fault for one in found] == ["nothing-measured-before", "live-with-no-data"]
-    assert "stays with the new build until a person acts" in found[1].says
+    assert "keeps the traffic until an operator acts" in found[1].says
 
 
 def test_a_build_that_dies_while_the_one_before_is_briefly_retained_is_dark_until_it_is_noticed() -> None:
@@ -219,7 +217,7 @@ def test_a_build_that_dies_while_the_one_before_is_briefly_retained_is_dark_unti
     brief = evolve(rollout, strategy=evolve(rollout.strategy, scale_down_delay_seconds=30))
     evidence = asked(Assumptions(), "bad-after-30s", "dies-when-promoted", rollout=brief)
     assert evidence.results["dies-when-promoted"].outcome.dark_s >= 1
-    assert "at once" not in [*how_long_a_bad_build_stays(evidence)][-1].says
+    assert "at once" not in [*check_bad_build_duration(evidence)][-1].says
 
 
 def test_no_replicas_are_answered_from_the_declaration() -> None:
@@ -230,9 +228,16 @@ def test_no_replicas_are_answered_from_the_declaration() -> None:
 
 def test_a_paused_rollout_is_said_to_be_answered_as_resumed() -> None:
     paused = evolve(asked(Assumptions(), "good"), rollout=evolve(rollout_of(AS_WRITTEN), paused=True))
-    first = next(iter(whether_it_can_get_stuck(paused)))
+    first = next(iter(check_stuck(paused)))
     assert first.fault == "paused"
-    assert first.says.endswith("What follows is of the rollout once it is resumed.")
+    assert first.says.endswith("The other findings assume that it has been resumed.")
+
+
+def test_a_title_replaces_the_question_only_for_readers(article: Report) -> None:
+    (retained,) = answers(article, "retained")
+    assert retained.question == "Is what the way back needs retained?"
+    assert retained.title == "Is the previous build kept long enough for a rollback?"
+    assert answers(article, "invariants")[0].title == "Do the invariants hold?"
 
 
 def test_names_are_said_once_and_verbs_agree() -> None:

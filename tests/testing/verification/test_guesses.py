@@ -5,8 +5,8 @@ from attrs import evolve
 
 from bluegreen.core.spec import Rollout
 from bluegreen.testing.verification import Answer, Assumptions, Verdict
-from bluegreen.testing.verification.questions.progress import whether_it_can_get_stuck
-from bluegreen.testing.verification.questions.traffic import what_is_retained
+from bluegreen.testing.verification.questions.progress import check_stuck
+from bluegreen.testing.verification.questions.traffic import check_retention
 from tests.testing.verification.support import rollout_of
 from tests.testing.verification.test_answers import asked
 
@@ -43,7 +43,7 @@ def brief(**fields: object) -> Rollout:
 
 def stuck(rollout: Rollout, *assume: str) -> list[Answer]:
     """What is wrong, and what may be."""
-    found = whether_it_can_get_stuck(asked(Assumptions.of(*assume), "good", "never-ready", rollout=rollout))
+    found = check_stuck(asked(Assumptions.of(*assume), "good", "never-ready", rollout=rollout))
     return [one for one in found if one.verdict is not Verdict.OK]
 
 
@@ -94,6 +94,6 @@ def test_when_a_bad_build_shows_is_a_guess_but_what_is_retired_at_once_is_gone(
 ) -> None:
     strategy = evolve(SOUND.strategy, post_promotion_analysis=None, scale_down_delay_seconds=delay)
     rollout = evolve(SOUND, strategy=strategy)
-    told = next(iter(what_is_retained(asked(Assumptions.of(assume), "good", "bad-after-30s", rollout=rollout))))
+    told = next(iter(check_retention(asked(Assumptions.of(assume), "good", "bad-after-30s", rollout=rollout))))
     assert told.fault == found
     assert (told.verdict is Verdict.FAULT) == (found == "no-way-back")

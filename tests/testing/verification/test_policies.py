@@ -11,19 +11,19 @@ from tests.testing.verification.support import CAPACITY, POLICIES, named, rollou
 pytestmark = [pytest.mark.search, pytest.mark.property, pytest.mark.timeout(900)]
 
 WRONG = {  # the policy: the fault's name, words of its sentence, the scenario that shows it, the policy put right
-    "no-way-back": ("no-way-back", "no gate notices one", "bad-after-30s", "sound"),
-    "no-data-passes": ("no-data", "It is promoted with no data in any metric", "no-data", "sound"),
-    "forgives-everything": ("forgives-everything", "one success among 3 measurements", "good-once", "sound"),
+    "no-way-back": ("no-way-back", "no gate detects it", "bad-after-30s", "sound"),
+    "no-data-passes": ("no-data", "A build is promoted with no data in any metric", "no-data", "sound"),
+    "forgives-everything": ("forgives-everything", "one success in 3 measurements", "good-once", "sound"),
     "no-progress-deadline": ("no-progress-deadline", "68 years", "never-ready", "sound"),
     "preview-too-small": (
         "preview-too-small",
-        "80 requests per second to 1 replica: 80 to each, and one can answer 50",
+        "80 requests per second to 1 preview replica (80 per replica), but a replica can handle only 50",
         "preview-overloaded",
         "sound-with-load-and-hook",
     ),
     "gate-without-deadline": (
         "gate-without-deadline",
-        "beforePromotion/smoke can hold the release for ever",
+        "beforePromotion/smoke can block the release indefinitely",
         "hooks-never-end",
         "sound-with-load-and-hook",
     ),

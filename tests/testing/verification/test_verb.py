@@ -59,7 +59,7 @@ def test_warnings_alone_end_with_0_unless_they_are_to_count(
 def test_a_scenario_is_played_moment_by_moment_and_always_the_same() -> None:
     done = typed("-f", WRONG, "--scenario", "bad-after-30s")
     assert done.exit_code == Exit.OK
-    assert "shop, bad-after-30s: the new build is bad from 30s after it has live traffic on" in done.stdout
+    assert "shop, bad-after-30s: the new build turns bad 30s after going live" in done.stdout
     assert "layer service is moving to next" in done.stdout
     assert typed("-f", WRONG, "--scenario", "bad-after-30s").stdout == done.stdout
 
@@ -67,8 +67,8 @@ def test_a_scenario_is_played_moment_by_moment_and_always_the_same() -> None:
 @pytest.mark.parametrize(
     ("words", "said"),
     [
-        (("--assume", "redy=60s"), "nothing is assumed about 'redy'; there are: ready, detect, promote"),
-        (("--scenario", "sunny"), "there is no scenario 'sunny' for this rollout; there are: good, never-ready"),
+        (("--assume", "redy=60s"), "unknown assumption 'redy'; choose from: ready, detect, promote"),
+        (("--scenario", "sunny"), "unknown scenario 'sunny' for this rollout; choose from: good, never-ready"),
     ],
 )
 def test_what_cannot_be_meant_ends_with_2_and_says_what_can(words: tuple[str, ...], said: str) -> None:
@@ -78,6 +78,6 @@ def test_what_cannot_be_meant_ends_with_2_and_says_what_can(words: tuple[str, ..
 
 
 def test_a_manifest_that_cannot_be_used_ends_with_2() -> None:
-    done = typed("-f", str(POLICIES.parent.parent / "manifests" / "bad" / "misspelt-field.yaml"))
+    done = typed("-f", str(POLICIES.parents[2] / "manifests" / "bad" / "misspelt-field.yaml"))
     assert done.exit_code == Exit.BAD_INPUT
     assert "did you mean" in done.stderr

@@ -1,4 +1,7 @@
-"""The questions: each function takes the evidence and gives its answers; none where it has no meaning."""
+"""The questions that verification answers.
+
+Each is a function that takes the evidence and yields answers. It yields none if it does not apply to the rollout.
+"""
 
 from __future__ import annotations
 
@@ -9,14 +12,14 @@ from bluegreen.testing.verification.questions import gates, progress, traffic
 from bluegreen.testing.verification.report import Answer, Evidence
 
 QUESTIONS: Final[tuple[Callable[[Evidence], Iterator[Answer]], ...]] = (
-    progress.whether_it_can_get_stuck,
-    gates.with_no_data,
-    gates.what_metrics_call_bad,
-    traffic.how_long_a_bad_build_stays,
-    traffic.how_long_the_way_back_takes,
-    traffic.what_is_retained,
-    gates.which_gates_can_be_skipped,
-    progress.whether_the_preview_carries_the_load,
-    traffic.how_long_layers_differ,
-    progress.whether_invariants_hold,
+    progress.check_stuck,
+    gates.check_no_data,
+    gates.check_bad_metrics,
+    traffic.check_bad_build_duration,
+    traffic.check_rollback_time,
+    traffic.check_retention,
+    gates.check_skippable_gates,
+    progress.check_preview_capacity,
+    traffic.check_router_disagreement,
+    progress.check_invariants,
 )

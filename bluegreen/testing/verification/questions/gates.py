@@ -1,4 +1,4 @@
-"""Questions about gates: can it promote with no data, or what its metrics call bad, and who can skip a gate?"""
+"""Questions about gates: promotion without metric data, promotion despite bad metrics, and skipped gates."""
 
 from __future__ import annotations
 
@@ -10,207 +10,214 @@ from bluegreen.core.spec import OnNoData
 from bluegreen.testing.simulator import sample_results_of
 from bluegreen.testing.simulator.sample_results import TRIES_MAX
 from bluegreen.testing.verification.declaration import DeclaredMetric, deciding_metrics, declared_metrics
-from bluegreen.testing.verification.phrases import listed, span, with_verb
+from bluegreen.testing.verification.phrases import counted, listed, span, with_verb
 from bluegreen.testing.verification.report import (
+    FROM_MANIFEST,
     Answer,
     AnswerBuilder,
     Evidence,
     ScenarioResult,
     Verdict,
-    tried_text,
+    describe_evidence,
     worst_of,
 )
 
 NO_DATA = AnswerBuilder("Can it promote with no data?")
 BAD_METRICS = AnswerBuilder("Can it promote a build that its metrics call bad?")
-SKIPPED = AnswerBuilder("Which gates can be skipped, and by whom?", "the declaration")
+SKIPPED = AnswerBuilder("Which gates can be skipped, and by whom?", FROM_MANIFEST)
 
-FORGIVES_MUCH = 0.5
-"""A metric that forgives failures of this share of its measurements is worth a warning."""
-_SILENT = {
+LENIENT_FAILURE_SHARE = 0.5
+"""The share of failed measurements that a metric must tolerate to get a warning."""
+_NO_DATA_SCENARIOS = {
     "no-data": "with no data in any metric",
     "nan": "with NaN in every metric",
-    "errors": "with no metric provider answering",
+    "errors": "with every metric provider failing",
 }
+_ADD_PRE_ANALYSIS = "add a prePromotionAnalysis"
 
 
-def with_no_data(evidence: Evidence) -> Iterator[Answer]:
-    """Whether a release goes through that nothing was known of."""
+def check_no_data(evidence: Evidence) -> Iterator[Answer]:
+    """Report whether a build can be promoted although its metrics returned no data."""
     strategy = evidence.rollout.strategy
     if strategy.pre_promotion_analysis is None:
-        says = "Nothing is measured before traffic moves: that its replicas are ready is all that is known of a build."
-        yield NO_DATA.warning(
-            "nothing-measured-before", says, "declare a prePromotionAnalysis", rests_on="the declaration"
-        )
+        message = "Nothing is measured before traffic moves. The only evidence for a build is that it is ready."
+        yield NO_DATA.warning("nothing-measured-before", message, _ADD_PRE_ANALYSIS, rests_on=FROM_MANIFEST)
         if strategy.post_promotion_analysis is None:
             return
-    silent = [one for name in _SILENT if (one := evidence.get(name))]
-    through = [one for one in silent if _went_through(evidence, one)]
-    for one in through:
-        yield _promoted_without_data(evidence, one)
+    silent = [result for name in _NO_DATA_SCENARIOS if (result := evidence.get(name))]
+    promoted = [result for result in silent if _was_promoted(evidence, result)]
+    for result in promoted:
+        yield _promoted_without_data(evidence, result)
     late = evidence.get("no-data-when-live")
-    if late and late.outcome.healthy_at_s is not None and not through:
-        says = "A release is completed though nothing was measured once it was live."
-        yield NO_DATA.fault("no-data", says, _blind_remedy(_blind_metrics(evidence)), late)
-        through = [late]
-    if through:
+    if late and late.outcome.healthy_at_s is not None and not promoted:
+        message = "A release completes even if its metrics return no data after the build goes live."
+        yield NO_DATA.fault("no-data", message, _blind_remedy(_blind_metrics(evidence)), late)
+        promoted = [late]
+    if promoted:
         return
     if blind := _blind_metrics(evidence):
-        names = listed([one.metric.name for one in blind])
-        says = f"{names} can succeed without a single value; the other metrics cannot, and so the release does not."
-        yield NO_DATA.warning("blind-metric", says, _blind_remedy(blind), rests_on="the declaration")
-    if held := [one for one in silent if one.outcome.live_at_s is not None]:
-        yield _live_without_data(held)
+        names = listed([declared.metric.name for declared in blind])
+        message = f"{names} can succeed without any data. Only the other metrics stop such a release."
+        yield NO_DATA.warning("blind-metric", message, _blind_remedy(blind), rests_on=FROM_MANIFEST)
+    if went_live := [result for result in silent if result.outcome.live_at_s is not None]:
+        yield _live_without_data(went_live)
         return
-    tried = [*silent, *([late] if late else [])]
-    yield NO_DATA.fine(f"No: it was not promoted {listed(list(_SILENT.values()))}.", rests_on=tried_text(tried))
+    results = [*silent, *([late] if late else [])]
+    message = f"No. The build was not promoted when simulated {listed(list(_NO_DATA_SCENARIOS.values()))}."
+    yield NO_DATA.fine(message, rests_on=describe_evidence(results))
 
 
-def _went_through(evidence: Evidence, one: ScenarioResult) -> bool:
-    """Traffic moved though there was an analysis before it; or, without one, the release was completed."""
+def _was_promoted(evidence: Evidence, result: ScenarioResult) -> bool:
+    """Return True if traffic moved despite a pre-promotion analysis or, without one, if the release completed."""
     if evidence.rollout.strategy.pre_promotion_analysis is None:
-        return one.outcome.healthy_at_s is not None
-    return one.outcome.live_at_s is not None
+        return result.outcome.healthy_at_s is not None
+    return result.outcome.live_at_s is not None
 
 
-def _live_without_data(held: list[ScenarioResult]) -> Answer:
-    """Nothing is measured before, and the analysis after the promotion has no data: it holds the completion at most."""
-    keeps = [one for one in held if one.outcome.keeps_traffic]
-    if not keeps:
-        worst = worst_of(held, lambda one: one.outcome.live_s) or held[0]
-        says = f"Live traffic moves with no data, and is taken back after {span(worst.outcome.live_s)} at worst."
-        return NO_DATA.warning("live-with-no-data", says, "declare a prePromotionAnalysis", worst, tried_text(held))
-    says = (
-        "Live traffic moves with no data, and stays with the new build until a person acts: only the completion of the "
-        "release is held."
+def _live_without_data(went_live: list[ScenarioResult]) -> Answer:
+    """Warn that a build goes live without data, because only a post-promotion analysis checks it."""
+    still_live = [result for result in went_live if result.outcome.keeps_traffic]
+    rests_on = describe_evidence(went_live)
+    if not still_live:
+        worst = worst_of(went_live, lambda result: result.outcome.live_s) or went_live[0]
+        message = f"A build with no metric data goes live, and is rolled back within {span(worst.outcome.live_s)}."
+        return NO_DATA.warning("live-with-no-data", message, _ADD_PRE_ANALYSIS, worst, rests_on)
+    message = (
+        "A build with no metric data goes live and keeps the traffic until an operator acts. The analysis only "
+        "stops the release from completing."
     )
-    remedy = "declare a prePromotionAnalysis; onNoData: fail takes it back by itself (policy.metrics)"
-    return NO_DATA.warning("live-with-no-data", says, remedy, keeps[0], tried_text(held))
+    remedy = f"{_ADD_PRE_ANALYSIS}, or set onNoData: fail in policy.metrics to roll back automatically"
+    return NO_DATA.warning("live-with-no-data", message, remedy, still_live[0], rests_on)
 
 
-def _promoted_without_data(evidence: Evidence, one: ScenarioResult) -> Answer:
+def _promoted_without_data(evidence: Evidence, result: ScenarioResult) -> Answer:
     blind = _blind_metrics(evidence)
-    how = _SILENT[one.scenario.name]
-    says = f"It is promoted {how}"
+    message = f"A build is promoted {_NO_DATA_SCENARIOS[result.scenario.name]}"
     if blind:
-        says += f": {listed([_why_blind(metric) for metric in blind])}"
+        message += f": {listed([_why_blind(metric) for metric in blind])}"
     elif not deciding_metrics(evidence.rollout):
-        says += ": every metric is a dry run, and decides nothing"
-    return NO_DATA.fault("no-data", f"{says}.", _blind_remedy(blind), one)
+        message += ": every metric is a dry run and cannot fail the release"
+    return NO_DATA.fault("no-data", f"{message}.", _blind_remedy(blind), result)
 
 
 def _blind_metrics(evidence: Evidence) -> list[DeclaredMetric]:
-    """Metrics that decide, and need no real value; each name once."""
-    found = {one.metric.name: one for one in deciding_metrics(evidence.rollout) if one.passes_without_data}
-    return list(found.values())
+    """Return the metrics that can pass without data, excluding dry runs and repeated names."""
+    deciding = deciding_metrics(evidence.rollout)
+    by_name = {declared.metric.name: declared for declared in deciding if declared.passes_without_data}
+    return list(by_name.values())
 
 
-def _why_blind(one: DeclaredMetric) -> str:
-    metric = one.metric
+def _why_blind(declared: DeclaredMetric) -> str:
+    metric = declared.metric
     if metric.on_no_data is OnNoData.PASS:
-        return f"{metric.name} has onNoData: pass"
+        return f"metric {metric.name} has onNoData: pass"
     condition = metric.success_condition or f"not {metric.failure_condition}"
-    return f"{metric.name} takes no data for a success ({condition}) and needs no real value (minSamples: 0)"
+    return f"metric {metric.name} counts an empty result as a success ({condition}) and has minSamples: 0"
 
 
 def _blind_remedy(blind: list[DeclaredMetric]) -> str:
-    names = listed([one.metric.name for one in blind])
-    return f"write minSamples: 1 for {names}, or onNoData: fail (policy.metrics)" if blind else "make a metric decide"
+    names = listed([declared.metric.name for declared in blind])
+    return f"set minSamples: 1 or onNoData: fail for {names} in policy.metrics" if blind else _END_DRY_RUN
 
 
-def what_metrics_call_bad(evidence: Evidence) -> Iterator[Answer]:
-    """Limits that forgive everything, conditions that nothing fails or passes, and dry runs."""
+_END_DRY_RUN = "make sure that at least one metric can fail the release and is not a dry run"
+
+
+def check_bad_metrics(evidence: Evidence) -> Iterator[Answer]:
+    """Report failure limits that are too high, conditions that never fail or never pass, and dry runs."""
     if not declared_metrics(evidence.rollout):
         return
-    found = [*_limits(evidence), *_conditions(evidence), *_from_the_start(evidence)]
-    yield from found
-    if not any(one.verdict is Verdict.FAULT for one in found):
+    answers = [*_check_limits(evidence), *_check_conditions(evidence), *_check_bad_from_the_start(evidence)]
+    yield from answers
+    if not any(answer.verdict is Verdict.FAULT for answer in answers):
         bad = evidence.results["bad-from-the-start"]
-        says = "No: a build that every metric calls bad from the start is not promoted"
+        message = "No. A build that fails every metric from the start is not promoted"
         live = (
-            f", though it is live for {bad.outcome.live_s:.0f} s" if bad.outcome.live_at_s is not None else " nor live"
+            f", although it is live for {bad.outcome.live_s:.0f} s"
+            if bad.outcome.live_at_s is not None
+            else " and never goes live"
         )
-        yield BAD_METRICS.fine(f"{says}{live}.", bad)
+        yield BAD_METRICS.fine(f"{message}{live}.", bad)
 
 
-def _limits(evidence: Evidence) -> Iterator[Answer]:
-    loose = dict[str, DeclaredMetric]()
-    much = dict[str, DeclaredMetric]()
-    for one in deciding_metrics(evidence.rollout):
-        metric = one.metric
-        if one.one_success_is_enough:
-            loose[metric.name] = one
-        elif metric.failure_limit >= FORGIVES_MUCH * metric.wanted and metric.failure_limit > 0:
-            much[metric.name] = one
-    once = evidence.get("good-once")
-    for name, one in loose.items():
-        limit = one.metric.failure_limit
-        count = one.metric.wanted
-        says = (
-            f"{name} succeeds with one success among {count} measurements, whatever else fails: failureLimit ({limit}) "
-            f"is as much as count."
+def _check_limits(evidence: Evidence) -> Iterator[Answer]:
+    unlimited = dict[str, DeclaredMetric]()
+    lenient = dict[str, DeclaredMetric]()
+    for declared in deciding_metrics(evidence.rollout):
+        metric = declared.metric
+        if declared.one_success_is_enough:
+            unlimited[metric.name] = declared
+        elif metric.failure_limit >= LENIENT_FAILURE_SHARE * metric.wanted and metric.failure_limit > 0:
+            lenient[metric.name] = declared
+    good_once = evidence.get("good-once")
+    for name, declared in unlimited.items():
+        limit = declared.metric.failure_limit
+        count = declared.metric.wanted
+        message = (
+            f"Metric {name} passes with one success in {counted(count, 'measurement')}, because failureLimit "
+            f"({limit}) is not below count."
         )
-        if once and once.outcome.live_at_s is not None:
-            says += f" A build that is good when it is first measured, and bad from then on, {_outcome_text(once)}."
-        yield BAD_METRICS.fault(
-            "forgives-everything", says, f"write a failureLimit below {count}: 1, for instance", once
-        )
-    for name, one in much.items():
-        says = f"{name} forgives {one.metric.failure_limit} failures among {one.metric.wanted} measurements."
-        yield BAD_METRICS.warning("forgives-much", says, "lower failureLimit")
+        if good_once and good_once.outcome.live_at_s is not None:
+            message += f" A build that is good only at its first measurement {_outcome_text(good_once)}."
+        remedy = f"set failureLimit below {count}, for example to 1"
+        yield BAD_METRICS.fault("forgives-everything", message, remedy, good_once)
+    for name, declared in lenient.items():
+        failures = counted(declared.metric.failure_limit, "failure")
+        message = f"Metric {name} tolerates {failures} in {counted(declared.metric.wanted, 'measurement')}."
+        yield BAD_METRICS.warning("forgives-much", message, "lower failureLimit")
 
 
-def _outcome_text(one: ScenarioResult) -> str:
-    """What became of a build that had live traffic, in words that end a sentence."""
-    if one.outcome.healthy_at_s is not None:
+def _outcome_text(result: ScenarioResult) -> str:
+    """Describe what happened to a build that went live, as the predicate of a sentence."""
+    if result.outcome.healthy_at_s is not None:
         return "is promoted"
-    return f"gets live traffic{' and keeps it' if one.outcome.keeps_traffic else f' for {span(one.outcome.live_s)}'}"
+    how_long = "and keeps it" if result.outcome.keeps_traffic else f"for {span(result.outcome.live_s)}"
+    return f"gets live traffic {how_long}"
 
 
-def _conditions(evidence: Evidence) -> Iterator[Answer]:
-    metrics = {one.metric.name: one.metric for one in deciding_metrics(evidence.rollout)}
-    rests_on = f"trying {TRIES_MAX} results at most"
+def _check_conditions(evidence: Evidence) -> Iterator[Answer]:
+    metrics = {declared.metric.name: declared.metric for declared in deciding_metrics(evidence.rollout)}
+    rests_on = f"up to {TRIES_MAX} sample results"
+    remedy = "check successCondition and failureCondition"
     cannot_fail = [name for name, metric in metrics.items() if sample_results_of(metric).bad is None]
     cannot_pass = [name for name, metric in metrics.items() if sample_results_of(metric).good is None]
     if cannot_fail:
-        says = (
-            f"No value was found that {with_verb(cannot_fail, 'calls', 'call')} bad: what is measured may never matter."
-        )
-        remedy = "look at its conditions"
+        message = f"No value was found for which {with_verb(cannot_fail, 'fails', 'fail')}, so bad builds can go live."
         if len(cannot_fail) == len(metrics):
-            yield BAD_METRICS.fault("cannot-fail", says, remedy, evidence.get("bad-from-the-start"), rests_on)
+            yield BAD_METRICS.fault("cannot-fail", message, remedy, evidence.get("bad-from-the-start"), rests_on)
         else:
-            yield BAD_METRICS.warning("cannot-fail", says, remedy, rests_on=rests_on)
+            yield BAD_METRICS.warning("cannot-fail", message, remedy, rests_on=rests_on)
     if cannot_pass:
-        call = with_verb(cannot_pass, "calls", "call")
-        says = f"No value was found that {call} good, so that what is said here may not hold."
-        yield BAD_METRICS.warning("cannot-pass", says, "look at its conditions", rests_on=rests_on)
+        passes = with_verb(cannot_pass, "passes", "pass")
+        message = f"No value was found for which {passes}, so the other findings may be inaccurate."
+        yield BAD_METRICS.warning("cannot-pass", message, remedy, rests_on=rests_on)
 
 
-def _from_the_start(evidence: Evidence) -> Iterator[Answer]:
-    """Of metrics that can fail at all."""
+def _check_bad_from_the_start(evidence: Evidence) -> Iterator[Answer]:
+    """Report a fault if an always-bad build is promoted, provided that some metric can fail or is a dry run."""
     bad = evidence.results["bad-from-the-start"]
     rollout = evidence.rollout
-    able = [one for one in deciding_metrics(rollout) if sample_results_of(one.metric).bad is not None]
-    dry = [one.metric.name for one in declared_metrics(rollout) if one.metric.dry_run]
-    if bad.outcome.healthy_at_s is not None and (able or dry):
-        says = "A build that every metric calls bad from the start is promoted"
+    deciding = deciding_metrics(rollout)
+    can_fail = [declared for declared in deciding if sample_results_of(declared.metric).bad is not None]
+    dry = [declared.metric.name for declared in declared_metrics(rollout) if declared.metric.dry_run]
+    if bad.outcome.healthy_at_s is not None and (can_fail or dry):
+        message = "A build that fails every metric from the start is promoted"
         why = (
-            f": {with_verb(dry, 'is a dry run, and decides', 'are dry runs, and decide')} nothing"
-            if dry and not able
+            f": {with_verb(dry, 'is a dry run', 'are dry runs')} and cannot fail the release"
+            if dry and not can_fail
             else ""
         )
-        yield BAD_METRICS.fault("promotes-what-is-bad", f"{says}{why}.", "let a metric decide", bad, tried_text([bad]))
+        yield BAD_METRICS.fault("promotes-what-is-bad", f"{message}{why}.", _END_DRY_RUN, bad, describe_evidence([bad]))
 
 
-def which_gates_can_be_skipped(evidence: Evidence) -> Iterator[Answer]:
-    """By people, each time with their names in the record; by nobody at all; and by going back."""
+def check_skippable_gates(evidence: Evidence) -> Iterator[Answer]:
+    """Report how gates can be skipped: by an operator, by a deadline, by their own settings, or by a rollback."""
     names = [gate.name for stage in _STAGES for gate in gates_of(evidence.rollout, stage)]
     if not names:
-        says = "There is no gate: a build whose replicas are available gets live traffic."
-        yield SKIPPED.warning("no-gate", says, "autoPromotionEnabled: false, or an analysis, is one")
+        message = "The rollout has no gates. A build gets live traffic as soon as its replicas are available."
+        yield SKIPPED.warning("no-gate", message, "add an analysis, or set autoPromotionEnabled: false")
         return
-    yield _skipped_by_people(evidence, names)
+    yield _skipped_by_operators(evidence, names)
     yield from _skipped_by_time(evidence)
     yield from _skipped_by_declaration(evidence)
     yield _skipped_by_rollback(evidence)
@@ -219,47 +226,47 @@ def which_gates_can_be_skipped(evidence: Evidence) -> Iterator[Answer]:
 _STAGES = (Stage.PRE_PREVIEW, Stage.PRE_PROMOTION, Stage.POST_PROMOTION)
 
 
-def _skipped_by_people(evidence: Evidence, names: list[str]) -> Answer:
+def _skipped_by_operators(evidence: Evidence, names: list[str]) -> Answer:
     full = evidence.get("promoted-fully")
-    says = (
-        f"By whoever may command it: promote --full skips all of an attempt's ({listed(names)}), and approve --gate "
-        f"NAME any one. Either is recorded, with who it was."
+    message = (
+        f"Any operator with access can skip all gates of an attempt ({listed(names)}) with promote --full, or a "
+        f"single gate with approve --gate NAME. Both are recorded with the operator's name."
     )
     if full and full.outcome.keeps_traffic:
-        says += " A build that is bad from the start then gets live traffic, and keeps it."
-    return SKIPPED.fine(says, full, "the declaration and one simulation" if full else "")
+        message += " After promote --full, a build that is bad from the start gets live traffic and keeps it."
+    return SKIPPED.fine(message, full, f"{FROM_MANIFEST} and one simulation" if full else "")
 
 
 def _skipped_by_time(evidence: Evidence) -> Iterator[Answer]:
-    """A gate that is opened by its own deadline is skipped by nobody, whenever it is late."""
+    """Warn about gates that pass automatically when their deadline expires."""
     gates = [gate for stage in _STAGES for gate in gates_of(evidence.rollout, stage)]
-    late = [one for one in gates if one.deadline_seconds is not None and one.on_deadline is OnDeadline.CONTINUE]
-    late = [one for one in late if not (isinstance(one, HookGate) and one.harmless)]
+    late = [gate for gate in gates if gate.deadline_seconds is not None and gate.on_deadline is OnDeadline.CONTINUE]
+    late = [gate for gate in late if not (isinstance(gate, HookGate) and gate.harmless)]
     if late:
-        named = with_verb([f"{one.name} (after {span(one.deadline_seconds or 0)})" for one in late], "is", "are")
-        says = f"By the clock alone: {named} taken for a yes when late (onDeadline: continue)."
+        names = [f"{gate.name} (after {span(gate.deadline_seconds or 0)})" for gate in late]
+        message = f"{with_verb(names, 'passes', 'pass')} automatically at the deadline (onDeadline: continue)."
         never = evidence.get("hooks-never-end")
-        yield SKIPPED.warning("skipped-by-time", says, "onDeadline: abort", never)
+        yield SKIPPED.warning("skipped-by-time", message, "set onDeadline: abort", never)
 
 
 def _skipped_by_declaration(evidence: Evidence) -> Iterator[Answer]:
     gates = [gate for stage in _STAGES for gate in gates_of(evidence.rollout, stage)]
-    if ignored := [one.name for one in gates if isinstance(one, HookGate) and one.harmless]:
-        says = f"{with_verb(ignored, 'lets', 'let')} the release go on when it fails (onFailure: continue)."
-        yield SKIPPED.warning("failure-ignored", says, "onFailure: abort, if it checks the release")
+    if ignored := [gate.name for gate in gates if isinstance(gate, HookGate) and gate.harmless]:
+        message = f"The release continues even if {with_verb(ignored, 'fails', 'fail')} (onFailure: continue)."
+        yield SKIPPED.warning("failure-ignored", message, "set onFailure: abort on hooks that check the release")
     measured = declared_metrics(evidence.rollout)
-    if dry := [one.metric.name for one in measured if one.metric.dry_run]:
-        says = f"{with_verb(dry, 'is measured and decides', 'are measured and decide')} nothing (dryRun)."
-        yield SKIPPED.warning("dry-run", says, "end the dryRun once the limits are right")
+    if dry := [declared.metric.name for declared in measured if declared.metric.dry_run]:
+        message = f"{with_verb(dry, 'is', 'are')} measured but cannot fail the release (dryRun)."
+        yield SKIPPED.warning("dry-run", message, "remove dryRun once the thresholds are right")
     lenient = (OnNoData.PASS, OnNoData.SKIP)
-    if blind := [one.metric.name for one in measured if one.metric.on_no_data in lenient]:
-        says = f"{with_verb(blind, 'is', 'are')} not asked where there is no data (onNoData: pass or skip)."
-        yield SKIPPED.warning("skipped-without-data", says, "onNoData: inconclusive, or fail")
+    if blind := [declared.metric.name for declared in measured if declared.metric.on_no_data in lenient]:
+        message = f"{with_verb(blind, 'is', 'are')} not evaluated when there is no data (onNoData: pass or skip)."
+        yield SKIPPED.warning("skipped-without-data", message, "set onNoData: inconclusive or onNoData: fail")
 
 
 def _skipped_by_rollback(evidence: Evidence) -> Answer:
     window = evidence.rollout.rollback_window_revisions
-    says = "By going back to a build that was stable, was never taken back, and still runs"
+    message = "A rollback skips the gates if its target was stable, was never rolled back, and is still running"
     if window is not None:
-        says += f" or is among the last {window} (rollbackWindow)"
-    return SKIPPED.fine(f"{says}; and by a first deployment, where there is nothing to go back to.")
+        message += f" or is within the last {counted(window, 'revision')} (rollbackWindow)"
+    return SKIPPED.fine(f"{message}. The first deployment also skips them, as there is nothing to roll back to.")

@@ -1,4 +1,4 @@
-"""Questions about progress and capacity: can it get stuck, can the preview carry its load, do the invariants hold?"""
+"""Questions about progress and capacity: stuck releases, overloaded previews, and the engine's invariants."""
 
 from __future__ import annotations
 
@@ -13,143 +13,156 @@ from bluegreen.testing.invariants import INVARIANTS
 from bluegreen.testing.verification.assumptions import LONGEST_S
 from bluegreen.testing.verification.declaration import limits_of, load_of, too_slow
 from bluegreen.testing.verification.phrases import counted, listed, span, with_verb
-from bluegreen.testing.verification.report import Answer, AnswerBuilder, Evidence, ScenarioResult, Verdict, tried_text
+from bluegreen.testing.verification.report import (
+    FROM_MANIFEST,
+    Answer,
+    AnswerBuilder,
+    Evidence,
+    ScenarioResult,
+    Verdict,
+    describe_evidence,
+)
 
 STUCK = AnswerBuilder("Can it get stuck?")
-PREVIEW = AnswerBuilder("Does the preview carry the load that it is checked with?", "the declaration")
+PREVIEW = AnswerBuilder("Does the preview carry the load that it is checked with?", FROM_MANIFEST)
 INVARIANTS_HOLD = AnswerBuilder("Do the invariants hold?")
 
-_SILENT = ("no-data", "nan", "errors")
+_NO_DATA_SCENARIOS = ("no-data", "nan", "errors")
 
 
-def whether_it_can_get_stuck(evidence: Evidence) -> Iterator[Answer]:
-    """Each thing that can hold a release for ever, or for longer than anybody would wait."""
-    found = [
+def check_stuck(evidence: Evidence) -> Iterator[Answer]:
+    """Report everything that can block a release indefinitely, or for longer than the `patience` assumption."""
+    answers = [
         *_stuck_by_declaration(evidence),
         *_good_build(evidence),
-        *_waits_for_people(evidence),
+        *_waits_for_operator(evidence),
         *_held_by_hooks(evidence),
         *_without_progress(evidence),
         *_without_verdict(evidence),
         *_frozen_releases(evidence),
     ]
-    yield from found
-    if not any(one.verdict is not Verdict.OK for one in found):
-        tried = list(evidence.results.values())
-        yield STUCK.fine(f"No: it came to an end in each of {len(tried)} scenarios.", rests_on=tried_text(tried))
+    yield from answers
+    if not any(answer.verdict is not Verdict.OK for answer in answers):
+        results = list(evidence.results.values())
+        message = f"No. The release ended in each of the {counted(len(results), 'scenario')}."
+        yield STUCK.fine(message, rests_on=describe_evidence(results))
 
 
 def _stuck_by_declaration(evidence: Evidence) -> Iterator[Answer]:
     rollout = evidence.rollout
     if rollout.paused:
-        says = (
-            "spec.paused is set: nothing is promoted until somebody resumes it. What follows is of the rollout once it "
-            "is resumed."
+        message = (
+            "spec.paused is set, so nothing is promoted until an operator resumes the rollout. The other findings "
+            "assume that it has been resumed."
         )
-        yield STUCK.fault("paused", says, "remove spec.paused")
+        yield STUCK.fault("paused", message, "remove spec.paused")
     if too_slow(rollout, evidence.assumptions):
         ready = span(evidence.assumptions.ready_s + rollout.min_ready_seconds)
         deadline = span(rollout.progress_deadline_seconds)
-        says = f"Nothing can be available in time: a replica takes {ready}, and the progress deadline is {deadline}."
-        yield STUCK.fault("too-slow", says, "raise spec.progressDeadlineSeconds", evidence.get("good"))
-    yield from _guesses(evidence)
+        message = (
+            f"No build can be available in time: a replica takes {ready}, and the progress deadline is {deadline}."
+        )
+        yield STUCK.fault("too-slow", message, "raise spec.progressDeadlineSeconds", evidence.get("good"))
+    yield from _shortened_guesses(evidence)
 
 
 _GUESSED = {
-    "ready": "how long a replica takes until it is available",
-    "converge": "how long a layer takes to follow a write",
-    "measure": "how long a measurement takes",
+    "ready": "The time until a replica is available",
+    "converge": "The time until a router change has propagated",
+    "measure": "The time for one measurement",
 }
 
 
-def _guesses(evidence: Evidence) -> Iterator[Answer]:
-    """What had to be assumed shorter than usual, for a good build to be promoted at all."""
+def _shortened_guesses(evidence: Evidence) -> Iterator[Answer]:
+    """Warn about each default assumption that had to be shortened so that a good build can be promoted."""
     assumed = evidence.assumptions
-    for name, (most_s, where) in limits_of(evidence.rollout).items():
+    for name, (limit_s, field_name) in limits_of(evidence.rollout).items():
         if name in assumed.fitted:
-            most = span(most_s, exactly=True)
-            says = (
-                f"Nobody said {_GUESSED[name]}, and {assumed.written(name)} is assumed. With {most} or more, no build "
-                f"could be promoted: {where} allows no more."
+            limit = span(limit_s, exactly=True)
+            message = (
+                f"{_GUESSED[name]} was not given, so {assumed.written(name)} is assumed. At {limit} or more, "
+                f"{field_name} would expire and no build could be promoted."
             )
-            remedy = f"measure it, and say --assume {name}=TIME; {name}={most} would be a fault"
-            yield STUCK.warning("too-slow", says, remedy)
+            remedy = f"measure the real time and pass --assume {name}=TIME; {name}={limit} would be a fault"
+            yield STUCK.warning("too-slow", message, remedy)
 
 
-def with_no_replicas() -> Answer:
-    """The one answer about a rollout that wants none: there is nothing to simulate."""
-    says = "No replicas are wanted (spec.replicas: 0): nothing runs, and so nothing is released, nor asked here."
-    return STUCK.fault("no-replicas", says, "write spec.replicas: 1 or more", rests_on="the declaration")
+def no_replicas_answer() -> Answer:
+    """Return the only answer for a rollout with zero replicas, for which there is nothing to simulate."""
+    message = "spec.replicas is 0, so nothing runs and nothing can be released. No scenarios were simulated."
+    return STUCK.fault("no-replicas", message, "set spec.replicas to 1 or more", rests_on=FROM_MANIFEST)
 
 
 def _good_build(evidence: Evidence) -> Iterator[Answer]:
     good = evidence.results["good"]
     last = evidence.good.last
     if evidence.good.healthy_at_s is None and not too_slow(evidence.rollout, evidence.assumptions):
-        where = f"{last.phase} ({last.reason})" if last.reason else last.phase
-        says = f"A good build is never promoted: it ends {where}. {_sentence(last.message)}"
-        yield STUCK.fault("never-promoted", says, "see the scenario: what it waits for does not come", good)
+        phase = f"{last.phase} ({last.reason})" if last.reason else last.phase
+        message = f"A good build is never promoted: the release ends in phase {phase}. {_as_sentence(last.message)}"
+        yield STUCK.fault("never-promoted", message, "replay the scenario to see what the release is waiting for", good)
 
 
-def _waits_for_people(evidence: Evidence) -> Iterator[Answer]:
-    nobody = evidence.get("nobody-comes")
+def _waits_for_operator(evidence: Evidence) -> Iterator[Answer]:
+    unattended = evidence.get("nobody-comes")
     assumptions = evidence.assumptions
-    own = [one for one in evidence.rollout.gates if isinstance(one, ManualGate)]
-    for gate in own:
+    manual_gates = [gate for gate in evidence.rollout.gates if isinstance(gate, ManualGate)]
+    for gate in manual_gates:
         held = gate.deadline_seconds is None or gate.on_deadline is OnDeadline.HOLD
         if held and gate.stage is not Stage.ON_ABORT:
-            lacks = "has no deadline" if gate.deadline_seconds is None else "is held beyond its deadline"
-            says = f"Gate {gate.name} {lacks}: when nobody approves it, it holds the release for ever."
-            yield STUCK.fault("gate-without-deadline", says, "give it deadline_seconds and an on_deadline", nobody)
-    if nobody is None or evidence.rollout.strategy.auto_promotion_enabled:
+            problem = "has no deadline" if gate.deadline_seconds is None else "keeps waiting after its deadline"
+            message = f"Gate {gate.name} {problem}. It blocks the release indefinitely unless an operator approves it."
+            remedy = "set deadline_seconds and on_deadline on the gate"
+            yield STUCK.fault("gate-without-deadline", message, remedy, unattended)
+    if unattended is None or evidence.rollout.strategy.auto_promotion_enabled:
         return
-    remedy = "autoPromotionSeconds promotes by itself after a time"
+    remedy = "set autoPromotionSeconds to promote automatically after a delay"
     if assumptions.promote_s is None:
-        says = "It waits for ever for a person to promote it: autoPromotionEnabled is false, and nobody comes."
-        yield STUCK.fault("gate-without-deadline", says, remedy, nobody)
+        message = "A release waits indefinitely: autoPromotionEnabled is false, and no operator is assumed to promote."
+        yield STUCK.fault("gate-without-deadline", message, remedy, unattended)
     else:
-        came = span(assumptions.promote_s)
-        says = (
-            f"It waits for a person to promote it, for ever when nobody comes (assumed: somebody does, after {came})."
+        message = (
+            f"A release waits indefinitely until an operator promotes it (assumed to take "
+            f"{span(assumptions.promote_s)}). Both builds keep running in the meantime."
         )
-        yield STUCK.warning("waits-for-a-person", says + " Both builds run meanwhile.", remedy, nobody)
+        yield STUCK.warning("waits-for-a-person", message, remedy, unattended)
 
 
 def _held_by_hooks(evidence: Evidence) -> Iterator[Answer]:
-    """A hook has a deadline always; the question is what follows it."""
-    hooks = [one for one in evidence.rollout.policy.hooks if one.point is not HookPoint.ON_ABORT]
+    """Report hooks that keep blocking after their deadline, or whose deadline is too long. Every hook has one."""
+    hooks = [hook for hook in evidence.rollout.policy.hooks if hook.point is not HookPoint.ON_ABORT]
     never = evidence.get("hooks-never-end")
-    held = [one for one in hooks if one.on_deadline is OnDeadline.HOLD]
+    held = [hook for hook in hooks if hook.on_deadline is OnDeadline.HOLD]
     if never is not None and never.outcome.last.phase not in ("Paused", "Promoting"):
-        never = None  # another hook gave the release up first
+        never = None  # Another hook aborted the release first.
     if held:
-        says = (
-            f"{_hook_names(held)} can hold the release for ever: onDeadline: hold makes it a gate without a deadline."
-        )
-        remedy = "write onDeadline: abort, or continue where the step may be left out"
-        yield STUCK.fault("gate-without-deadline", says, remedy, never)
+        message = f"{_hook_names(held)} can block the release indefinitely: with onDeadline: hold, no deadline ends it."
+        remedy = "set onDeadline: abort, or onDeadline: continue if the hook is optional"
+        yield STUCK.fault("gate-without-deadline", message, remedy, never)
     patience_s = evidence.assumptions.patience_s
-    if late := [one for one in hooks if one.deadline_seconds > patience_s and one not in held]:
-        says = f"{_hook_names(late)} may take longer than {span(patience_s)} before anything follows."
-        longest_s = max(one.deadline_seconds for one in late)
-        yield _too_late(evidence, longest_s, "gate-without-deadline", says, "lower deadlineSeconds", never)
+    if late := [hook for hook in hooks if hook.deadline_seconds > patience_s and hook not in held]:
+        message = f"{_hook_names(late)} can block the release for more than {span(patience_s)} before timing out."
+        longest_s = max(hook.deadline_seconds for hook in late)
+        yield _deadline_too_long(evidence, longest_s, "gate-without-deadline", message, "lower deadlineSeconds", never)
 
 
-def _too_late(
-    evidence: Evidence, deadline_s: float, name: str, says: str, remedy: str, shown: ScenarioResult | None
+def _deadline_too_long(
+    evidence: Evidence, deadline_s: float, name: str, message: str, remedy: str, shown: ScenarioResult | None
 ) -> Answer:
-    """A deadline beyond anybody's patience is a fault; where that is guessed, only one beyond all that can be said."""
+    """Return a fault for a deadline that is longer than the `patience` assumption.
+
+    If `patience` is only a default, return a warning, unless the deadline exceeds every value that can be assumed.
+    """
     if evidence.assumptions.guessed("patience") and deadline_s <= LONGEST_S:
         patience = evidence.assumptions.written("patience")
-        says += (
-            f" That nobody waits for more than {patience} is assumed: with --assume patience={patience} it is a fault."
+        message += (
+            f" The {patience} limit on waiting is only a default: with --assume patience={patience} this is a fault."
         )
-        return STUCK.warning(name, says, remedy, shown)
-    return STUCK.fault(name, says, remedy, shown)
+        return STUCK.warning(name, message, remedy, shown)
+    return STUCK.fault(name, message, remedy, shown)
 
 
 def _hook_names(hooks: list[Hook]) -> str:
-    return listed([f"{one.point}/{one.name}" for one in hooks])
+    return listed([f"{hook.point}/{hook.name}" for hook in hooks])
 
 
 def _without_progress(evidence: Evidence) -> Iterator[Answer]:
@@ -162,55 +175,56 @@ def _without_progress(evidence: Evidence) -> Iterator[Answer]:
     if deadline_s > patience_s:
         years = deadline_s // (365 * 86400)
         deadline = counted(years, "year") if years else span(deadline_s)
-        says = (
-            f"A build that never becomes ready is Progressing without end: the progress deadline is {deadline}, "
-            f"which is as good as none. Nobody is told that anything is wrong."
+        message = (
+            f"A build that never becomes ready stays Progressing, because the progress deadline is {deadline}. "
+            f"No problem is reported in that time."
         )
-        remedy = "write progressDeadlineSeconds: 600, for instance"
-        yield _too_late(evidence, deadline_s, "no-progress-deadline", says, remedy, never)
+        remedy = "set a shorter deadline, for example progressDeadlineSeconds: 600"
+        yield _deadline_too_long(evidence, deadline_s, "no-progress-deadline", message, remedy, never)
     elif not rollout.progress_deadline_abort:
-        says = (
-            f"A build that never becomes ready is Degraded after {span(deadline_s)}, and its attempt is kept: it goes "
-            f"on when it can, and ends when somebody aborts it. Live traffic is untouched."
+        message = (
+            f"A build that never becomes ready is marked Degraded after {span(deadline_s)}, but is not aborted. The "
+            f"release continues if the build recovers, or ends when an operator aborts it. Live traffic is unaffected."
         )
-        yield STUCK.warning("held-not-aborted", says, "progressDeadlineAbort: true gives it up by itself", never)
+        yield STUCK.warning(
+            "held-not-aborted", message, "set progressDeadlineAbort: true to abort automatically", never
+        )
 
 
 def _without_verdict(evidence: Evidence) -> Iterator[Answer]:
-    """Analyses that come to no verdict wait for a person, with no deadline of their own."""
+    """Warn about inconclusive analyses, which wait for an operator and have no deadline of their own."""
     waits = [
-        one
-        for name in (*_SILENT, "no-data-when-live")
-        if (one := evidence.get(name)) and one.outcome.last.reason == PauseReason.INCONCLUSIVE
+        result
+        for name in (*_NO_DATA_SCENARIOS, "no-data-when-live")
+        if (result := evidence.get(name)) and result.outcome.last.reason == PauseReason.INCONCLUSIVE
     ]
     if not waits:
         return
-    names = [one.outcome.last.gate for one in waits]
-    live = [one for one in waits if one.outcome.keeps_traffic]
-    come = with_verb(names, "comes to no verdict, and waits", "come to no verdict, and wait")
-    says = f"Where nothing can be measured, {come} for a person for ever."
+    names = [result.outcome.last.gate for result in waits]
+    live = [result for result in waits if result.outcome.keeps_traffic]
+    are = with_verb(names, "is inconclusive and waits", "are inconclusive and wait")
+    message = f"When there is no metric data, {are} indefinitely for an operator."
     if live:
-        says += " After the promotion the new build keeps live traffic meanwhile, unverified."
+        message += " If that happens after traffic has moved, the unverified build stays live in the meantime."
     shown = (live or waits)[0]
-    remedy = "onNoData: fail decides by itself (policy.metrics)"
-    yield STUCK.warning("no-verdict", says, remedy, shown, tried_text(waits))
+    remedy = "set onNoData: fail in policy.metrics to abort automatically"
+    yield STUCK.warning("no-verdict", message, remedy, shown, describe_evidence(waits))
 
 
 def _frozen_releases(evidence: Evidence) -> Iterator[Answer]:
     if evidence.rollout.policy.on_failure is OnFailure.FREEZE:
-        frozen = [one for one in evidence.results.values() if one.outcome.last.reason == "Frozen"]
-        says = (
-            "What fails after the promotion is frozen where it is: a bad build keeps live traffic until a person acts."
-        )
-        yield STUCK.warning("freezes", says, "onFailure: rollback takes it back", frozen[0] if frozen else None)
+        frozen = [result for result in evidence.results.values() if result.outcome.last.reason == "Frozen"]
+        message = "A failure after the promotion freezes the release. A bad build stays live until an operator acts."
+        remedy = "set onFailure: rollback to roll back automatically"
+        yield STUCK.warning("freezes", message, remedy, frozen[0] if frozen else None)
 
 
-def _sentence(text: str) -> str:
+def _as_sentence(text: str) -> str:
     return text[:1].upper() + text[1:] + ("" if text.endswith(".") else ".") if text else ""
 
 
-def whether_the_preview_carries_the_load(evidence: Evidence) -> Iterator[Answer]:
-    """Requests per second for each replica of the preview, beside what one can answer and what live ones would get."""
+def check_preview_capacity(evidence: Evidence) -> Iterator[Answer]:
+    """Compare the load test's rate per preview replica with a replica's capacity, or with the rate per live replica."""
     rollout = evidence.rollout
     strategy = evidence.rollout.strategy
     declared = strategy.preview_replica_count
@@ -224,36 +238,43 @@ def whether_the_preview_carries_the_load(evidence: Evidence) -> Iterator[Answer]
 def _load_per_replica(evidence: Evidence, name: str, load: LoadPlan, preview: int) -> Answer:
     replicas = evidence.rollout.replicas
     capacity = evidence.assumptions.capacity
-    each = load.rate / preview
-    says = f"{name} sends {load.rate:g} requests per second to {counted(preview, 'replica')}: {each:.3g} to each"
-    enough = f"previewReplicaCount: {math.ceil(load.rate / capacity)}" if capacity else ""
-    if capacity is not None and each > capacity:
-        said = f"{says}, and one can answer {capacity:g}. A good build fails its check, and is never promoted."
-        remedy = f"write {enough}, or a rate of {capacity * preview:g} at most"
-        return PREVIEW.fault("preview-too-small", said, remedy, evidence.get("preview-overloaded"))
-    if capacity is not None:
-        return PREVIEW.fine(f"{says}, and one can answer {capacity:g}.")
-    if preview >= replicas:
-        return PREVIEW.fine(f"{says}, as many as will have live traffic.")
-    live = load.rate / replicas
-    whole = load.rate * replicas / preview
-    said = (
-        f"{says}, where the {replicas} that get live traffic would have {live:.3g} each. Where one cannot answer "
-        f"{each:.3g}, a good build fails its check. The live load of which it is a test is {whole:g}."
+    rate = load.rate / preview
+    summary = (
+        f"Metric {name} sends {load.rate:g} {'request' if load.rate == 1 else 'requests'} per second to "
+        f"{counted(preview, 'preview replica')} ({rate:.3g} per replica)"
     )
-    remedy = f"previewReplicaCount: {replicas}, or a rate for {preview}; --assume capacity=RPS says what one can answer"
-    return PREVIEW.warning("preview-smaller", said, remedy, evidence.get("preview-overloaded"))
+    enough = f"previewReplicaCount: {math.ceil(load.rate / capacity)}" if capacity else ""
+    if capacity is not None and rate > capacity:
+        message = f"{summary}, but a replica can handle only {capacity:g}. Even a good build fails the load test."
+        remedy = f"set {enough}, or lower the rate to {capacity * preview:g} or less"
+        return PREVIEW.fault("preview-too-small", message, remedy, evidence.get("preview-overloaded"))
+    if capacity is not None:
+        return PREVIEW.fine(f"{summary}, and a replica can handle {capacity:g}.")
+    if preview >= replicas:
+        return PREVIEW.fine(f"{summary}. The preview has at least as many replicas as will serve live traffic.")
+    live_rate = load.rate / replicas
+    equivalent_rate = load.rate * replicas / preview
+    message = (
+        f"{summary}. The {replicas} live replicas would get {live_rate:.3g} each, so the test corresponds to a live "
+        f"load of {equivalent_rate:g} per second. If a replica cannot handle {rate:.3g}, even a good build fails."
+    )
+    remedy = (
+        f"set previewReplicaCount: {replicas}, or choose a rate for {counted(preview, 'replica')}; "
+        f"pass --assume capacity=RPS to state what one replica can handle"
+    )
+    return PREVIEW.warning("preview-smaller", message, remedy, evidence.get("preview-overloaded"))
 
 
-def whether_invariants_hold(evidence: Evidence) -> Iterator[Answer]:
-    """All of them, at every step of everything that was tried. One that does not is a fault of the engine."""
-    tried = list(evidence.results.values())
-    broken = [one for one in tried if one.outcome.violations]
-    for one in broken:
-        remedy = "this is a fault of the engine, not of the policy: please report it"
-        yield INVARIANTS_HOLD.fault("invariant-broken", one.outcome.violations[0], remedy, one)
+def check_invariants(evidence: Evidence) -> Iterator[Answer]:
+    """Report any invariant that was violated at any step of any scenario. A violation is a bug in the engine."""
+    results = list(evidence.results.values())
+    broken = [result for result in results if result.outcome.violations]
+    for result in broken:
+        remedy = "this is a bug in the engine, not in your policy; please report it"
+        yield INVARIANTS_HOLD.fault("invariant-broken", result.outcome.violations[0], remedy, result)
     if not broken:
-        says = (
-            f"Yes: all {len(INVARIANTS)}, at every step of {len(tried)} scenarios, crashes and partitions among them."
+        message = (
+            f"Yes. All {len(INVARIANTS)} safety invariants held at every step of "
+            f"{counted(len(results), 'scenario')}, including crashes and network partitions."
         )
-        yield INVARIANTS_HOLD.fine(says, rests_on=tried_text(tried))
+        yield INVARIANTS_HOLD.fine(message, rests_on=describe_evidence(results))
