@@ -1,1 +1,1 @@
-"""Measurements, as ratios against something real taken in the same run. They assert nothing."""
+"""Benchmarks. They assert no thresholds, and report ratios against a real baseline that is measured in the same run."""

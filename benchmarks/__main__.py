@@ -1,4 +1,4 @@
-"""`python -m benchmarks [NAME...]`: runs all of them, or those named, and prints a line for each figure."""
+"""Run all benchmarks, or the named ones, with `python -m benchmarks [NAME...]`. Each result is printed on one line."""
 
 from __future__ import annotations
 
@@ -38,10 +38,10 @@ ALL = {
 
 
 def main() -> None:
-    """Runs the benchmarks that the command line names; all when it names none."""
+    """Run the benchmarks named on the command line, or all of them if none is named."""
     for name in sys.argv[1:] or list(ALL):
         if name not in ALL:
-            sys.exit(f"no benchmark named {name!r}; there are: {', '.join(ALL)}")
+            sys.exit(f"no benchmark named {name!r}; choose from: {', '.join(ALL)}")
         print(f"== {name}", flush=True)
         ALL[name]()
 

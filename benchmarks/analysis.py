@@ -1,4 +1,4 @@
-"""Steps of an analysis a second: five metrics in mid-run, between measurements and with an outcome for each."""
+"""Benchmark the steps per second of a running analysis with five metrics, with and without new measurements."""
 
 from __future__ import annotations
 
@@ -13,52 +13,52 @@ from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import Analysis, Comparison, Metric, RevisionId
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
-ABOUT = RunContext(RevisionId("new"), RevisionId("old"))
+CONTEXT = RunContext(RevisionId("new"), RevisionId("old"))
 SECONDS = 2.0
 
 
 def _rate(work: Callable[[], object]) -> float:
-    """Calls a second, the best of three runs of a third of `SECONDS` each."""
+    """Return calls per second: the best of three runs, each lasting a third of `SECONDS`."""
     best = 0.0
     for _ in range(3):
         count = 0
         began = time.perf_counter()
-        while (passed := time.perf_counter() - began) < SECONDS / 3:
+        while (elapsed := time.perf_counter() - began) < SECONDS / 3:
             for _ in range(10):
                 work()
             count += 10
-        best = max(best, count / passed)
+        best = max(best, count / elapsed)
     return best
 
 
 def _outcomes(analysis: Analysis, run: AnalysisRun, now: datetime) -> tuple[Outcome, ...]:
-    tasks = advance(analysis, run, (), ABOUT, now).tasks
+    tasks = advance(analysis, run, (), CONTEXT, now).tasks
     return tuple(Outcome(task.key, now, now, [0.995]) for task in tasks)
 
 
 def main() -> None:
-    """Prints the rates of both kinds of step, and that of a comparison of as many values as one ever looks at."""
+    """Print the rates of both kinds of step, and the rate of comparisons with the largest sample size."""
     analysis = Analysis(
         tuple(
             Metric(f"metric-{number}", "told", {"query": "up"}, "result[0] >= 0.99", count=20, interval_seconds=30)
             for number in range(5)
         )
     )
-    run = AnalysisRun("pre", ABOUT.revision, 1, NOW, definition=definition_of(analysis))
+    run = AnalysisRun("pre", CONTEXT.revision, 1, NOW, definition=definition_of(analysis))
     now = NOW
     for _ in range(10):
-        run = advance(analysis, run, _outcomes(analysis, run, now), ABOUT, now).run
+        run = advance(analysis, run, _outcomes(analysis, run, now), CONTEXT, now).run
         now += timedelta(seconds=30)
-    came = _outcomes(analysis, run, now)
-    assert len(came) == len(analysis.metrics)
-    idle = _rate(lambda: advance(analysis, run, (), ABOUT, now))
-    taking = _rate(lambda: advance(analysis, run, came, ABOUT, now))
+    outcomes = _outcomes(analysis, run, now)
+    assert len(outcomes) == len(analysis.metrics)
+    idle = _rate(lambda: advance(analysis, run, (), CONTEXT, now))
+    busy = _rate(lambda: advance(analysis, run, outcomes, CONTEXT, now))
     condition = compiled("result[0] >= 0.99")
-    asking = _rate(lambda: [condition.evaluate({"result": [0.995], "labels": None}) for _ in came])
+    evaluating = _rate(lambda: [condition.evaluate({"result": [0.995], "labels": None}) for _ in outcomes])
     print(
-        f"5 metrics in mid-run: {idle:,.0f} steps/s; {taking:,.0f} steps/s that take in 5 measurements, "
-        f"{taking / asking:.2f} x the rate of evaluating their 5 conditions"
+        f"5 metrics in mid-run: {idle:,.0f} steps/s; {busy:,.0f} steps/s that process 5 measurements, "
+        f"{busy / evaluating:.2f} x the rate of evaluating their 5 conditions"
     )
     values = [float(number % 37) for number in range(200)]
-    compared = _rate(lambda: compare([one + 1 for one in values], values, Comparison()))
-    print(f"200 values of each colour: {compared:,.0f} comparisons/s")
+    compared = _rate(lambda: compare([value + 1 for value in values], values, Comparison()))
+    print(f"200 values for each revision: {compared:,.0f} comparisons/s")

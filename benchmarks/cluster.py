@@ -1,4 +1,4 @@
-"""A real API server: what a release writes to it, how soon a promotion is there, and 300 releases at once."""
+"""Benchmark the engine on a real API server: writes per release, promotion latency, and 300 concurrent releases."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from contextlib import AsyncExitStack
 from functools import partial
 from typing import Any
 
-from benchmarks.crowds import all_are, by_turns, insist
+from benchmarks.bulk import run_limited, wait_until_all, with_retries
 from bluegreen import Engine, Healthy, Paused, Rollout
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes import Connection
@@ -23,9 +23,9 @@ from tests.cluster.cluster import Cluster
 from tests.cluster.control_plane import control_plane
 from tests.cluster.network import new_network
 
-US = "outsider"
+USER = "outsider"
+"""The API user whose writes are counted."""
 OTHERS = "twin"
-"""Whose writes are counted."""
 PROMOTIONS = 15
 MANY = 300
 
@@ -42,51 +42,52 @@ def _rollout(name: str, namespace: str, version: str, **strategy: Any) -> Rollou
     )
 
 
-async def _expose(opened: Connection, rollout: Rollout) -> None:
-    """The Services of the rollout."""
+async def _expose(connection: Connection, rollout: Rollout) -> None:
+    """Create the rollout's Services."""
     spec = {"selector": {"app": rollout.name}, "ports": [{"port": 80, "targetPort": 8080}]}
     for name in filter(None, (rollout.strategy.active_service, rollout.strategy.preview_service)):
-        await opened.api.create(SERVICE, rollout.namespace, {"metadata": {"name": name}, "spec": spec})
+        await connection.api.create(SERVICE, rollout.namespace, {"metadata": {"name": name}, "spec": spec})
 
 
 async def _settled(engine: Engine) -> None:
-    """The release is through, and what was before has gone."""
+    """Wait until the release is complete and the previous revision has been scaled down."""
     await engine.wait_for(Healthy, timeout_s=300)
     while (await engine.backend.records.load()).record.retained:  # type: ignore[union-attr]
         await asyncio.sleep(0.05)
 
 
-async def _writes(cluster: Cluster, opened: Connection) -> None:
-    """By verb and resource, from the API server's own log."""
+async def _writes(cluster: Cluster, connection: Connection) -> None:
+    """Print the writes of one release by verb and resource, taken from the API server's audit log."""
     first = _rollout("writes", "default", "v1", preview_service="writes-preview")
-    await _expose(opened, first)
-    async with kubernetes.backend_for(first, opened) as backend, Engine(first, backend) as engine:
+    await _expose(connection, first)
+    async with kubernetes.backend_for(first, connection) as backend, Engine(first, backend) as engine:
         await _settled(engine)
         await asyncio.sleep(3)
-        before = cluster.writes(US, "default")
+        before = cluster.writes(USER, "default")
         await engine.apply(_rollout("writes", "default", "v2", preview_service="writes-preview"))
         await _settled(engine)
         await asyncio.sleep(3)
-        found = cluster.writes(US, "default") - before
-    said = ", ".join(f"{count} {verb} {what}" for (verb, what), count in sorted(found.items()))
-    print(f"an update of 2 replicas: {found.total()} writes ({said}) and no events; Argo Rollouts has 11 and 8")
+        writes_made = cluster.writes(USER, "default") - before
+    summary = ", ".join(f"{count} {verb} {kind}" for (verb, kind), count in sorted(writes_made.items()))
+    total = writes_made.total()
+    print(f"an update of 2 replicas: {total} writes ({summary}) and no events; Argo Rollouts has 11 and 8")
 
 
-async def _promotions(opened: Connection) -> None:
-    """From the call of `promote` to the accepted write of the selector, beside the same write alone."""
+async def _promotions(connection: Connection) -> None:
+    """Print the time from `promote` until the selector write is accepted, compared with a bare PATCH."""
     pointed = asyncio.Queue[float]()
 
-    def told(event: Event) -> None:
+    def on_event(event: Event) -> None:
         if isinstance(event, Acted) and type(event.action).__name__ == "Point":
             pointed.put_nowait(time.monotonic())
 
     versions = [_rollout("promote", "default", f"v{number}", auto_promotion_enabled=False) for number in range(99)]
-    await _expose(opened, versions[0])
-    ours = list[float]()
+    await _expose(connection, versions[0])
+    engine_times = list[float]()
     bare = list[float]()
     async with (
-        kubernetes.backend_for(versions[0], opened) as backend,
-        Engine(versions[0], backend, observers=[told]) as engine,
+        kubernetes.backend_for(versions[0], connection) as backend,
+        Engine(versions[0], backend, observers=[on_event]) as engine,
     ):
         await _settled(engine)
         for rollout in versions[1 : PROMOTIONS + 1]:
@@ -96,31 +97,31 @@ async def _promotions(opened: Connection) -> None:
                 pointed.get_nowait()
             began = time.monotonic()
             await engine.promote(revision, by="bench")
-            ours.append(await pointed.get() - began)
+            engine_times.append(await pointed.get() - began)
             await _settled(engine)
             began = time.monotonic()
-            await opened.api.patch(SERVICE, "default", "promote", {"metadata": {"annotations": {"bare": revision}}})
+            await connection.api.patch(SERVICE, "default", "promote", {"metadata": {"annotations": {"bare": revision}}})
             bare.append(time.monotonic() - began)
-    ms = [statistics.median(one) * 1000 for one in (ours, bare)]
+    ms = [statistics.median(times) * 1000 for times in (engine_times, bare)]
     print(f"promote to selector written: p50 {ms[0]:.0f} ms; a bare PATCH {ms[1]:.1f} ms; {ms[0] / ms[1]:.1f} x")
 
 
-async def _at_once(of: Iterable[Awaitable[object]]) -> float:
+async def _time_concurrently(tasks: Iterable[Awaitable[object]]) -> float:
     began = time.monotonic()
-    await asyncio.gather(*of)
+    await asyncio.gather(*tasks)
     return time.monotonic() - began
 
 
-async def _many(opened: Connection) -> None:
-    """300 rollouts of 2 replicas get another image at the same moment."""
+async def _many(connection: Connection) -> None:
+    """Print the time to release a new image to 300 rollouts of 2 replicas at once, compared with two baselines."""
     names = [f"many-{number}" for number in range(MANY)]
     before_kb = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
     async with AsyncExitStack() as stack:
         engines = list[Engine]()
         for name in names:
             rollout = _rollout(name, "many", "v1")
-            await _expose(opened, rollout)
-            backend = await stack.enter_async_context(kubernetes.backend_for(rollout, opened))
+            await _expose(connection, rollout)
+            backend = await stack.enter_async_context(kubernetes.backend_for(rollout, connection))
             engines.append(await stack.enter_async_context(Engine(rollout, backend)))
         await asyncio.gather(*(_settled(engine) for engine in engines))
         grown_kb = (resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before_kb) / MANY
@@ -129,63 +130,65 @@ async def _many(opened: Connection) -> None:
             await engine.apply(_rollout(engine.rollout.name, "many", "v2"))
             await engine.wait_for(Healthy, timeout_s=600)
 
-        ours_s = await _at_once(release(engine) for engine in engines)
-    print(f"{MANY} releases at once: {ours_s:.1f} s; memory: {grown_kb:.0f} KB for each that rests, caches included")
+        engine_s = await _time_concurrently(release(engine) for engine in engines)
+    print(f"{MANY} concurrent releases: {engine_s:.1f} s; memory: {grown_kb:.0f} KB per idle rollout, caches included")
     body = {"data": {"bare": "x" * 2000}}
 
     async def writes(name: str) -> None:
-        await opened.api.create(CONFIG_MAP, "many", {"metadata": {"name": f"bare-{name}"}, **body})
+        await connection.api.create(CONFIG_MAP, "many", {"metadata": {"name": f"bare-{name}"}, **body})
         for number in range(11):
-            await opened.api.patch(CONFIG_MAP, "many", f"bare-{name}", {"data": {"number": str(number)}})
+            await connection.api.patch(CONFIG_MAP, "many", f"bare-{name}", {"data": {"number": str(number)}})
 
-    bare_s = await _at_once(writes(name) for name in names)
-    print(f"  as many bare writes: {bare_s:.1f} s ({ours_s / bare_s:.1f} x)")
-    deployments_s = await deployments(opened, "builtin", names)
-    print(f"  {MANY} Deployments with maxSurge 100%: {deployments_s:.1f} s ({ours_s / deployments_s:.1f} x)")
+    bare_s = await _time_concurrently(writes(name) for name in names)
+    print(f"  the same number of bare writes: {bare_s:.1f} s ({engine_s / bare_s:.1f} x)")
+    deployments_s = await deployments(connection, "builtin", names)
+    print(f"  {MANY} Deployments with maxSurge 100%: {deployments_s:.1f} s ({engine_s / deployments_s:.1f} x)")
 
 
-async def deployments(opened: Connection, namespace: str, names: Collection[str], rounds: int = 1) -> float:
-    """Seconds until the same pods were replaced by as many Deployments: the median of so many rounds."""
+async def deployments(connection: Connection, namespace: str, names: Collection[str], rounds: int = 1) -> float:
+    """Return the seconds that one built-in Deployment per name takes to replace its pods, as a median over `rounds`."""
     surge = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": "100%", "maxUnavailable": 0}}
 
     def spec(name: str, version: str) -> dict[str, Any]:
         template = _rollout(name, namespace, version).template
         return {"replicas": 2, "selector": {"matchLabels": {"app": name}}, "template": template, "strategy": surge}
 
-    def done(one: Any) -> bool:
-        status = one.get("status", {})
-        seen = status.get("observedGeneration") == one["metadata"]["generation"]
-        counts = [status.get(f"{what}eplicas") for what in ("r", "updatedR", "availableR")]
-        return bool(seen and counts == [2, 2, 2])
+    def done(deployment: Any) -> bool:
+        status = deployment.get("status", {})
+        observed = status.get("observedGeneration") == deployment["metadata"]["generation"]
+        counts = [status.get(f"{prefix}eplicas") for prefix in ("r", "updatedR", "availableR")]
+        return bool(observed and counts == [2, 2, 2])
 
-    made = ({"metadata": {"name": name}, "spec": spec(name, "v1")} for name in names)
-    await by_turns(insist(lambda one=one: opened.api.create(DEPLOYMENT, namespace, one)) for one in made)
-    await all_are(opened.api, DEPLOYMENT, namespace, done)
+    manifests = ({"metadata": {"name": name}, "spec": spec(name, "v1")} for name in names)
+    await run_limited(
+        with_retries(lambda body=body: connection.api.create(DEPLOYMENT, namespace, body)) for body in manifests
+    )
+    await wait_until_all(connection.api, DEPLOYMENT, namespace, done)
     took_s = list[float]()
     for version in range(2, 2 + rounds):
         began = time.monotonic()
-        patch = partial(opened.api.patch, DEPLOYMENT, namespace)
-        await by_turns(insist(partial(patch, name, {"spec": spec(name, f"v{version}")})) for name in names)
-        await all_are(opened.api, DEPLOYMENT, namespace, done)
+        patch = partial(connection.api.patch, DEPLOYMENT, namespace)
+        await run_limited(with_retries(partial(patch, name, {"spec": spec(name, f"v{version}")})) for name in names)
+        await wait_until_all(connection.api, DEPLOYMENT, namespace, done)
         took_s.append(time.monotonic() - began)
-        await asyncio.sleep(5)  # the old pods go, and their Events are written
+        await asyncio.sleep(5)  # Let the old pods terminate and their Events be written.
     return statistics.median(took_s)
 
 
 async def _measured(cluster: Cluster) -> None:
     for namespace in ("many", "builtin"):
         cluster.ask("POST", "/api/v1/namespaces", json.dumps({"metadata": {"name": namespace}}))
-    async with kubernetes.connection(kubeconfig=str(cluster.kubeconfig_of(US)), qps=5000) as opened:
+    async with kubernetes.connection(kubeconfig=str(cluster.kubeconfig_of(USER)), qps=5000) as connection:
         steps: list[Callable[[], Awaitable[None]]] = [
-            lambda: _writes(cluster, opened),
-            lambda: _promotions(opened),
-            lambda: _many(opened),
+            lambda: _writes(cluster, connection),
+            lambda: _promotions(connection),
+            lambda: _many(connection),
         ]
         for step in steps:
             await step()
 
 
 def main() -> None:
-    """Starts a control plane of its own, as root, and prints the figures."""
+    """Start a dedicated control plane, which needs root, and print the results."""
     with new_network() as network, control_plane(network) as cluster, network.entered():
         asyncio.run(_measured(cluster))

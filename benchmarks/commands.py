@@ -1,8 +1,8 @@
-"""The seconds from each command and edit of Argo's users to the status that its clients wait for.
+"""Benchmark the time from each Argo Rollouts command or edit until the status that clients wait for.
 
     python -m tests.cluster lend python -m benchmarks commands
 
-`ARGO=1` measures Argo's own controller instead. A time counts from the moment when the API server has what was asked.
+Set `ARGO=1` to measure Argo's own controller instead. Each time starts when the API server has received the request.
 """
 
 from __future__ import annotations
@@ -31,8 +31,8 @@ from tests.controller.program import bluegreen
 from tests.controller.shop import template
 from tests.controller.world import account
 
-CALM_S: Final = 3.0
-"""What follows a step by itself has ended by then."""
+SETTLE_S: Final = 3.0
+"""The time allowed for the side effects of a step to finish, in seconds."""
 STEPS: Final = (
     ("set image shop shop=shop:v2", "Paused"),
     ("promote shop", "Healthy"),
@@ -51,9 +51,9 @@ STEPS: Final = (
 
 
 def main() -> None:
-    """Prints a line for each step."""
-    if place := os.environ.get("BLUEGREEN_CLUSTER"):
-        _measure(Cluster(Path(place), Network(Path(place) / "network")))
+    """Print the duration of each step."""
+    if cluster_dir := os.environ.get("BLUEGREEN_CLUSTER"):
+        _measure(Cluster(Path(cluster_dir), Network(Path(cluster_dir) / "network")))
     else:
         with new_network() as network, control_plane(network, argo=True) as cluster:
             _measure(cluster)
@@ -83,11 +83,11 @@ async def _play(cluster: Cluster, namespace: str) -> None:
         await _deploy(api, namespace)
         for step, phase in STEPS:
             name = "cart" if step == "workloadRef edit" else "shop"
-            took_s = await _time(api, namespace, name, _asker(api, namespace, plugin, step), phase)
+            took_s = await _time(api, namespace, name, _action_for(api, namespace, plugin, step), phase)
             print(f"{step:30} {phase:10} {took_s:5.1f} s", flush=True)
 
 
-def _asker(api: Api, namespace: str, plugin: Command, step: str) -> Callable[[], Awaitable[object]]:
+def _action_for(api: Api, namespace: str, plugin: Command, step: str) -> Callable[[], Awaitable[object]]:
     if step == "scale":
         return lambda: api.patch(ROLLOUT, namespace, "shop", {"spec": {"replicas": 3}}, part="scale")
     if step == "workloadRef edit":
@@ -100,13 +100,13 @@ def _template(name: str, version: str) -> dict[str, Any]:
 
 
 async def _deploy(api: Api, namespace: str) -> None:
-    """The shop has its own template, the cart a Deployment's."""
+    """Create two rollouts: `shop` with an inline template, and `cart` with a workloadRef to a Deployment."""
     selector = {"matchLabels": {"app": "cart"}}
     deployment = {"replicas": 0, "selector": selector, "template": _template("cart", "v1")}
     await api.create(DEPLOYMENT, namespace, {"metadata": {"name": "cart"}, "spec": deployment})
-    own = {"selector": {"matchLabels": {"app": "shop"}}, "template": _template("shop", "v1")}
+    inline = {"selector": {"matchLabels": {"app": "shop"}}, "template": _template("shop", "v1")}
     other = {"workloadRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "cart"}}
-    for name, more in (("shop", own), ("cart", other)):
+    for name, more in (("shop", inline), ("cart", other)):
         service = {"selector": {"app": name}, "ports": [{"port": 80}]}
         await api.create(SERVICE, namespace, {"metadata": {"name": name}, "spec": service})
         strategy = {"blueGreen": {"activeService": name, "autoPromotionEnabled": name == "cart"}}
@@ -117,38 +117,38 @@ async def _deploy(api: Api, namespace: str) -> None:
 
 
 async def _time(api: Api, namespace: str, name: str, act: Callable[[], Awaitable[object]], phase: str) -> float:
-    """Acts, and returns the seconds until the rollout is in this phase by what was asked."""
-    await asyncio.sleep(CALM_S)
-    found, version = await api.list(ROLLOUT, namespace)
-    before = next((_state(one) for one in found if one["metadata"]["name"] == name), None)
-    asked_s = list[float]()
+    """Run an action, and return the seconds until it has brought the rollout into this phase."""
+    await asyncio.sleep(SETTLE_S)
+    rollouts, version = await api.list(ROLLOUT, namespace)
+    before = next((_state(rollout) for rollout in rollouts if rollout["metadata"]["name"] == name), None)
+    requested_s = list[float]()
 
     async def acted() -> None:
         await act()
-        asked_s.append(monotonic())
+        requested_s.append(monotonic())
 
     async with asyncio.timeout(300), aclosing(api.watch(ROLLOUT, namespace, version)) as changes:
         acting = asyncio.ensure_future(acted())
-        async for _, one in changes:
-            if one["metadata"].get("name") == name:
-                asked_s.append(now_s := monotonic())
-                if _is_there(one, phase) and _state(one) != before:
+        async for _, rollout in changes:
+            if rollout["metadata"].get("name") == name:
+                requested_s.append(now_s := monotonic())
+                if _has_reached(rollout, phase) and _state(rollout) != before:
                     await acting
-                    return now_s - min(asked_s)
-    raise AssertionError("a watch has no end")
+                    return now_s - min(requested_s)
+    raise AssertionError("the watch ended unexpectedly")
 
 
-def _state(one: Mapping[str, Any]) -> tuple[Any, ...]:
-    """What differs once something was asked of a rollout, and done."""
-    status = one.get("status") or {}
-    return one["metadata"]["generation"], status.get("phase"), status.get("currentPodHash")
+def _state(rollout: Mapping[str, Any]) -> tuple[Any, ...]:
+    """Return the fields of a Rollout that change when a command has been carried out."""
+    status = rollout.get("status") or {}
+    return rollout["metadata"]["generation"], status.get("phase"), status.get("currentPodHash")
 
 
-def _is_there(one: Mapping[str, Any], phase: str) -> bool:
-    """What the plugin's `status` and Argo CD go by; and nothing that was asked for is left to do."""
-    status = one.get("status") or {}
-    spec = one["spec"]
-    seen = str(status.get("observedGeneration")) == str(one["metadata"]["generation"])
+def _has_reached(rollout: Mapping[str, Any], phase: str) -> bool:
+    """Return True if the plugin's `status` and Argo CD would see this phase, and no requested change is pending."""
+    status = rollout.get("status") or {}
+    spec = rollout["spec"]
+    observed = str(status.get("observedGeneration")) == str(rollout["metadata"]["generation"])
     restarted = spec.get("restartAt") == status.get("restartedAt")
     counted = phase != "Healthy" or status.get("availableReplicas") == spec["replicas"]
-    return seen and restarted and counted and status.get("phase") == phase
+    return observed and restarted and counted and status.get("phase") == phase

@@ -1,4 +1,4 @@
-"""Evaluations of compiled conditions a second, beside those of Google's CEL (C++) in the same run; and compiling."""
+"""Benchmark compiling and evaluating conditions, and compare evaluation with Google's C++ CEL implementation."""
 
 from __future__ import annotations
 
@@ -20,29 +20,31 @@ CASES: dict[str, JSON] = {
 
 
 def _rate(work: Callable[[], object]) -> float:
-    """Calls a second, the best of three runs."""
+    """Return calls per second, as the best of three runs."""
     best = 0.0
     for _ in range(3):
         count = 0
         began = time.perf_counter()
-        while (passed := time.perf_counter() - began) < SECONDS:
+        while (elapsed := time.perf_counter() - began) < SECONDS:
             work()
             count += 1
-        best = max(best, count / passed)
+        best = max(best, count / elapsed)
     return best
 
 
 def main() -> None:
-    """Prints a line for each of a few usual conditions."""
-    theirs = cel.NewEnv(variables=dict.fromkeys(VARIABLES, cel.Type.DYN))
+    """Print the results for a few typical conditions."""
+    native_env = cel.NewEnv(variables=dict.fromkeys(VARIABLES, cel.Type.DYN))
     for source, result in CASES.items():
         variables = {"result": result, "labels": {}}
         program = CelEngine().compile(source, VARIABLES)
-        other = theirs.compile(source)
-        mine = _rate(lambda program=program, variables=variables: program.evaluate(variables))  # type: ignore[misc]
-        native = _rate(lambda other=other, variables=variables: other.eval(data=variables).value())  # type: ignore[misc]
+        native_program = native_env.compile(source)
+        rate = _rate(lambda program=program, variables=variables: program.evaluate(variables))  # type: ignore[misc]
+        native = _rate(
+            lambda native_program=native_program, variables=variables: native_program.eval(data=variables).value()
+        )  # type: ignore[misc]
         compiling = _rate(lambda source=source: CelEngine().compile(source, VARIABLES))  # type: ignore[misc]
         print(
-            f"{source}: {mine:,.0f} evaluations/s, {native / mine:.0f} x fewer than C++ ({native:,.0f}/s); "
+            f"{source}: {rate:,.0f} evaluations/s, {native / rate:.0f} x slower than C++ ({native:,.0f}/s); "
             f"{1000 / compiling:.2f} ms to compile"
         )

@@ -1,4 +1,4 @@
-"""Decisions a second: of a settled rollout, and of one in mid-release over three layers."""
+"""Benchmark decisions per second for a settled rollout, and for one in mid-release with three routers."""
 
 from __future__ import annotations
 
@@ -18,50 +18,50 @@ SECONDS = 2.0
 
 
 def _rate(work: Callable[[], object]) -> float:
-    """Calls a second, the best of three runs of a third of `SECONDS` each."""
+    """Return calls per second: the best of three runs, each lasting a third of `SECONDS`."""
     best = 0.0
     for _ in range(3):
         count = 0
         began = time.perf_counter()
-        while (passed := time.perf_counter() - began) < SECONDS / 3:
+        while (elapsed := time.perf_counter() - began) < SECONDS / 3:
             for _ in range(100):
                 work()
             count += 100
-        best = max(best, count / passed)
+        best = max(best, count / elapsed)
     return best
 
 
-def _look(rollout: Rollout, revisions: tuple[RevisionId, ...], layers: int) -> Snapshot:
+def _snapshot(rollout: Rollout, revisions: tuple[RevisionId, ...], layers: int) -> Snapshot:
     states = tuple(
-        RevisionState(one, number, rollout.replicas, rollout.replicas, f"v{number}", addresses=("a:1", "b:1"))
-        for number, one in enumerate(revisions)
+        RevisionState(revision, number, rollout.replicas, rollout.replicas, f"v{number}", addresses=("a:1", "b:1"))
+        for number, revision in enumerate(revisions)
     )
-    prepared = frozenset(Target(one.id, one.addresses) for one in states)
+    prepared = frozenset(Target(state.id, state.addresses) for state in states)
     router = RouterState(OLD, "v", preview=revisions[-1], probed=True, prepared=prepared)
-    seen = tuple(LayerSeen(f"layer{number}", Observed(router, NOW)) for number in range(layers))
-    return Snapshot(Observed(WorkloadsState(revisions[-1], states), NOW), seen, NOW - timedelta(hours=1))
+    observed = tuple(LayerSeen(f"layer{number}", Observed(router, NOW)) for number in range(layers))
+    return Snapshot(Observed(WorkloadsState(revisions[-1], states), NOW), observed, NOW - timedelta(hours=1))
 
 
-def _rested(rollout: Rollout, look: Snapshot) -> Record:
-    """The record after deciding on the same look until nothing changes any more."""
+def _settled_record(rollout: Rollout, snapshot: Snapshot) -> Record:
+    """Return the record after deciding on the same snapshot repeatedly, until it has stopped changing."""
     record: Record | None = None
     for second in range(30):
-        record = decide(rollout, record, look, NOW + timedelta(seconds=second)).record
+        record = decide(rollout, record, snapshot, NOW + timedelta(seconds=second)).record
     assert record is not None
     return record
 
 
 def main() -> None:
-    """Prints both rates, beside that of writing the same record as JSON."""
+    """Print the decision rate for both cases, and its ratio to the rate of serializing the record as JSON."""
     rollout = Rollout("shop", BlueGreen("shop", "shop-preview", auto_promotion_enabled=False), replicas=2)
     later = NOW + timedelta(minutes=1)
     cases = {
-        "settled, 1 layer": _look(rollout, (OLD,), 1),
-        "in mid-release, 3 layers": _look(rollout, (OLD, NEW), 3),
+        "settled, 1 router": _snapshot(rollout, (OLD,), 1),
+        "in mid-release, 3 routers": _snapshot(rollout, (OLD, NEW), 3),
     }
-    for name, look in cases.items():
-        record = _rested(rollout, look)
-        decisions = _rate(lambda look=look, record=record: decide(rollout, record, look, later))  # type: ignore[misc]
+    for name, snapshot in cases.items():
+        record = _settled_record(rollout, snapshot)
+        decisions = _rate(lambda snapshot=snapshot, record=record: decide(rollout, record, snapshot, later))  # type: ignore[misc]
         dumps = _rate(lambda record=record: dump_record(record))  # type: ignore[misc]
         phase = type(record.phase).__name__
         print(

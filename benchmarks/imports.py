@@ -1,4 +1,4 @@
-"""What `import bluegreen` and the commands that only read cost, beside an empty interpreter and aiohttp."""
+"""Benchmark `import bluegreen` and the read-only commands, compared with an empty interpreter and with aiohttp."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def _milliseconds(code: str) -> float:
 
 
 def _process(command: list[str], env: dict[str, str]) -> tuple[float, float]:
-    """The seconds of a whole process: by the clock, and of the processor."""
+    """Run a command, and return its wall-clock time and its CPU time in seconds."""
     before = os.times()
     began = time.perf_counter()
     subprocess.run(command, env=env, check=True, stdout=subprocess.DEVNULL)
@@ -37,12 +37,12 @@ def _process(command: list[str], env: dict[str, str]) -> tuple[float, float]:
 
 
 def _commands() -> None:
-    """On a Healthy rollout of this machine. Each once a round, so that a busy machine is as unkind to all of them."""
+    """Time each command on a Healthy local rollout, once per round so that machine load affects all equally."""
     commands = {"an empty interpreter": [sys.executable, "-c", "pass"]}
-    commands |= {f"bluegreen {words}": [*BLUEGREEN, *words.split()] for words in COMMANDS}
+    commands |= {f"bluegreen {arguments}": [*BLUEGREEN, *arguments.split()] for arguments in COMMANDS}
     with TemporaryDirectory() as folder:
         env = {**os.environ, "XDG_STATE_HOME": folder}
-        env.pop("PYTHONDONTWRITEBYTECODE", None)  # an installed program is compiled already
+        env.pop("PYTHONDONTWRITEBYTECODE", None)  # An installed program is already compiled.
         manifest = Manifest(Path(folder) / "shop.yaml", free_port(), free_port()).write()
         try:
             _process([*BLUEGREEN, "run", "-f", manifest, "--timeout", "60"], env)
@@ -50,12 +50,12 @@ def _commands() -> None:
         finally:
             _process([*BLUEGREEN, "delete", "shop", "--yes"], env)
     for name in commands:
-        took_s, processor_s = map(statistics.median, zip(*(one[name] for one in rounds[1:]), strict=True))
-        print(f"{name:28} {took_s:.2f} s, {processor_s:.2f} s of the processor")
+        took_s, cpu_s = map(statistics.median, zip(*(timings[name] for timings in rounds[1:]), strict=True))
+        print(f"{name:28} {took_s:.2f} s, {cpu_s:.2f} s of CPU time")
 
 
 def main() -> None:
-    """Prints medians: of imports over the empty interpreter's, with what they should not load; of whole commands."""
+    """Print the median import times, any heavy modules that the import loads, and the median command times."""
     empty = _milliseconds("pass")
     other = _milliseconds("import aiohttp") - empty
     for code in ("import bluegreen", "from bluegreen import Engine"):
@@ -63,5 +63,5 @@ def main() -> None:
         print(f"{code}: {over:.0f} ms over an empty interpreter, {over / other:.2f} x aiohttp's {other:.0f} ms")
     heavy = "{'aiohttp', 'asyncio', 'celpy', 'yaml', 'bluegreen.backends'}"
     code = f"import bluegreen, sys; print(sorted({heavy} & set(sys.modules)) or 'nothing heavy')"
-    print("loaded with it:", subprocess.check_output([sys.executable, "-c", code], text=True).strip())
+    print("heavy modules loaded:", subprocess.check_output([sys.executable, "-c", code], text=True).strip())
     _commands()

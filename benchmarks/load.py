@@ -1,4 +1,4 @@
-"""`load` beside wrk on the same server, and at 5,000 requests a second on one core: what it adds to a known delay."""
+"""Benchmark the accuracy of the `load` provider: against wrk, and against known delays at 5,000 requests per second."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ CONNECTIONS = 200
 DELAY_MS = 5.0
 SLOW_MS = 50.0
 SLOW_SHARE = 0.02
-"""Each answer is held back for 5 ms, and one in fifty for 50 ms: the 99th percentile is known to be 50 ms."""
+"""The share of responses that take 50 ms instead of 5 ms. With one in fifty, the true 99th percentile is 50 ms."""
 WRK_S = 3
 WRK_ROUNDS = 5
 _SERVER = """
 import asyncio, sys
-delay, slow, every = (float(one) for one in sys.argv[1:4])
+delay, slow, every = (float(argument) for argument in sys.argv[1:4])
 loop, count = None, 0
 ANSWER = b"HTTP/1.1 200 OK\\r\\nContent-Length: 2\\r\\n\\r\\nok"
 
@@ -67,7 +67,7 @@ def _quantile(values: Sequence[float], share: float) -> float:
 
 
 async def _bare(port: int, count: int) -> tuple[float, float]:
-    """The server by itself: the same request on one plain connection, one after the other; p50 and p99 in ms."""
+    """Return the server's own p50 and p99 latency in ms, from sequential requests on one plain connection."""
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
     took: list[float] = []
     for _ in range(count):
@@ -81,13 +81,13 @@ async def _bare(port: int, count: int) -> tuple[float, float]:
 
 async def _loaded(port: int, rate: float, duration_s: float, connections: int) -> dict[str, Any]:
     load = Load(Context("shop", preview="shop", services={"shop": f"http://127.0.0.1:{port}"}))
-    found: dict[str, Any] = await load.measure({"rate": rate, "duration": duration_s, "connections": connections})
-    return found
+    result: dict[str, Any] = await load.measure({"rate": rate, "duration": duration_s, "connections": connections})
+    return result
 
 
 @contextmanager
 def _server(delay_ms: float, slow_ms: float = 0, every: int = 0) -> Iterator[tuple[int, int]]:
-    """The port and the pid of a server that answers after this delay, and one in `every` requests after another."""
+    """Start a test server and yield its port and pid. It responds after `delay_ms`, or `slow_ms` once in `every`."""
     arguments = [str(delay_ms / 1000), str(slow_ms / 1000), str(every)]
     server = subprocess.Popen([sys.executable, "-c", _SERVER, *arguments], stdout=subprocess.PIPE, text=True)
     try:
@@ -99,78 +99,79 @@ def _server(delay_ms: float, slow_ms: float = 0, every: int = 0) -> Iterator[tup
 
 
 def _wrk(port: int) -> tuple[float, float, float]:
-    """Answers a second, p50 and p99 in ms, as wrk says."""
+    """Run wrk, and return its requests per second and its p50 and p99 latency in ms."""
     command = ["wrk", "-t1", "-c1", f"-d{WRK_S}s", "--latency", f"http://127.0.0.1:{port}/"]
-    said = subprocess.run(command, capture_output=True, text=True, check=True).stdout
+    output = subprocess.run(command, capture_output=True, text=True, check=True).stdout
     unit_ms = {"us": 0.001, "ms": 1.0, "s": 1000.0}
-    shares = dict(re.findall(r"^ +(\d+)% +([\d.]+[a-z]+)$", said, re.MULTILINE))
+    shares = dict(re.findall(r"^ +(\d+)% +([\d.]+[a-z]+)$", output, re.MULTILINE))
     p50, p99 = (float(shares[key].rstrip("mus")) * unit_ms[shares[key].lstrip("0123456789.")] for key in ("50", "99"))
-    return float(re.findall(r"Requests/sec: +([\d.]+)", said)[0]), p50, p99
+    return float(re.findall(r"Requests/sec: +([\d.]+)", output)[0]), p50, p99
 
 
-def _beside_wrk() -> None:
-    """Prints what wrk and `load` say of the same quiet servers, taking turns, at the rate of wrk's one connection."""
+def _compare_with_wrk() -> None:
+    """Print the latencies that wrk and `load` report for the same idle server, at the rate of one wrk connection."""
     if not shutil.which("wrk"):
-        print("there is no wrk to compare with: on Debian type apt-get install wrk")
+        print("wrk is not installed, so it is not compared; on Debian, run: apt-get install wrk")
         return
     for delay_ms in (10.0, 2.0):
-        theirs = list[tuple[float, float]]()
-        ours = list[tuple[float, float]]()
+        wrk_latencies = list[tuple[float, float]]()
+        load_latencies = list[tuple[float, float]]()
         late = list[float]()
         with _server(delay_ms) as (port, _):
             for _ in range(WRK_ROUNDS):
                 rate, p50, p99 = _wrk(port)
-                theirs.append((p50, p99))
-                seen = asyncio.run(_loaded(port, rate, WRK_S, 50))
-                ours.append((seen["p50"], seen["p99"]))
-                late.append(seen["late"])
+                wrk_latencies.append((p50, p99))
+                reading = asyncio.run(_loaded(port, rate, WRK_S, 50))
+                load_latencies.append((reading["p50"], reading["p99"]))
+                late.append(reading["late"])
         print(f"a server that answers after {delay_ms:g} ms, medians of {WRK_ROUNDS} rounds:")
-        for name, found in (("wrk", theirs), ("load", ours)):
-            p50, p99 = (statistics.median(one[index] for one in found) for index in (0, 1))
+        for name, result in (("wrk", wrk_latencies), ("load", load_latencies)):
+            p50, p99 = (statistics.median(latencies[index] for latencies in result) for index in (0, 1))
             print(f"  {name}: p50 {p50:.2f}, p99 {p99:.2f} ms")
-        print(f"  load itself was late by {statistics.median(late):.2f} ms (p99), which it has taken out")
+        print(f"  load's own send delay was {statistics.median(late):.2f} ms (p99), which it has subtracted")
 
 
-def _used_s() -> float:
-    """The processor time of the processes that have ended: `load` sends from one of its own."""
+def _children_cpu_s() -> float:
+    """Return the CPU time of finished child processes, in seconds. `load` sends its requests from a child process."""
     used = resource.getrusage(resource.RUSAGE_CHILDREN)
     return used.ru_utime + used.ru_stime
 
 
 def _measure(delay_ms: float, slow_ms: float, every: int) -> tuple[tuple[float, float], dict[str, Any], float, float]:
-    """What one plain connection sees, what `load` says, the share of its core that it took, and for how long."""
+    """Return the bare latencies, the result of `load`, the share of a core that it used, and its duration."""
     with _server(delay_ms, slow_ms, every) as (port, pid):
         _pin(pid, 1)
         bare = asyncio.run(_bare(port, 500))
         began = time.perf_counter()
-        used = _used_s()
-        seen = asyncio.run(_loaded(port, RATE, DURATION_S, CONNECTIONS))
+        used = _children_cpu_s()
+        reading = asyncio.run(_loaded(port, RATE, DURATION_S, CONNECTIONS))
         took_s = time.perf_counter() - began
-        return bare, seen, (_used_s() - used) / took_s, took_s
+        return bare, reading, (_children_cpu_s() - used) / took_s, took_s
 
 
 def main() -> None:
-    """Prints what `load` reports beside what is so, for a server that answers at once and for one of known delays."""
-    _beside_wrk()
+    """Print the reported and the true latencies, for a server without delay and for one with known delays."""
+    _compare_with_wrk()
     allowed = os.sched_getaffinity(0)
     _pin(0, 0)
     try:
-        for words, delay_ms, slow_ms, every in (
+        for description, delay_ms, slow_ms, every in (
             ("a server that answers at once", 0.0, 0.0, 0),
             (f"answers after {DELAY_MS:g} ms, one in fifty after {SLOW_MS:g} ms", DELAY_MS, SLOW_MS, 50),
         ):
-            bare, seen, core, took_s = _measure(delay_ms, slow_ms, every)
+            bare, reading, core, took_s = _measure(delay_ms, slow_ms, every)
             truth_ms = slow_ms or bare[1]
-            print(f"{words}: one plain connection sees p50 {bare[0]:.2f} ms, p99 {bare[1]:.2f} ms")
+            print(f"{description}: one plain connection sees p50 {bare[0]:.2f} ms, p99 {bare[1]:.2f} ms")
             print(
-                f"  load at {RATE}/s for {DURATION_S} s: {seen['rps']:.0f}/s answered, success {seen['success']:.4f},"
-                f" p50 {seen['p50']:.2f}, p90 {seen['p90']:.2f}, p99 {seen['p99']:.2f}, max {seen['max']:.1f} ms;"
-                f" {core:.0%} of a core; errors {seen['errors']}"
+                f"  load at {RATE}/s for {DURATION_S} s: {reading['rps']:.0f}/s answered,"
+                f" success {reading['success']:.4f}, p50 {reading['p50']:.2f}, p90 {reading['p90']:.2f},"
+                f" p99 {reading['p99']:.2f}, max {reading['max']:.1f} ms;"
+                f" {core:.0%} of a core; errors {reading['errors']}"
             )
-            each_us = core * took_s / max(sum(seen["statuses"].values()), 1) * 1e6
-            print(f"  {each_us:.0f} µs of processor time for each answer")
-            if seen["errors"].get("unsent") and core < 0.8:
-                print("  (others kept the processor busy: run it again on a quiet machine)")
-            print(f"  its own error in p99: {seen['p99'] - truth_ms:+.2f} ms, ratio {seen['p99'] / truth_ms:.2f} x")
+            each_us = core * took_s / max(sum(reading["statuses"].values()), 1) * 1e6
+            print(f"  {each_us:.0f} µs of CPU time per response")
+            if reading["errors"].get("unsent") and core < 0.8:
+                print("  (other processes kept the CPU busy: run this again on an idle machine)")
+            print(f"  p99 error: {reading['p99'] - truth_ms:+.2f} ms, ratio {reading['p99'] / truth_ms:.2f} x")
     finally:
         os.sched_setaffinity(0, allowed)

@@ -1,4 +1,4 @@
-"""A thousand metrics measured at once, by a real Prometheus, beside bare aiohttp requests for the same."""
+"""Benchmark 1,000 concurrent measurements against a real Prometheus, compared with bare aiohttp requests."""
 
 from __future__ import annotations
 
@@ -28,15 +28,15 @@ def _query(address: str, number: int) -> dict[str, str]:
 
 async def _bare(session: ClientSession, address: str, number: int) -> None:
     form = {"query": f"vector({number})"}
-    async with session.post(f"http://{address}/api/v1/query", data=form) as answer:
-        found = await answer.json()
-    assert float(found["data"]["result"][0]["value"][1]) == number
+    async with session.post(f"http://{address}/api/v1/query", data=form) as response:
+        body = await response.json()
+    assert float(body["data"]["result"][0]["value"][1]) == number
 
 
 async def _provided(provider: Prometheus, address: str, number: int) -> None:
-    found = await provider.measure(_query(address, number))
-    assert isinstance(found, Reading)
-    assert found.result == [number]
+    reading = await provider.measure(_query(address, number))
+    assert isinstance(reading, Reading)
+    assert reading.result == [number]
 
 
 async def _engine(measuring: Measuring, address: str, number: int) -> None:
@@ -50,7 +50,7 @@ async def _seconds(measure: Callable[[int], Awaitable[None]]) -> float:
 
 
 async def _rounds() -> dict[str, list[float]]:
-    """Each way once a round, so that a busy machine is as unkind to one as to the other."""
+    """Time each method once per round, so that load on the machine affects all methods equally."""
     times: dict[str, list[float]] = {"aiohttp alone": [], "the provider": [], "the engine's tasks": []}
     with tempfile.TemporaryDirectory() as folder:
         async with (
@@ -59,24 +59,24 @@ async def _rounds() -> dict[str, list[float]]:
             Measuring({"token": "of no use"}) as measuring,
         ):
             provider = Prometheus(Context("shop"))
-            ways: dict[str, Callable[[int], Awaitable[None]]] = {
+            methods: dict[str, Callable[[int], Awaitable[None]]] = {
                 "aiohttp alone": lambda number: _bare(session, address, number),
                 "the provider": lambda number: _provided(provider, address, number),
                 "the engine's tasks": lambda number: _engine(measuring, address, number),
             }
             for number in range(ROUNDS + 1):
-                for name, way in ways.items():
-                    took_s = await _seconds(way)
-                    if number:  # the first round opens the connections
+                for name, method in methods.items():
+                    took_s = await _seconds(method)
+                    if number:  # The first round only opens the connections.
                         times[name].append(took_s)
             await provider.close()
     return times
 
 
 def main() -> None:
-    """Prints medians, and their ratios to what aiohttp takes for the requests alone."""
+    """Print the median time of each method, and its ratio to bare aiohttp requests."""
     if not shutil.which("prometheus"):
-        print("there is no prometheus: on Debian type apt-get install prometheus")
+        print("prometheus is not installed; on Debian, run: apt-get install prometheus")
         return
     times = {name: statistics.median(took) for name, took in asyncio.run(_rounds()).items()}
     alone = times["aiohttp alone"]

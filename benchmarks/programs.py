@@ -1,4 +1,4 @@
-"""The controllers that are measured, each as a program of its own: ours as the manual starts it, and Argo's."""
+"""Start the controllers under test as separate processes: bluegreen's, as the manual describes, and Argo's."""
 
 from __future__ import annotations
 
@@ -16,48 +16,60 @@ from tests.cluster.control_plane import ControlPlane
 from tests.cluster.process import answers
 from tests.cluster.programs import find
 
-WHO: Final = "argo"
-"""As whom a controller asks."""
+CONTROLLER_USER: Final = "argo"
+"""The API user that the controller under test runs as."""
 NAMESPACE: Final = "default"
-"""Where Argo's has its Lease."""
+"""The namespace of the Argo controller's Lease."""
 PORT: Final = 8090
 TICKS: Final = os.sysconf("SC_CLK_TCK")
 
 
 @frozen
 class Program:
-    """The process of a program."""
+    """A running process, whose resource use is read from /proc."""
 
     pid: int
 
     def cpu_s(self) -> float:
-        """Seconds of computing so far."""
+        """Return the CPU time used so far, in seconds."""
         times = Path(f"/proc/{self.pid}/stat").read_text().rpartition(")")[2].split()
         return (int(times[11]) + int(times[12])) / TICKS
 
     def memory_mb(self) -> float:
-        """What it has in memory."""
+        """Return the resident memory, in MB."""
         status = Path(f"/proc/{self.pid}/status").read_text()
         return int(status.partition("VmRSS:")[2].split()[0]) / 1024
 
     def connections(self) -> int:
-        """Its open sockets."""
-        return sum("socket" in os.readlink(one) for one in Path(f"/proc/{self.pid}/fd").iterdir())
+        """Return the number of open sockets."""
+        return sum("socket" in os.readlink(descriptor) for descriptor in Path(f"/proc/{self.pid}/fd").iterdir())
 
 
 @asynccontextmanager
-async def bluegreen(cluster: ControlPlane, *more: str) -> AsyncGenerator[Program]:
-    """Our controller, from when it is ready until the block ends."""
-    command = [sys.executable, "-m", "bluegreen", "controller", f"--kubeconfig={cluster.kubeconfig_of(WHO)}", *more]
+async def bluegreen(cluster: ControlPlane, *arguments: str) -> AsyncGenerator[Program]:
+    """Run bluegreen's controller for the duration of the block, which starts once the controller is ready."""
+    command = [
+        sys.executable,
+        "-m",
+        "bluegreen",
+        "controller",
+        f"--kubeconfig={cluster.kubeconfig_of(CONTROLLER_USER)}",
+        *arguments,
+    ]
     async with _running(cluster, command, f"http://127.0.0.1:{PORT}/readyz") as program:
         yield program
 
 
 @asynccontextmanager
-async def argo(cluster: ControlPlane, *more: str) -> AsyncGenerator[Program]:
-    """Argo's controller, in the same way."""
+async def argo(cluster: ControlPlane, *arguments: str) -> AsyncGenerator[Program]:
+    """Run Argo's controller for the duration of the block, which starts once the controller is healthy."""
     ports = f"--healthzPort={PORT}", f"--metricsPort={PORT + 1}"
-    command = [find("rollouts-controller"), f"--kubeconfig={cluster.kubeconfig_of(WHO)}", *ports, *more]
+    command = [
+        find("rollouts-controller"),
+        f"--kubeconfig={cluster.kubeconfig_of(CONTROLLER_USER)}",
+        *ports,
+        *arguments,
+    ]
     async with _running(cluster, command, f"http://127.0.0.1:{PORT}/healthz", POD_NAMESPACE=NAMESPACE) as program:
         yield program
 

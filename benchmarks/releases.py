@@ -1,7 +1,7 @@
-"""Hundreds of releases at once: our controller, Argo's where it is built, and built-in Deployments beside each.
+"""Benchmark hundreds of concurrent releases with bluegreen, Argo Rollouts (if built) and built-in Deployments.
 
 python -m benchmarks releases
-python -m benchmarks.releases 100 300 1000 3000     our controller alone, with so many at once
+python -m benchmarks.releases 100 300 1000 3000     only bluegreen's controller, with each number of releases
 """
 
 from __future__ import annotations
@@ -22,9 +22,9 @@ from uuid import uuid4
 
 from attrs import frozen
 
+from benchmarks.bulk import run_limited
 from benchmarks.cluster import deployments
-from benchmarks.crowds import by_turns
-from benchmarks.programs import WHO, Program, argo, bluegreen
+from benchmarks.programs import CONTROLLER_USER, Program, argo, bluegreen
 from benchmarks.rollout_objects import PROMOTIONS, all_reach, deploy, promotions, release
 from bluegreen.backends import kubernetes
 from bluegreen.controller.install import bluegreen_crds
@@ -34,117 +34,120 @@ from tests.cluster.network import Network, new_network
 from tests.cluster.process import Processes
 from tests.cluster.programs import Missing, find
 
-AT_ONCE: Final = 300
+CONCURRENT_RELEASES: Final = 300
 ROUNDS: Final = 3
-"""Of the table, whose seconds are medians: one round differs from the next by a tenth and more."""
+"""The number of rounds for the table, which shows medians because rounds differ by 10% or more."""
 QUIET_S: Final = 10.0
-"""Old replicas stay for some seconds, whatever the delay: requests may be on their way to them."""
+"""Seconds without requests after which a controller counts as done. Old replicas always drain for a few seconds."""
 CALLS: Final = {"update rollouts/status": "saving", "patch rollouts/status": "saving", "patch services/": "switch"}
 _Start: TypeAlias = Callable[[ControlPlane], AbstractAsyncContextManager[Program]]
 HEADER: Final = (
-    f"{'':28}{'seconds':>9}{'Deployments':>13}{'ratio':>7}{'processor':>11}{'reads':>7}{'writes':>8}{'Events':>8}"
+    f"{'':28}{'seconds':>9}{'Deployments':>13}{'ratio':>7}{'CPU time':>11}{'reads':>7}{'writes':>8}{'Events':>8}"
     f"{'memory':>9}{'promote':>10}"
 )
 
 
 @frozen
 class Figures:
-    """What one controller took. `number` is that of the releases of all rounds, `asked` is by verb and resource."""
+    """The results for one controller. `number` counts all rounds' releases. `requests` is by verb and resource."""
 
     number: int
     took_s: float
     deployments_s: float
     cpu_s: float
     memory_mb: float
-    asked: Counter[tuple[str, str]]
+    requests: Counter[tuple[str, str]]
     promote_ms: float
     promote_calls: Mapping[str, float]
-    """The milliseconds of that in which the API server was at each call."""
+    """The part of `promote_ms` that the API server spent on each call, in milliseconds."""
 
     def row(self, name: str) -> str:
-        """A row of the table: processor time in ms and calls are for each release."""
-        reads = sum(count for (verb, _), count in self.asked.items() if verb in READS)
-        events = sum(count for (_, what), count in self.asked.items() if what == "events")
-        writes = self.asked.total() - reads - events
-        each = [f"{count / self.number:.1f}" for count in (reads, writes, events)]
+        """Format a row of the table. CPU time and request counts are per release."""
+        reads = sum(count for (verb, _), count in self.requests.items() if verb in READS)
+        events = sum(count for (_, resource), count in self.requests.items() if resource == "events")
+        writes = self.requests.total() - reads - events
+        per_release = [f"{count / self.number:.1f}" for count in (reads, writes, events)]
         return (
             f"{name:28}{self.took_s:9.1f}{self.deployments_s:13.1f}{self.took_s / self.deployments_s:7.2f}"
-            f"{1000 * self.cpu_s / self.number:8.0f} ms{each[0]:>7}{each[1]:>8}{each[2]:>8}"
+            f"{1000 * self.cpu_s / self.number:8.0f} ms{per_release[0]:>7}{per_release[1]:>8}{per_release[2]:>8}"
             f"{self.memory_mb:6.0f} MB{self.promote_ms:7.1f} ms"
         )
 
 
 async def _quiet(cluster: ControlPlane, namespace: str) -> Counter[tuple[str, str]]:
-    """What the controller has asked for in a namespace, once it asks no more."""
+    """Wait until the controller stops sending requests for a namespace, and return the counts of its requests."""
     with (cluster.folder / "audit.log").open() as log:
         log.seek(0, os.SEEK_END)
         await asyncio.sleep(QUIET_S)
-        while any(f'"username":"{WHO}"' in line and namespace in line for line in log.readlines()):
+        while any(f'"username":"{CONTROLLER_USER}"' in line and namespace in line for line in log.readlines()):
             await asyncio.sleep(QUIET_S)
-    return cluster.asked(WHO, namespace)
+    return cluster.asked(CONTROLLER_USER, namespace)
 
 
 def _promote_calls(cluster: ControlPlane, namespace: str) -> dict[str, float]:
-    """By the audit log: the median time of the calls from each promote up to its switch. Reads count as one."""
+    """Return the median time in ms of each API call between a promote and its traffic switch, from the audit log.
+
+    All reads count as one call.
+    """
     took = defaultdict[str, list[float]](list)
     spans = None
     for event in cluster.audited():
-        about = event.get("objectRef", {})
+        reference = event.get("objectRef", {})
         who = event["user"]["username"]
-        if about.get("namespace") != namespace or event["verb"] == "watch":
+        if reference.get("namespace") != namespace or event["verb"] == "watch":
             continue
-        call = f"{event['verb']} {about['resource']}/{about.get('subresource', '')}"
+        call = f"{event['verb']} {reference['resource']}/{reference.get('subresource', '')}"
         if who == "outsider" and call == "patch rollouts/status":
             spans = defaultdict[str, float](float)
             name = "the client's write"
-        elif spans is not None and who == WHO:
-            name = "live look" if event["verb"] in READS else CALLS.get(call, "other writes")
+        elif spans is not None and who == CONTROLLER_USER:
+            name = "uncached read" if event["verb"] in READS else CALLS.get(call, "other writes")
         else:
             continue
-        began, ended = (datetime.fromisoformat(event[f"{one}Timestamp"]) for one in ("requestReceived", "stage"))
+        began, ended = (datetime.fromisoformat(event[f"{stage}Timestamp"]) for stage in ("requestReceived", "stage"))
         spans[name] = max(spans[name], 1000 * (ended - began).total_seconds())
         if name == "switch":
             for name, span in spans.items():
                 took[name].append(span)
             spans = None
-    return {name: statistics.median(some) for name, some in took.items() if len(some) > PROMOTIONS / 2}
+    return {name: statistics.median(durations) for name, durations in took.items() if len(durations) > PROMOTIONS / 2}
 
 
 async def _measure(cluster: ControlPlane, start: _Start, number: int, rounds: int) -> Figures:
-    names = [f"shop-{one}" for one in range(number)]
+    names = [f"shop-{index}" for index in range(number)]
     run = uuid4().hex[:6]
     took_s = list[float]()
-    asked = Counter[tuple[str, str]]()
+    requests = Counter[tuple[str, str]]()
     many, builtin, idle = namespaces = f"many-{run}", f"builtin-{run}", f"idle-{run}"
     for namespace in namespaces:
         cluster.ask("POST", "/api/v1/namespaces", json.dumps({"metadata": {"name": namespace}}))
-    async with kubernetes.connection(kubeconfig=str(cluster.kubeconfig_of("outsider")), qps=5000) as opened:
-        api = opened.api
-        deployments_s = await deployments(opened, builtin, names, rounds)
+    async with kubernetes.connection(kubeconfig=str(cluster.kubeconfig_of("outsider")), qps=5000) as connection:
+        api = connection.api
+        deployments_s = await deployments(connection, builtin, names, rounds)
         async with start(cluster) as program:
             promoted = await promotions(api, idle)
             calls = _promote_calls(cluster, idle)
-            await by_turns(deploy(api, many, name) for name in names)
+            await run_limited(deploy(api, many, name) for name in names)
             await all_reach(api, many, "Healthy")
             before = await _quiet(cluster, many)
             cpu_s = program.cpu_s()
             for version in range(2, 2 + rounds):
                 began = time.monotonic()
-                await by_turns(release(api, many, name, f"v{version}") for name in names)
+                await run_limited(release(api, many, name, f"v{version}") for name in names)
                 await all_reach(api, many, "Healthy")
                 took_s.append(time.monotonic() - began)
-                asked = await _quiet(cluster, many) - before
+                requests = await _quiet(cluster, many) - before
             cpu_s = program.cpu_s() - cpu_s
             memory_mb = program.memory_mb()
     promote_ms = 1000 * statistics.median(promoted.took_s)
     return Figures(
-        number * rounds, statistics.median(took_s), deployments_s, cpu_s, memory_mb, asked, promote_ms, calls
+        number * rounds, statistics.median(took_s), deployments_s, cpu_s, memory_mb, requests, promote_ms, calls
     )
 
 
 @contextmanager
 def _cluster() -> Iterator[ControlPlane]:
-    """A new cluster, or the one that `BLUEGREEN_CLUSTER` names, as `python -m tests.cluster up` says."""
+    """Yield a new cluster, or the one in `BLUEGREEN_CLUSTER`, as printed by `python -m tests.cluster up`."""
     with ExitStack() as stack:
         if running := os.environ.get("BLUEGREEN_CLUSTER"):
             folder = Path(running)
@@ -159,30 +162,36 @@ def _cluster() -> Iterator[ControlPlane]:
 
 
 def _print_row(name: str, start: _Start, number: int, rounds: int = ROUNDS) -> None:
-    with _cluster() as cluster:  # each has a new one: what the one before has left would cost the next
-        found = asyncio.run(_measure(cluster, start, number, rounds))
-    print(found.row(name))
-    calls = ", ".join(f"{call} {ms:.1f}" for call, ms in found.promote_calls.items())
-    print(f"  of promote, in the API server: {calls} ms", flush=True)
+    with _cluster() as cluster:  # Use a new cluster for each row: leftover objects would slow down the next.
+        figures = asyncio.run(_measure(cluster, start, number, rounds))
+    print(figures.row(name))
+    calls = ", ".join(f"{call} {ms:.1f}" for call, ms in figures.promote_calls.items())
+    print(f"  API server time during promote: {calls} ms", flush=True)
     if "-v" in sys.argv:
-        each = sorted(((count / found.number, *what) for what, count in found.asked.items()), reverse=True)
-        print("  " + ", ".join(f"{count:.1f} {verb} {kind}" for count, verb, kind in each), flush=True)
+        per_release = sorted(
+            ((count / figures.number, *request) for request, count in figures.requests.items()), reverse=True
+        )
+        print("  " + ", ".join(f"{count:.1f} {verb} {kind}" for count, verb, kind in per_release), flush=True)
 
 
 def main() -> None:
-    """Starts control planes, as root, and prints a row for each controller."""
-    print(f"{AT_ONCE} blue-green releases of 2 pods at once, {ROUNDS} times; processor time and calls: for each")
+    """Start the control planes, which needs root, and print a row for each controller."""
+    print(f"{CONCURRENT_RELEASES} concurrent releases of 2 pods, {ROUNDS} rounds; CPU time and calls are per release")
     print(HEADER, flush=True)
-    _print_row("bluegreen controller", bluegreen, AT_ONCE)
+    _print_row("bluegreen controller", bluegreen, CONCURRENT_RELEASES)
     with suppress(Missing):
         find("rollouts-controller")
-        _print_row("Argo Rollouts", argo, AT_ONCE)
-        _print_row("Argo Rollouts --qps 5000", lambda one: argo(one, "--qps=5000", "--burst=10000"), AT_ONCE)
+        _print_row("Argo Rollouts", argo, CONCURRENT_RELEASES)
+        _print_row(
+            "Argo Rollouts --qps 5000",
+            lambda cluster: argo(cluster, "--qps=5000", "--burst=10000"),
+            CONCURRENT_RELEASES,
+        )
 
 
 def _growth() -> None:
     print(HEADER, flush=True)
-    for number in [int(one) for one in sys.argv[1:] if one.isdecimal()]:
+    for number in [int(argument) for argument in sys.argv[1:] if argument.isdecimal()]:
         _print_row(f"{number} at once", bluegreen, number, 1)
 
 

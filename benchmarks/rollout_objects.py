@@ -1,4 +1,4 @@
-"""Rollout objects as both controllers take them: deploying, releasing and promoting them as a client does."""
+"""Deploy, release and promote Rollout objects as a client would, in a way that works with both controllers."""
 
 from __future__ import annotations
 
@@ -8,27 +8,27 @@ from typing import Any, Final
 
 from attrs import field, frozen
 
-from benchmarks.crowds import all_are, insist
+from benchmarks.bulk import wait_until_all, with_retries
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, ROLLOUT, SERVICE, Object
 
 PROMOTIONS: Final = 30
-THINKS_S: Final = 0.5
-"""Between a pause and its promotion, as when a person or a script has looked at the preview."""
+PROMOTE_DELAY_S: Final = 0.5
+"""The seconds between a pause and its promotion, in which an operator or a script would check the preview."""
 
 
 @frozen
 class Promotions:
-    """How long each took, and how long the client's own write took of that, in seconds."""
+    """The duration of each promotion (`took_s`) and of the client's own write within it (`own_s`), in seconds."""
 
     took_s: list[float] = field(factory=list[float])
     own_s: list[float] = field(factory=list[float])
 
 
 async def deploy(api: Api, namespace: str, name: str, **blue_green: Any) -> None:
-    """Creates a rollout of two pods, and its Service."""
+    """Create a rollout with two pods, and its Service."""
     service = {"selector": {"app": name}, "ports": [{"port": 80}]}
-    await insist(lambda: api.create(SERVICE, namespace, {"metadata": {"name": name}, "spec": service}))
+    await with_retries(lambda: api.create(SERVICE, namespace, {"metadata": {"name": name}, "spec": service}))
     spec = {
         "replicas": 2,
         "selector": {"matchLabels": {"app": name}},
@@ -38,49 +38,49 @@ async def deploy(api: Api, namespace: str, name: str, **blue_green: Any) -> None
         },
         "strategy": {"blueGreen": {"activeService": name, "scaleDownDelaySeconds": 1, **blue_green}},
     }
-    await insist(lambda: api.create(ROLLOUT, namespace, {"metadata": {"name": name}, "spec": spec}))
+    await with_retries(lambda: api.create(ROLLOUT, namespace, {"metadata": {"name": name}, "spec": spec}))
 
 
 async def release(api: Api, namespace: str, name: str, version: str) -> None:
-    """Declares another image."""
+    """Start a release by setting a new image."""
     template = {"spec": {"containers": [{"name": "shop", "image": f"shop:{version}"}]}}
-    await insist(lambda: api.patch(ROLLOUT, namespace, name, {"spec": {"template": template}}))
+    await with_retries(lambda: api.patch(ROLLOUT, namespace, name, {"spec": {"template": template}}))
 
 
 async def all_reach(api: Api, namespace: str, phase: str) -> None:
-    """Returns when all rollouts of the namespace have this phase, for what is declared now."""
-    await all_are(api, ROLLOUT, namespace, lambda one: _is_in(one, phase))
+    """Wait until every rollout in the namespace has reached this phase for its current generation."""
+    await wait_until_all(api, ROLLOUT, namespace, lambda rollout: _is_in(rollout, phase))
 
 
 async def promotions(api: Api, namespace: str) -> Promotions:
-    """From the promote of a client to the moment at which the active Service selects the new revision."""
+    """Measure the time from a client's promote until the active Service selects the new revision, repeatedly."""
     await deploy(api, namespace, "promoted", autoPromotionEnabled=False)
     await _reaches(api, namespace, "Healthy")
-    found = Promotions()
+    timings = Promotions()
     for number in range(PROMOTIONS):
         await release(api, namespace, "promoted", f"v{number + 2}")
-        wanted = (await _reaches(api, namespace, "Paused"))["status"]["currentPodHash"]
-        await asyncio.sleep(THINKS_S)
+        new_hash = (await _reaches(api, namespace, "Paused"))["status"]["currentPodHash"]
+        await asyncio.sleep(PROMOTE_DELAY_S)
         service = await api.get(SERVICE, namespace, "promoted")
         changes = api.watch(SERVICE, namespace, service["metadata"]["resourceVersion"], fields="metadata.name=promoted")
         began = time.monotonic()
         await api.patch(ROLLOUT, namespace, "promoted", {"status": {"pauseConditions": None}}, part="status")
-        found.own_s.append(time.monotonic() - began)
-        async for _, one in changes:
-            if one["spec"]["selector"].get(HASH_LABEL) == wanted:
+        timings.own_s.append(time.monotonic() - began)
+        async for _, changed in changes:
+            if changed["spec"]["selector"].get(HASH_LABEL) == new_hash:
                 break
-        found.took_s.append(time.monotonic() - began)
+        timings.took_s.append(time.monotonic() - began)
         await changes.aclose()
         await _reaches(api, namespace, "Healthy")
-    return found
+    return timings
 
 
 async def _reaches(api: Api, namespace: str, phase: str) -> Object:
-    while not _is_in(one := await api.get(ROLLOUT, namespace, "promoted"), phase):
+    while not _is_in(rollout := await api.get(ROLLOUT, namespace, "promoted"), phase):
         await asyncio.sleep(0.05)
-    return one
+    return rollout
 
 
-def _is_in(one: Any, phase: str) -> bool:
-    status = one.get("status") or {}
-    return bool(status.get("phase") == phase and status["observedGeneration"] == str(one["metadata"]["generation"]))
+def _is_in(rollout: Any, phase: str) -> bool:
+    status = rollout.get("status") or {}
+    return bool(status.get("phase") == phase and status["observedGeneration"] == str(rollout["metadata"]["generation"]))

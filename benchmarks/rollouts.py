@@ -1,4 +1,4 @@
-"""Ten thousand rollouts in one loop, from declared to Healthy, and what each weighs at rest."""
+"""Benchmark releasing 10,000 in-memory rollouts in one event loop, and the memory that each uses when idle."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from bluegreen.backends import memory
 from bluegreen.core.spec import BlueGreen
 
 COUNT = 10_000
-AT_ONCE = 100
-WEIGHED = 1_000
+CONCURRENCY = 100
+MEMORY_SAMPLE = 1_000
 
 
 async def _release(rollout: Rollout) -> tuple[Engine, Backend]:
@@ -25,13 +25,13 @@ async def _release(rollout: Rollout) -> tuple[Engine, Backend]:
 
 async def _release_all(rollouts: list[Rollout]) -> list[tuple[Engine, Backend]]:
     done: list[tuple[Engine, Backend]] = []
-    for first in range(0, len(rollouts), AT_ONCE):
-        done += await asyncio.gather(*(_release(one) for one in rollouts[first : first + AT_ONCE]))
+    for first in range(0, len(rollouts), CONCURRENCY):
+        done += await asyncio.gather(*(_release(rollout) for rollout in rollouts[first : first + CONCURRENCY]))
     return done
 
 
 async def _bare(count: int) -> None:
-    """As many tasks as the releases take steps, with nothing in them: the floor of one loop."""
+    """Run `count` empty tasks, as a baseline for the overhead of the event loop."""
     for _ in range(count):
         await asyncio.create_task(asyncio.sleep(0))
 
@@ -41,7 +41,7 @@ def _rollouts(count: int) -> list[Rollout]:
 
 
 def main() -> None:
-    """Prints rollouts a second beside bare tasks, and kilobytes each."""
+    """Print rollouts per second compared with empty tasks, and the memory per rollout in KB."""
     began = time.perf_counter()
     asyncio.run(_release_all(_rollouts(COUNT)))
     releases = COUNT / (time.perf_counter() - began)
@@ -49,9 +49,9 @@ def main() -> None:
     asyncio.run(_bare(COUNT))
     bare = COUNT / (time.perf_counter() - began)
     print(f"{COUNT:,} rollouts to Healthy: {releases:,.0f}/s; one costs as much as {bare / releases:.0f} bare tasks")
-    rollouts = _rollouts(WEIGHED)
+    rollouts = _rollouts(MEMORY_SAMPLE)
     tracemalloc.start()
     held = asyncio.run(_release_all(rollouts))
-    weight = tracemalloc.get_traced_memory()[0] / len(held) / 1024
+    size_kb = tracemalloc.get_traced_memory()[0] / len(held) / 1024
     tracemalloc.stop()
-    print(f"at rest, with its engine and its world: {weight:.1f} KB each")
+    print(f"memory per idle rollout, with its engine and in-memory world: {size_kb:.1f} KB")

@@ -1,4 +1,4 @@
-"""How long a Service selects all revisions after a tool has forced its own selector on it."""
+"""Benchmark how long a Service selects all revisions after another tool has overwritten its selector."""
 
 from __future__ import annotations
 
@@ -29,13 +29,13 @@ async def _becomes(api: Api, phase: str) -> None:
 
 
 async def _restored_s(api: Api) -> float:
-    """The time from the change that takes the revision out to the one that puts it back, as a watch hears of them."""
+    """Remove the revision from the selector, and return the seconds until a watch shows that it was restored."""
     version = (await api.get(SERVICE, "default", "shop"))["metadata"]["resourceVersion"]
     changes = api.watch(SERVICE, "default", version, fields="metadata.name=shop")
     forced = asyncio.create_task(api.patch(SERVICE, "default", "shop", {"spec": {"selector": {HASH_LABEL: None}}}))
     lost_at = 0.0
-    async for _, one in changes:
-        if HASH_LABEL not in one["spec"]["selector"]:
+    async for _, service in changes:
+        if HASH_LABEL not in service["spec"]["selector"]:
             lost_at = time.monotonic()
         elif lost_at:
             break
@@ -46,8 +46,8 @@ async def _restored_s(api: Api) -> float:
 
 
 async def _run(kubeconfig: str) -> None:
-    async with kubernetes.connection(kubeconfig=kubeconfig) as opened:
-        api = opened.api
+    async with kubernetes.connection(kubeconfig=kubeconfig) as connection:
+        api = connection.api
         blue_green = {"activeService": "shop", "autoPromotionEnabled": False}
         service = {"selector": LABELS, "ports": [{"port": 80}]}
         await api.create(SERVICE, "default", {"metadata": {"name": "shop"}, "spec": service})
@@ -60,13 +60,13 @@ async def _run(kubeconfig: str) -> None:
             for _ in range(TIMES):
                 await asyncio.sleep(0.5)
                 took_s.append(await _restored_s(api))
-            ms = [round(1000 * one) for one in (statistics.median(took_s), max(took_s))]
+            ms = [round(1000 * time_s) for time_s in (statistics.median(took_s), max(took_s))]
             print(f"{phase}: p50 {ms[0]} ms, slowest of {TIMES} {ms[1]} ms", flush=True)
             await api.patch(ROLLOUT, "default", "shop", {"spec": {"template": _template("v2")}})
 
 
 def main() -> None:
-    """Runs it in a cluster of its own."""
+    """Run the benchmark in a dedicated cluster."""
 
     async def run() -> None:
         async with bluegreen(cluster):

@@ -1,6 +1,6 @@
-"""A hundred switches on one machine: this version, the one before with its three proxies, and a bare Caddy.
+"""Benchmark 100 local traffic switches with this version, version 0.1 (three proxies), and a bare Caddy.
 
-Each has 300 POST requests a second on kept connections, and nothing sends one twice: what a switch loses is counted.
+Each setup receives 300 POST requests per second on keep-alive connections, without retries. Lost requests are counted.
 """
 
 from __future__ import annotations
@@ -32,13 +32,19 @@ SWITCHES = 100
 PER_S = 300
 CONNECTIONS = 16
 BEFORE = "e6d8419"
-"""The last commit that ran three proxies. Its own sources are measured, where the repository has them."""
+"""The last commit that ran three proxies. It is measured with its own sources, if the repository has that commit."""
+OLD_MODULES = {
+    "bluegreen.backends.local.proxy.caddy": "bluegreen.backends.local.caddy",
+    "bluegreen.core.spec": "bluegreen.spec",
+    "tests.backends.local.support": "tests.local.support",
+}
+"""The modules imported here that have a different path in commit `BEFORE`."""
 ROOT = Path(__file__).parents[1]
 
 
 @define
 class Figures:
-    """What one arrangement needs: seconds to the first new answer, megabytes, and microseconds for each request."""
+    """The results for one setup: seconds to the first new response, proxy memory in MB, and CPU µs per request."""
 
     times_s: list[float] = field(factory=list[float])
     memory_mb: float = 0.0
@@ -47,11 +53,11 @@ class Figures:
     lost: int = 0
 
     def line(self, name: str) -> str:
-        """The figures for people."""
+        """Format the results as one line."""
         first = statistics.median(self.times_s) * 1000
         return (
-            f"{name:<24}{first:5.0f} ms to the first new answer (p50), {self.memory_mb:4.0f} MB and "
-            f"{self.cpu_us:4.0f} us of processor time a request in the proxy, "
+            f"{name:<24}{first:5.0f} ms to the first new response (p50), {self.memory_mb:4.0f} MB and "
+            f"{self.cpu_us:4.0f} us of CPU time per request in the proxy, "
             f"{self.lost} of {self.requests} requests lost"
         )
 
@@ -72,28 +78,28 @@ def _rollout(version: str, listen: Mapping[str, str]) -> Rollout:
     )
 
 
-async def _first(seen: Load, body: str, since: float) -> float:
+async def _time_to_first_response(traffic: Load, body: str, since: float) -> float:
     while True:
-        for one in reversed(seen.answers):
-            if one.at < since:
+        for answer in reversed(traffic.answers):
+            if answer.at < since:
                 break
-            if one.body == body:
-                return seen.first(body, since=since)
+            if answer.body == body:
+                return traffic.first(body, since=since)
         await asyncio.sleep(0.001)
 
 
 def _proxies(folder: str) -> list[int]:
-    """The pids of the Caddys that were started below this folder."""
-    found: list[int] = []
+    """Return the pids of the Caddy processes whose working directory is inside this folder."""
+    pids: list[int] = []
     for pid in filter(str.isdigit, os.listdir("/proc")):
         try:
             program = os.readlink(f"/proc/{pid}/exe")
-            where = os.readlink(f"/proc/{pid}/cwd")
+            cwd = os.readlink(f"/proc/{pid}/cwd")
         except OSError:
             continue
-        if Path(program).name == "caddy" and where.startswith(os.path.realpath(folder)):
-            found.append(int(pid))
-    return found
+        if Path(program).name == "caddy" and cwd.startswith(os.path.realpath(folder)):
+            pids.append(int(pid))
+    return pids
 
 
 def _cpu_s(pids: list[int]) -> float:
@@ -104,58 +110,61 @@ def _cpu_s(pids: list[int]) -> float:
 
 
 def _memory_mb(pids: list[int]) -> float:
-    """Their memory; of what several share, such as the program itself, each has its part."""
+    """Return the total memory of the processes in MB, dividing shared pages among their users (PSS)."""
     lines = [line for pid in pids for line in Path(f"/proc/{pid}/smaps_rollup").read_text().splitlines()]
     return sum(int(line.split()[1]) for line in lines if line.startswith("Pss:")) / 1024
 
 
 @asynccontextmanager
 async def _measured(url: str, folder: str) -> AsyncGenerator[tuple[Load, Figures]]:
-    """Load for as long as the block lasts, and the figures, which are whole after it but for the times."""
+    """Send load for the duration of the block. The caller adds the switch times, and the rest is filled in on exit."""
     pids = _proxies(folder)
     figures = Figures()
     before_s = _cpu_s(pids)
-    async with load(url, per_s=PER_S, connections=CONNECTIONS) as seen:
-        yield seen, figures
+    async with load(url, per_s=PER_S, connections=CONNECTIONS) as traffic:
+        yield traffic, figures
         figures.memory_mb = _memory_mb(pids)
-    figures.requests = len(seen.answers)
-    figures.lost = len(seen.failed)
+    figures.requests = len(traffic.answers)
+    figures.lost = len(traffic.failed)
     figures.cpu_us = (_cpu_s(pids) - before_s) * 1e6 / figures.requests
 
 
-async def ours() -> Figures:
-    """From `apply` of a revision that still runs to the sending of the first request that it answered."""
+async def measure_bluegreen() -> Figures:
+    """Measure the time from `apply` of a still-running revision until the first request that it serves is sent."""
     listen = {"shop": f"127.0.0.1:{free_port()}"}
-    colours = [_rollout("v1", listen), _rollout("v2", listen)]
+    versions = [_rollout("v1", listen), _rollout("v2", listen)]
     with tempfile.TemporaryDirectory() as state_dir:
-        async with local.connect(colours[0], state_dir=state_dir) as backend, Engine(colours[0], backend) as engine:
+        async with local.connect(versions[0], state_dir=state_dir) as backend, Engine(versions[0], backend) as engine:
             await engine.wait_for(Healthy, timeout_s=30)
-            await engine.apply(colours[1])
+            await engine.apply(versions[1])
             await engine.wait_for(Healthy, timeout_s=30)
-            async with _measured(f"http://{listen['shop']}/", state_dir) as (seen, figures):
+            async with _measured(f"http://{listen['shop']}/", state_dir) as (traffic, figures):
                 for number in range(SWITCHES):
-                    asked_at = time.monotonic()
-                    await engine.apply(colours[number % 2])
-                    figures.times_s.append(await _first(seen, f"v{1 + number % 2}", asked_at))
+                    requested_at = time.monotonic()
+                    await engine.apply(versions[number % 2])
+                    figures.times_s.append(await _time_to_first_response(traffic, f"v{1 + number % 2}", requested_at))
                     await engine.wait_for(Healthy, timeout_s=30)
         await local.delete(state_dir, "shop")
     return figures
 
 
-def print_ours() -> None:
-    """Prints our figures as JSON, for another process."""
-    print(json.dumps(asdict(asyncio.run(ours()))))
+def print_json() -> None:
+    """Print the results of `measure_bluegreen` as JSON, for a parent process to read."""
+    print(json.dumps(asdict(asyncio.run(measure_bluegreen()))))
 
 
-def before() -> Figures | None:
-    """The same of the version before, with its own sources; None where the repository does not go back so far."""
+def measure_old_version() -> Figures | None:
+    """Run `measure_bluegreen` on the sources of commit `BEFORE`. Return None if the repository lacks that commit."""
     with tempfile.TemporaryDirectory() as folder:
         stored = subprocess.run(["git", "-C", ROOT, "archive", BEFORE], capture_output=True, check=False)
         if stored.returncode:
             return None
         subprocess.run(["tar", "-x", "-C", folder], input=stored.stdout, check=True)
-        Path(folder, "benchmarks", "switches.py").write_text(Path(__file__).read_text())
-        measure = "from benchmarks import switches; switches.print_ours()"
+        source = Path(__file__).read_text()
+        for module, old_module in OLD_MODULES.items():
+            source = source.replace(f"from {module} import", f"from {old_module} import")
+        Path(folder, "benchmarks", "switches.py").write_text(source)
+        measure = "from benchmarks import switches; switches.print_json()"
         run = subprocess.run([sys.executable, "-c", measure], cwd=folder, stdout=subprocess.PIPE, check=True)
         return Figures(**json.loads(run.stdout))
 
@@ -172,9 +181,9 @@ async def _apps(ports: tuple[int, int]) -> AsyncGenerator[None]:
         await asyncio.sleep(1)
         yield
     finally:
-        for one in running:
-            one.terminate()
-            one.wait()
+        for process in running:
+            process.terminate()
+            process.wait()
 
 
 def _bare_config(listen: int, admin: int, upstream: int) -> JSON:
@@ -187,8 +196,8 @@ def _bare_config(listen: int, admin: int, upstream: int) -> JSON:
     return {"admin": {"listen": f"127.0.0.1:{admin}"}, "apps": {"http": {"servers": {"shop": server}}}}
 
 
-async def bare() -> Figures:
-    """The same through one Caddy and nothing else, which is told by its admin API."""
+async def measure_caddy() -> Figures:
+    """Measure the same switches with a single bare Caddy, reconfigured through its admin API."""
     listen, admin, *ports = (free_port() for _ in range(4))
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder, "caddy.json")
@@ -197,13 +206,15 @@ async def bare() -> Figures:
             caddy = subprocess.Popen([binary(), "run", "--config", file], cwd=folder, stderr=subprocess.DEVNULL)
             try:
                 await asyncio.sleep(1)
-                async with _measured(f"http://127.0.0.1:{listen}/", folder) as (seen, figures):
+                async with _measured(f"http://127.0.0.1:{listen}/", folder) as (traffic, figures):
                     for number in range(1, SWITCHES + 1):
-                        asked_at = time.monotonic()
+                        requested_at = time.monotonic()
                         change = {"@id": "pool", "dial": f"127.0.0.1:{ports[number % 2]}"}
                         async with session.patch(f"http://127.0.0.1:{admin}/id/pool", json=change) as reply:
                             reply.raise_for_status()
-                        figures.times_s.append(await _first(seen, f"v{1 + number % 2}", asked_at))
+                        figures.times_s.append(
+                            await _time_to_first_response(traffic, f"v{1 + number % 2}", requested_at)
+                        )
                         await asyncio.sleep(0.2)
             finally:
                 caddy.terminate()
@@ -212,9 +223,9 @@ async def bare() -> Figures:
 
 
 def main() -> None:
-    """Prints a line for each."""
+    """Print one line of results for each setup."""
     print(f"{SWITCHES} switches at {PER_S} requests a second", flush=True)
-    print(asyncio.run(ours()).line("bluegreen"), flush=True)
-    old = before()
-    print(old.line("three proxies (0.1)") if old else f"three proxies (0.1): commit {BEFORE} is not there", flush=True)
-    print(asyncio.run(bare()).line("a bare Caddy, reloaded"), flush=True)
+    print(asyncio.run(measure_bluegreen()).line("bluegreen"), flush=True)
+    old = measure_old_version()
+    print(old.line("three proxies (0.1)") if old else f"three proxies (0.1): commit {BEFORE} not found", flush=True)
+    print(asyncio.run(measure_caddy()).line("a bare Caddy, reloaded"), flush=True)

@@ -8,4 +8,4 @@ from pathlib import Path
 def test_every_benchmark_is_imported_and_a_wrong_name_lists_them() -> None:
     command = [sys.executable, "-m", "benchmarks", "nothing"]
     done = subprocess.run(command, cwd=Path(__file__).parents[1], capture_output=True, text=True, check=False)
-    assert done.stderr.startswith("no benchmark named 'nothing'; there are: releases, analysis, ")
+    assert done.stderr.startswith("no benchmark named 'nothing'; choose from: releases, analysis, ")
