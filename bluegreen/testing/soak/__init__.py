@@ -1,14 +1,15 @@
-"""The soak: random rollouts in random worlds with random faults, for as long as there is time.
+"""The soak test: simulate random rollouts in random worlds with random faults, for as long as time allows.
 
-    python -m bluegreen.testing.soak --seconds 600
-    python -m bluegreen.testing.soak --replay 1234
+    result = run(1234)
+    assert result.found is None, result.found
 
-A seed makes the same run every time. `draw` makes a rollout, a world and faults from it; `scenario` plays them in
-virtual time and holds the trace against the eight invariants; `runner` does so on several processes. What breaks one is
-made smaller (`shrink`) and printed as Python that a test can keep (`reproducer`).
+A seed always produces the same run. `draw` generates a rollout, a world and faults from the seed. `scenario` simulates
+them in virtual time and checks the trace against the eight invariants. `runner` does this for many seeds on several
+processes. A failing scenario can be minimized (`shrink`) and printed as Python for a regression test (`reproducer`).
+In a clone of bluegreen, `make soak` does all of this from the command line.
 
-`strategies` draws from the same `parameter_space` by Hypothesis, which shrinks better, and takes some 50 ms to draw a
-scenario that is played in 80 ms. Here that takes less than 1 ms, and faults come in bursts.
+`bluegreen.testing.strategies` draws from the same `parameter_space` with Hypothesis. It shrinks better, but takes about
+50 ms to draw a scenario that is simulated in 80 ms. The soak test draws one in under 1 ms, with faults in bursts.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Draws a scenario from a seed: the same one every time and on every machine."""
+"""Generate a random soak scenario from a seed. A seed gives the same scenario on every machine."""
 
 from __future__ import annotations
 
@@ -38,8 +38,11 @@ from bluegreen.testing.soak.scenario import SoakScenario
 LAYERS: Final = (RouterSpec("service", "edge"), RouterSpec("istio", "mesh"), RouterSpec("haproxy", "haproxy"))
 POLLS_S: Final = (POLL_SETTLED_S, 60.0, 300.0, 300.0, 300.0, 300.0)
 _TEMPLATE: Final = {"spec": {"containers": [{"name": "shop", "image": "shop:stable"}]}}
-_OF_ONE: Final = (("result >= 0.95", ""), ("", "result < 0.95"), ("result >= 0.95", "result < 0.5"))
-_OF_BOTH: Final = (("result.preview <= result.active * 1.2", ""), ("", "result.preview > result.active * 2.0"))
+_SINGLE_CONDITIONS: Final = (("result >= 0.95", ""), ("", "result < 0.95"), ("result >= 0.95", "result < 0.5"))
+_COMPARISON_CONDITIONS: Final = (
+    ("result.preview <= result.active * 1.2", ""),
+    ("", "result.preview > result.active * 2.0"),
+)
 
 _ENGINE_FAULTS: Final = ("crashes", "crashes", "twins", "stalls", "losses", "stale_looks", "repeats", "commands")
 _WORLD_FAULTS: Final = (
@@ -47,12 +50,15 @@ _WORLD_FAULTS: Final = (
     *("outsiders", "outsiders", "deletions", "commands"),
 )
 _ALL_FAULTS: Final = (*_ENGINE_FAULTS, *_WORLD_FAULTS, "partitions", "pod_failures", "commands")
-_WAITS_S: Final = (0.0, 0.0, 0.1, 0.5, 1.0, 2.0, 6.0, 15.0, 35.0, 70.0, 300.0)
-"""The time between two faults: often within one step of an engine, sometimes long after."""
+_FAULT_GAPS_S: Final = (0.0, 0.0, 0.1, 0.5, 1.0, 2.0, 6.0, 15.0, 35.0, 70.0, 300.0)
+"""The gaps between consecutive faults, in seconds. Many fall within one engine step, and a few are much longer."""
 
 
 def draw_scenario(seed: int) -> SoakScenario:
-    """The scenario of this seed: a rollout with any of the fields that decide, a world, and up to a dozen faults."""
+    """Generate the scenario for a seed: a rollout, a world, and up to 12 faults.
+
+    Every field of the rollout that affects decisions can vary.
+    """
     rng = Random(seed)
     rollout = _rollout(rng)
     world = _world(rng, rollout)
@@ -61,33 +67,37 @@ def draw_scenario(seed: int) -> SoakScenario:
 
 
 def _fields(rng: Random, values: space.Choices) -> dict[str, Any]:
-    return {name: rng.choice(those) for name, those in values.items()}
+    return {name: rng.choice(choices) for name, choices in values.items()}
 
 
 def _once_in(rng: Random, times: int) -> bool:
     return rng.randrange(times) == 0
 
 
-def _seconds(rng: Random, most_s: int) -> float:
-    return rng.randint(0, most_s * 10) / 10
+def _seconds(rng: Random, max_s: int) -> float:
+    return rng.randint(0, max_s * 10) / 10
 
 
-# Rollouts: two layers or three more often than one.
+# Rollouts. Two or three routers are drawn more often than one.
 
 
 def _rollout(rng: Random) -> Rollout:
     strategy = _fields(rng, space.BLUE_GREEN)
-    own = _fields(rng, space.ROLLOUT)
+    rollout_fields = _fields(rng, space.ROLLOUT)
     for name in ("pre_promotion_analysis", "post_promotion_analysis"):
         strategy[name] = _analysis(rng) if _once_in(rng, 3) else None
-    own["revision_history_limit"] = max(own["revision_history_limit"], strategy["scale_down_delay_revision_limit"] or 0)
-    return Rollout("shop", BlueGreen("shop", **strategy), _TEMPLATE, policy=_policy(rng), gates=_gates(rng), **own)
+    rollout_fields["revision_history_limit"] = max(
+        rollout_fields["revision_history_limit"], strategy["scale_down_delay_revision_limit"] or 0
+    )
+    return Rollout(
+        "shop", BlueGreen("shop", **strategy), _TEMPLATE, policy=_policy(rng), gates=_gates(rng), **rollout_fields
+    )
 
 
 def _policy(rng: Random) -> RolloutPolicy:
     points = rng.sample(list(HookPoint), rng.choice((0, 0, 0, 1, 2)))
     run = {"argv": ["migrate"]}
-    hooks = tuple(Hook("migrate", one, "command", run, **_fields(rng, space.hook(one))) for one in points)
+    hooks = tuple(Hook("migrate", point, "command", run, **_fields(rng, space.hook(point))) for point in points)
     return RolloutPolicy(LAYERS[: rng.choice((1, 2, 2, 3))], hooks=hooks, **_fields(rng, space.POLICY))
 
 
@@ -108,7 +118,7 @@ def _metric(rng: Random, name: str) -> Metric:
     streak = rng.choice((0, 0, 0, min(count or 1, 2)))
     both = _once_in(rng, 3)
     comparison = None
-    success, failure = rng.choice(_OF_BOTH if both else _OF_ONE)
+    success, failure = rng.choice(_COMPARISON_CONDITIONS if both else _SINGLE_CONDITIONS)
     if both and _once_in(rng, 2):
         success = ""
         failure = ""
@@ -126,7 +136,7 @@ def _metric(rng: Random, name: str) -> Metric:
     )
 
 
-# Worlds: from one build to three are released, some on top of each other, and half of them are bad.
+# Worlds. One to three builds are released, sometimes overlapping, and half of them are bad.
 
 
 def _world(rng: Random, rollout: Rollout) -> SimulatedWorld:
@@ -135,7 +145,7 @@ def _world(rng: Random, rollout: Rollout) -> SimulatedWorld:
     for name in ("next", "later", "latest")[: rng.choice((1, 1, 2, 2, 3))]:
         releases.append(ScheduledRelease(_build(rng, name), round(at_s, 1)))
         at_s += rng.choice((0.0, 1.0, 5.0, 30.0, 120.0, 600.0)) + _seconds(rng, 30)
-    names = [one.name for one in rollout.policy.routers]
+    names = [router.name for router in rollout.policy.routers]
     behaviour = {"converge_after_s": (0.0, 1.5, 4.0), "drains_after_s": (0.0, 3.0, 20.0), "probed": (True, False)}
     return SimulatedWorld(
         rollout.template,
@@ -152,7 +162,7 @@ def _world(rng: Random, rollout: Rollout) -> SimulatedWorld:
 
 def _build(rng: Random, name: str) -> Build:
     at_s = _seconds(rng, 60)
-    long_s = 10 + _seconds(rng, 50)
+    duration_s = 10 + _seconds(rng, 50)
     bad: tuple[dict[str, Any], ...] = (
         {"ready_after_s": NEVER},
         {"ready_after_s": NEVER, "gives_up_after_s": 1 + at_s},
@@ -160,7 +170,7 @@ def _build(rng: Random, name: str) -> Build:
         {"metrics": _series(rng)},
         {"live_metrics": _series(rng)},
         {"metrics": Series((Piece(0.0, rng.choice(tuple(Silence))), Piece(1 + at_s, BAD)))},
-        {"live_metrics": ramp(at_s, long_s)},
+        {"live_metrics": ramp(at_s, duration_s)},
         {"hooks_fail": True},
         {"hook_s": rng.choice((NEVER, 30.0, 10.0))},
     )
@@ -170,10 +180,16 @@ def _build(rng: Random, name: str) -> Build:
 
 def _series(rng: Random) -> Series:
     at_s = _seconds(rng, 60)
-    long_s = 10 + _seconds(rng, 50)
-    says = rng.choice((BAD, BAD, BAD, 0.5, *Silence))
+    duration_s = 10 + _seconds(rng, 50)
+    value = rng.choice((BAD, BAD, BAD, 0.5, *Silence))
     return rng.choice(
-        (steady(says), step(at_s, says), ramp(at_s, long_s), spike(at_s, long_s, says), flapping(2 * long_s, says))
+        (
+            steady(value),
+            step(at_s, value),
+            ramp(at_s, duration_s),
+            spike(at_s, duration_s, value),
+            flapping(2 * duration_s, value),
+        )
     )
 
 
@@ -187,9 +203,9 @@ def _faults(rng: Random, rollout: Rollout) -> Faults:
     )
     names = rng.choice((_ALL_FAULTS, _ALL_FAULTS, _ENGINE_FAULTS, _WORLD_FAULTS, ("commands",)))
     at_s = _seconds(rng, 20)
-    found = list[Happening]()
+    happenings = list[Happening]()
     for _ in range(rng.choice((0, 1, 2, 4, 8, 12))):
         kind, fields = rng.choice(known[rng.choice(names)])
-        found.append(kind(round(at_s, 1), **_fields(rng, fields)))
-        at_s += rng.choice(_WAITS_S)
-    return Faults(tuple(found))
+        happenings.append(kind(round(at_s, 1), **_fields(rng, fields)))
+        at_s += rng.choice(_FAULT_GAPS_S)
+    return Faults(tuple(happenings))

@@ -1,4 +1,4 @@
-"""Prints what was found: as Python that a test can keep, and as what happened, moment by moment."""
+"""Format a failing soak scenario as Python source for a regression test, and as a timeline."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from bluegreen.testing.trace import Trace
 
 
 def to_source(value: Any) -> str:
-    """The Python expression that makes this value, without what is left at its default.
+    """Return a Python expression that rebuilds this value, omitting fields that have their default.
 
     >>> to_source(SimulatedWorld.of(SHOP, Build("next", metrics=step(30.0))).releases)
     "(ScheduledRelease(Build('next', metrics=Series((Piece(30.0, 1.0),)))),)"
@@ -23,7 +23,7 @@ def to_source(value: Any) -> str:
         case Enum():
             return f"{type(value).__name__}.{value.name}"
         case Mapping():
-            return "{" + ", ".join(f"{to_source(key)}: {to_source(one)}" for key, one in value.items()) + "}"
+            return "{" + ", ".join(f"{to_source(key)}: {to_source(item)}" for key, item in value.items()) + "}"
         case tuple():
             return "(" + ", ".join(map(to_source, value)) + ("," if len(value) == 1 else "") + ")"
         case list():
@@ -34,38 +34,38 @@ def to_source(value: Any) -> str:
 
 
 def _arguments(value: Any) -> list[str]:
-    """The first by their places, for as long as none is left out; the others by their names."""
-    found: list[str] = []
+    """Format the constructor arguments of an attrs object: positional until one is omitted, then by keyword."""
+    arguments: list[str] = []
     named = False
-    for one in attrs.fields(type(value)):
-        if not one.init:
+    for attribute in attrs.fields(type(value)):
+        if not attribute.init:
             continue
-        now = getattr(value, one.name)
-        default = one.default
-        if isinstance(default, attrs.Factory):  # type: ignore[arg-type]  # a class as far as anybody can tell
+        current = getattr(value, attribute.name)
+        default = attribute.default
+        if isinstance(default, attrs.Factory):  # type: ignore[arg-type]  # a class at run time
             default = default.factory()
-        if now == default:
+        if current == default:
             named = True
             continue
-        named = named or one.kw_only
-        found.append(f"{one.alias}={to_source(now)}" if named else to_source(now))
-    return found
+        named = named or attribute.kw_only
+        arguments.append(f"{attribute.alias}={to_source(current)}" if named else to_source(current))
+    return arguments
 
 
 def scenario_source(scenario: SoakScenario) -> list[str]:
-    """A scenario as lines of Python: the rollout, the world, and each fault."""
+    """Return lines of Python source that rebuild the scenario's rollout, world and faults."""
     return [
         f"rollout = {to_source(scenario.rollout)}",
         f"world = {to_source(scenario.world)}",
         "faults = Faults((",
-        *(f"  {to_source(one)}," for one in scenario.faults.happenings),
+        *(f"  {to_source(happening)}," for happening in scenario.faults.happenings),
         "))",
         f"scenario = SoakScenario(rollout, world, faults, unhurried={scenario.unhurried}, polls_s={scenario.polls_s})",
     ]
 
 
 def failure_context(trace: Trace | None, found: SoakFailure) -> list[str]:
-    """What led to the failure, moment by moment."""
+    """Return the timeline of the trace around a failure, or an empty list if the failure names no moment."""
     if trace is None or "moment " not in found.sentence:
         return []
     return trace.around(int(found.sentence.split("moment ")[1].split(":")[0])).splitlines()

@@ -1,4 +1,4 @@
-"""Runs scenarios by their seeds, on several processes at once, until there were enough of them."""
+"""Run soak scenarios for consecutive seeds on several processes, up to a number of runs or a time limit."""
 
 from __future__ import annotations
 
@@ -17,13 +17,18 @@ from bluegreen.testing.soak.draw import draw_scenario
 from bluegreen.testing.soak.scenario import SoakFailure, play_and_check
 
 BATCH: Final = 10
-"""So many runs are handed to a process at a time."""
+"""The number of runs that are sent to a worker process at a time."""
 PROGRESS_EVERY_S: Final = 5.0
+"""The interval between progress reports, in seconds."""
 
 
 @frozen
 class SoakRun:
-    """One run that is over: `virtual_s` by its own clock, `cpu_s` by ours; `found` is None when it broke nothing."""
+    """The result of one soak run.
+
+    `virtual_s` is the simulated time and `cpu_s` the CPU time, both in seconds. `moments` is the length of the trace.
+    `found` is the failure, or None if the run passed.
+    """
 
     seed: int
     virtual_s: float
@@ -34,7 +39,7 @@ class SoakRun:
 
 @define
 class SoakProgress:
-    """The runs so far: how many, their virtual time, ours, and those that broke an invariant."""
+    """Running totals of a soak test: runs, simulated time, CPU time, elapsed time, and the runs that failed."""
 
     runs: int = 0
     virtual_s: float = 0.0
@@ -42,40 +47,40 @@ class SoakProgress:
     seconds: float = 0.0
     broken: list[SoakRun] = field(factory=list[SoakRun])
 
-    def add(self, ran: SoakRun) -> None:
-        """One more run is over."""
+    def add(self, result: SoakRun) -> None:
+        """Add a finished run to the totals."""
         self.runs += 1
-        self.virtual_s += ran.virtual_s
-        self.cpu_s += ran.cpu_s
-        if ran.found is not None:
-            self.broken.append(ran)
+        self.virtual_s += result.virtual_s
+        self.cpu_s += result.cpu_s
+        if result.found is not None:
+            self.broken.append(result)
 
 
 def run(seed: int) -> SoakRun:
-    """Draws the scenario, plays it, and checks it. Never raises for what the engine does."""
+    """Generate, simulate and check the scenario for a seed. An exception in the engine is returned as a failure."""
     began_s = time.process_time()
-    trace, found = play_and_check(draw_scenario(seed))
+    trace, failure = play_and_check(draw_scenario(seed))
     moments = trace.moments if trace else []
     virtual_s = moments[-1].at_s if moments else 0.0
-    return SoakRun(seed, virtual_s, time.process_time() - began_s, len(moments), found)
+    return SoakRun(seed, virtual_s, time.process_time() - began_s, len(moments), failure)
 
 
 def soak(
     first: int, runs: int | None, seconds: float | None, processes: int, report: Callable[[SoakProgress], None]
 ) -> SoakProgress:
-    """Makes the runs with seeds from `first` on: so many, or until so many seconds have passed.
+    """Run consecutive seeds from `first`, until `runs` runs are done or `seconds` seconds have passed.
 
-    Reports progress every few seconds. With one process, all of it happens in this one.
+    Calls `report` every few seconds. If `processes` is 1, everything runs in the current process.
     """
-    began_s = shown_s = time.monotonic()
+    began_s = reported_s = time.monotonic()
     batches = _batches(first, runs, math.inf if seconds is None else began_s + seconds)
     progress = SoakProgress()
     for done in _on_processes(batches, processes) if processes > 1 else map(_run_all, batches):
-        for ran in done:
-            progress.add(ran)
+        for result in done:
+            progress.add(result)
         progress.seconds = time.monotonic() - began_s
-        if time.monotonic() - shown_s >= PROGRESS_EVERY_S:
-            shown_s = time.monotonic()
+        if time.monotonic() - reported_s >= PROGRESS_EVERY_S:
+            reported_s = time.monotonic()
             report(progress)
     return progress
 
@@ -91,17 +96,17 @@ def _run_all(seeds: list[int]) -> list[SoakRun]:
 
 
 def _on_processes(batches: Iterator[list[int]], processes: int) -> Iterator[list[SoakRun]]:
-    """The runs of each batch, as they end. Twice as many batches are handed out as there are processes."""
+    """Yield the results of each batch as it finishes, keeping two batches per process in flight."""
     context = multiprocessing.get_context("spawn")
     with ProcessPoolExecutor(processes, context, initializer=_collect_garbage_seldom) as pool:
         running = {pool.submit(_run_all, batch) for batch in itertools.islice(batches, 2 * processes)}
         while running:
             done, running = wait(running, return_when=FIRST_COMPLETED)
             running |= {pool.submit(_run_all, batch) for batch in itertools.islice(batches, len(done))}
-            for one in done:
-                yield one.result()
+            for future in done:
+                yield future.result()
 
 
 def _collect_garbage_seldom() -> None:
-    """A run makes much that lives until it is over, and looking through all of that again and again finds nothing."""
+    """Make garbage collection rare. Most objects of a run live until it ends, so frequent collections free nothing."""
     gc.set_threshold(200_000, 20, 20)

@@ -1,4 +1,4 @@
-"""A scenario of the soak: a rollout, a world and faults, played and held against the invariants."""
+"""A soak scenario (a rollout, a world and faults), and how it is simulated and checked against the invariants."""
 
 from __future__ import annotations
 
@@ -22,12 +22,13 @@ _LIMITS: Final = ("FRESH_S", "ACT_TIMEOUT_S", "PREPARE_TIMEOUT_S")
 
 @frozen
 class SoakScenario:
-    """All that one run is made of.
+    """The inputs of one soak run.
 
-    `unhurried`: engines begin actions, and wait for them, as late and as long as they like. What they do is late then
-    by minutes, where a stalled call would else have been given up; no safety rests on those limits. `polls_s`: an
-    engine that has settled looks again after so long at the latest; where that is long, it acts because it was told
-    to, or meant to, or not at all.
+    `unhurried` removes the engine's limits on how late an action may start and how long it may take. A stalled call is
+    then applied minutes late instead of being abandoned. Safety must not depend on those limits.
+
+    `polls_s` is the longest time between the observations of a settled engine, in seconds. With a long interval, the
+    engine acts only on notifications and on the wake-ups that it scheduled.
     """
 
     rollout: Rollout
@@ -37,7 +38,7 @@ class SoakScenario:
     polls_s: float = POLL_SETTLED_S
 
     def play(self) -> Trace:
-        """Plays it: the faults, and then at least a virtual hour in all. The same scenario gives the same trace."""
+        """Simulate the scenario for at least one virtual hour. The same scenario always gives the same trace."""
         for_s = max(long_enough_s(self.rollout), HOUR_S - self.faults.last_s)
         with _time_limits(self.unhurried, self.polls_s):
             return simulate(self.rollout, self.world, self.faults, for_s=for_s)
@@ -45,17 +46,17 @@ class SoakScenario:
 
 @frozen
 class SoakFailure:
-    """What a run breaks: the number of the invariant (0: the engine raised something), and a sentence."""
+    """A failed soak run: the number of the violated invariant (0 if the engine raised an exception), and a message."""
 
     invariant: int
     sentence: str
 
 
 def play_and_check(scenario: SoakScenario) -> tuple[Trace | None, SoakFailure | None]:
-    """The trace (None where an engine raised something), and the first thing that is wrong with it."""
+    """Simulate a scenario, and return its trace and its first failure, if any. The trace is None after an exception."""
     try:
         trace = scenario.play()
-    except Exception as error:  # whatever an engine raises at all is what the soak is for
+    except Exception as error:  # Any exception from an engine is a finding of the soak test.
         return None, SoakFailure(0, f"{type(error).__name__}: {error}")
     for sentence in invariants.violations(trace):
         return trace, SoakFailure(int(sentence.split()[1]), sentence)

@@ -1,4 +1,4 @@
-"""Shrinks a failing scenario: leaves out whatever can be left out while the same invariant is still broken."""
+"""Shrink a failing soak scenario by removing every part that is not needed to violate the same invariant."""
 
 from __future__ import annotations
 
@@ -12,35 +12,35 @@ from bluegreen.testing.simulator import Faults
 from bluegreen.testing.soak.scenario import SoakFailure, SoakScenario, play_and_check
 
 TRIES_MAX: Final = 200
-"""So many scenarios are played at most."""
+"""The maximum number of candidate scenarios that are simulated while shrinking."""
 
 
 def shrink(scenario: SoakScenario, found: SoakFailure) -> tuple[SoakScenario, SoakFailure]:
-    """A scenario that breaks the same invariant with as little as possible, and how it does.
+    """Return a reduced scenario that violates the same invariant, together with its failure.
 
-    Greedy: one thing is left out at a time, for as long as something can be.
+    The search is greedy: it removes one part at a time until no more can be removed, or `TRIES_MAX` is reached.
     """
     candidates = _smaller(scenario)
     tries = 0
-    while (less := next(candidates, None)) is not None and tries < TRIES_MAX:
+    while (candidate := next(candidates, None)) is not None and tries < TRIES_MAX:
         tries += 1
-        broken = play_and_check(less)[1]
-        if broken is not None and broken.invariant == found.invariant:
-            scenario = less
-            found = broken
-            candidates = _smaller(less)
+        failure = play_and_check(candidate)[1]
+        if failure is not None and failure.invariant == found.invariant:
+            scenario = candidate
+            found = failure
+            candidates = _smaller(candidate)
     return scenario, found
 
 
 def _smaller(scenario: SoakScenario) -> Iterator[SoakScenario]:
-    """Every scenario with one thing less in it."""
+    """Yield every variant of the scenario that has one part removed."""
     rollout = scenario.rollout
     world = scenario.world
     happenings = scenario.faults.happenings
-    for at in reversed(range(len(happenings))):
-        yield evolve(scenario, faults=Faults(happenings[:at] + happenings[at + 1 :]))
-    for at in reversed(range(1, len(world.releases))):
-        yield evolve(scenario, world=evolve(world, releases=world.releases[:at] + world.releases[at + 1 :]))
+    for index in reversed(range(len(happenings))):
+        yield evolve(scenario, faults=Faults(happenings[:index] + happenings[index + 1 :]))
+    for index in reversed(range(1, len(world.releases))):
+        yield evolve(scenario, world=evolve(world, releases=world.releases[:index] + world.releases[index + 1 :]))
     if rollout.policy.hooks:
         yield evolve(scenario, rollout=evolve(rollout, policy=evolve(rollout.policy, hooks=())))
     if rollout.gates:
@@ -51,8 +51,8 @@ def _smaller(scenario: SoakScenario) -> Iterator[SoakScenario]:
     if strategy.post_promotion_analysis:
         yield evolve(scenario, rollout=evolve(rollout, strategy=evolve(strategy, post_promotion_analysis=None)))
     for name in world.layers:
-        manners = {other: one for other, one in world.layers.items() if other != name}
-        yield evolve(scenario, world=evolve(world, layers=manners))
+        remaining = {other: behaviour for other, behaviour in world.layers.items() if other != name}
+        yield evolve(scenario, world=evolve(world, layers=remaining))
     if scenario.unhurried:
         yield evolve(scenario, unhurried=False)
     if scenario.polls_s != POLL_SETTLED_S:

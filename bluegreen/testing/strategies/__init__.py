@@ -1,4 +1,4 @@
-"""Strategies for Hypothesis: rollouts and their manifests, worlds, what metrics say, what goes wrong, what people ask.
+"""Hypothesis strategies for rollouts, manifests, simulated worlds, metric series, faults and operator commands.
 
     from bluegreen.testing.strategies import fault_plans, worlds
 
@@ -8,8 +8,9 @@
         invariants.check(trace)
         assert trace.live(world.bad) <= timedelta(minutes=2), trace
 
-All of them give what is valid by construction (but for the `near_valid` ones, which have one thing wrong), and shrink
-to what is plain: one build, defaults, round moments, only the faults that are needed. Needs `bluegreen[testing]`.
+Every strategy generates valid values, except that the `near_valid` strategies include exactly one error. Values shrink
+to the simplest case: one build, default settings, round times, and only the necessary faults. This package needs the
+`testing` extra.
 """
 
 from __future__ import annotations
@@ -17,7 +18,11 @@ from __future__ import annotations
 from importlib.util import find_spec
 
 if find_spec("hypothesis") is None:
-    raise ModuleNotFoundError("strategies are for Hypothesis: pip install 'bluegreen[testing]'", name="hypothesis")
+    raise ModuleNotFoundError(
+        "bluegreen.testing.strategies needs Hypothesis: install the `testing` extra, for example with "
+        "pip install '.[testing]' in a clone of bluegreen",
+        name="hypothesis",
+    )
 
 from bluegreen.testing.strategies.analyses import analyses, comparisons, metrics
 from bluegreen.testing.strategies.faults import commands, fault_plans

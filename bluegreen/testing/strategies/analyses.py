@@ -1,4 +1,4 @@
-"""Analyses: metrics with every field, queries of real providers, and conditions that fit their results."""
+"""Hypothesis strategies for metrics and analyses, with queries for real providers and matching conditions."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _PROMETHEUS = "http://prometheus.monitoring:9090"
 
 @frozen
 class _Query:
-    """A provider, its query, and the conditions (success, failure) that fit its results."""
+    """A sample query for a provider, and the (success, failure) condition pairs that match its results."""
 
     provider: str
     query: Mapping[str, JSON]
@@ -65,58 +65,60 @@ QUERIES: Final = (
     ),
 )
 COMPARED: Final = _Query("prometheus", {"address": _PROMETHEUS, "query": 'errors{hash="{{revision}}"}'}, _BOTH)
-"""The query that is made of both revisions."""
+"""The sample query that is measured for both the preview and the active revision."""
 _ANY_QUERY = first(*QUERIES, COMPARED)
 _NAME = first("errors", "latency", "saturation")
 
 
 def comparisons() -> st.SearchStrategy[Comparison]:
-    """How two revisions are held against each other."""
+    """Return a strategy for the `Comparison` of a metric between the preview and the active revision."""
     return st.builds(Comparison, first(*Direction), first(0.25, 0.0, 1.0), first(0.98, 0.5, 0.999))
 
 
 def metrics(**pins: Any) -> st.SearchStrategy[Metric]:
-    """A metric; every field of it, or what the caller has pinned.
+    """Return a strategy for metrics. A keyword fixes the field of that name to a value or to a strategy.
 
     @given(metrics(count=5))
-    def test_a_metric_that_is_measured_five_times_needs_time_between(metric: Metric) -> None:
+    def test_a_repeated_metric_has_an_interval(metric: Metric) -> None:
         assert metric.interval_seconds > 0
     """
-    mine = {name: pins.pop(name) for name in _FIRST if name in pins}
-    before = pinned(
-        mine,
+    base_pins = {name: pins.pop(name) for name in _BASE_FIELDS if name in pins}
+    base = pinned(
+        base_pins,
         comparison=st.none() | comparisons(),
         count=first(None, 1, 2, 3, 5, 10),
         consecutive_success_limit=first(0, 1, 3),
     )
-    return _whole(st.fixed_dictionaries(before), "consecutive_success_limit" in mine, pins)
+    return _complete_metric(st.fixed_dictionaries(base), "consecutive_success_limit" in base_pins, pins)
 
 
-_FIRST = ("comparison", "count", "consecutive_success_limit")
-"""What other fields depend on."""
+_BASE_FIELDS = ("comparison", "count", "consecutive_success_limit")
+"""The fields of a metric that are drawn first, because other fields depend on them."""
 
 
 @st.composite
-def _whole(draw: st.DrawFn, before: st.SearchStrategy[dict[str, Any]], streaks: bool, pins: Pins) -> Metric:
-    """`streaks`: the caller says what the consecutiveSuccessLimit is."""
-    known = draw(before)
-    most = known["count"] or 1
-    if not streaks:
-        known["consecutive_success_limit"] = min(known["consecutive_success_limit"], most)
-    asked = COMPARED if known["comparison"] else draw(_ANY_QUERY)
-    success, failure = draw(_one_of((*asked.conditions, ("", "")) if known["comparison"] else asked.conditions))
+def _complete_metric(
+    draw: st.DrawFn, base: st.SearchStrategy[dict[str, Any]], streak_pinned: bool, pins: Pins
+) -> Metric:
+    """Draw a metric's remaining fields. `streak_pinned` is True if the caller fixed `consecutive_success_limit`."""
+    base_fields = draw(base)
+    count = base_fields["count"] or 1
+    if not streak_pinned:
+        base_fields["consecutive_success_limit"] = min(base_fields["consecutive_success_limit"], count)
+    sample = COMPARED if base_fields["comparison"] else draw(_ANY_QUERY)
+    success, failure = draw(_one_of((*sample.conditions, ("", "")) if base_fields["comparison"] else sample.conditions))
     others: dict[str, Any] = {
         "name": draw(_NAME),
-        "provider": asked.provider,
-        "query": asked.query,
+        "provider": sample.provider,
+        "query": sample.query,
         "success_condition": success,
         "failure_condition": failure,
-        **{name: draw(one) for name, one in _limits(most, known["consecutive_success_limit"]).items()},
+        **{name: draw(strategy) for name, strategy in _limits(count, base_fields["consecutive_success_limit"]).items()},
     }
     if unknown := sorted(set(pins) - set(others)):
         raise TypeError(f"no such field of a metric: {', '.join(unknown)}")
-    others |= {name: draw(as_strategy(one)) for name, one in pins.items()}
-    return Metric(**known, **others)
+    others |= {name: draw(as_strategy(pin)) for name, pin in pins.items()}
+    return Metric(**base_fields, **others)
 
 
 @lru_cache
@@ -132,14 +134,14 @@ def _limits(count: int, streak: int) -> Mapping[str, st.SearchStrategy[Any]]:
 def analyses(
     *, measured: st.SearchStrategy[Metric] | None = None, template: str = "checks"
 ) -> st.SearchStrategy[Analysis]:
-    """Up to three metrics that are `measured` together, and what their queries need to know.
+    """Return a strategy for analyses of one to three metrics drawn from `measured`, with the arguments they need.
 
         @given(analyses())
         def test_no_two_metrics_have_one_name(analysis: Analysis) -> None:
             names = [metric.name for metric in analysis.metrics]
             assert len(set(names)) == len(names)
 
-    `template` is the name of the AnalysisTemplate that it comes from, when it comes from one.
+    `template` is the name of the AnalysisTemplate, for the generated analyses that come from a template.
     """
     several = st.lists(metrics() if measured is None else measured, min_size=1, max_size=3, unique_by=_name)
     return st.builds(_analysis, several, first((), (template,)))
@@ -150,5 +152,5 @@ def _name(metric: Metric) -> str:
 
 
 def _analysis(measured: list[Metric], templates: tuple[str, ...]) -> Analysis:
-    asked = [name for name in _ARGS if any(f"{{{{args.{name}}}}}" in str(one.query) for one in measured)]
-    return Analysis(tuple(measured), tuple(_ARGS[name] for name in asked), templates)
+    used = [name for name in _ARGS if any(f"{{{{args.{name}}}}}" in str(metric.query) for metric in measured)]
+    return Analysis(tuple(measured), tuple(_ARGS[name] for name in used), templates)

@@ -1,4 +1,4 @@
-"""What the strategies share: values of which the simplest comes first, and fields that the caller has pinned."""
+"""Helpers shared by the Hypothesis strategies: choices that shrink well, and fields fixed (pinned) by the caller."""
 
 from __future__ import annotations
 
@@ -14,50 +14,53 @@ from bluegreen.testing.parameter_space import Choices
 T = TypeVar("T")
 
 Pins: TypeAlias = Mapping[str, Any]
-"""Values, or strategies of values, by the names of fields."""
+"""A mapping from field names to the values, or the strategies, that the caller has fixed for them."""
 
-STRATEGY_FIELDS: Final = frozenset(one.name for one in attrs.fields(BlueGreen))
-POLICY_FIELDS: Final = frozenset(one.name for one in attrs.fields(RolloutPolicy))
-OWN_FIELDS: Final = frozenset(one.name for one in attrs.fields(Rollout)) - {"strategy", "policy"}
+STRATEGY_FIELDS: Final = frozenset(attribute.name for attribute in attrs.fields(BlueGreen))
+POLICY_FIELDS: Final = frozenset(attribute.name for attribute in attrs.fields(RolloutPolicy))
+OWN_FIELDS: Final = frozenset(attribute.name for attribute in attrs.fields(Rollout)) - {"strategy", "policy"}
 
 ROUND_S: Final = (0.0, 1.0, 2.0, 5.0, 10.0, 20.0, 30.0, 60.0, 90.0, 120.0, 180.0, 300.0, 600.0, 900.0, 1800.0, 3600.0)
-"""Moments and times that read well: what is drawn shrinks to one of them."""
+"""Round durations in seconds. Generated times shrink to one of these, so that failing examples are easy to read."""
 
 
 def first(simplest: T, *others: T) -> st.SearchStrategy[T]:
-    """One of these; it shrinks to the simplest."""
+    """Return a strategy that picks one of the arguments and shrinks to the first."""
     return st.sampled_from((simplest, *others))
 
 
 def fields(choices: Choices) -> dict[str, st.SearchStrategy[Any]]:
-    """A strategy for each field."""
+    """Convert a mapping of field names to possible values into a mapping of field names to strategies."""
     return {name: st.sampled_from(values) for name, values in choices.items()}
 
 
 def seconds(most_s: float, least_s: float = 0.0) -> st.SearchStrategy[float]:
-    """A time between the two, in seconds: a round one as often as any tenth of a second; it shrinks to a round one."""
-    return _moments(sorted({least_s, most_s, *(one for one in ROUND_S if least_s < one < most_s)}))
+    """Return a strategy for a time between `least_s` and `most_s` seconds, in steps of 0.1.
+
+    About half of the values are round numbers from `ROUND_S`, and values shrink to round numbers.
+    """
+    return _moments(sorted({least_s, most_s, *(time_s for time_s in ROUND_S if least_s < time_s < most_s)}))
 
 
 @st.composite
 def _moments(draw: st.DrawFn, round_s: Sequence[float]) -> float:
-    """A round moment, or so long before it; what is only late enough is so too without the `so long before`."""
-    at = draw(st.integers(0, len(round_s) - 1))
-    tenths = round((round_s[at] - round_s[at - 1]) * 10) if at else 0
-    before = draw(st.integers(0, 2 * tenths - 1)) if tenths else 0
-    return round(round_s[at] - before / 10, 3) if before < tenths else round_s[at]
+    """Draw a round time, minus an optional offset. Shrinking drops the offset, so a late time stays late enough."""
+    index = draw(st.integers(0, len(round_s) - 1))
+    tenths = round((round_s[index] - round_s[index - 1]) * 10) if index else 0
+    offset = draw(st.integers(0, 2 * tenths - 1)) if tenths else 0
+    return round(round_s[index] - offset / 10, 3) if offset < tenths else round_s[index]
 
 
 def pinned(pins: Pins, **drawn: st.SearchStrategy[Any]) -> dict[str, st.SearchStrategy[Any]]:
-    """The strategies by their names; what is pinned is what the caller says: a value, or a strategy of values.
+    """Return the `drawn` strategies by field name, replacing each pinned field with the caller's value or strategy.
 
-    Raises `TypeError` for a pin that is none of these names.
+    Raises `TypeError` if `pins` names a field that is not in `drawn`.
     """
     if unknown := sorted(set(pins) - set(drawn)):
-        raise TypeError(f"no such field: {', '.join(unknown)}; there are {', '.join(sorted(drawn))}")
-    return {name: as_strategy(pins[name]) if name in pins else one for name, one in drawn.items()}
+        raise TypeError(f"no such field: {', '.join(unknown)}; choose from: {', '.join(sorted(drawn))}")
+    return {name: as_strategy(pins[name]) if name in pins else strategy for name, strategy in drawn.items()}
 
 
 def as_strategy(value: Any) -> st.SearchStrategy[Any]:
-    """The strategy, or the one that always gives this value."""
+    """Return a strategy unchanged, or wrap any other value in a strategy that always generates it."""
     return value if isinstance(value, st.SearchStrategy) else st.just(value)

@@ -1,4 +1,4 @@
-"""What goes wrong, and what people ask for meanwhile."""
+"""Hypothesis strategies for injected faults and operator commands."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from bluegreen.testing import parameter_space as space
 from bluegreen.testing.simulator import Faults, Happening
 from bluegreen.testing.strategies.common import fields, first, seconds
 
-ANY: Final = 8
-"""So many of a kind there are at most where any number is asked for."""
-FEW: Final = 4
-"""So many things go wrong in the middling plan of many slots."""
+DEFAULT_MAX_PER_KIND: Final = 8
+"""The maximum number of faults of one kind when the caller passes None as its limit."""
+TYPICAL_FAULT_COUNT: Final = 4
+"""The approximate number of faults in an average plan, when the limits allow many more."""
 
 
 def fault_plans(
@@ -38,17 +38,20 @@ def fault_plans(
     back_within_s: float = 10.0,
     clock_jumps: bool = False,
 ) -> st.SearchStrategy[Faults]:
-    """What goes wrong: at most so many of each kind, none of what is not named, any number (8) for None.
+    """Return a strategy for fault plans. Each keyword is the maximum number of faults of its kind, and None means 8.
 
         @given(fault_plans(crashes=2, outsiders=1))
-        def test_two_crashes_and_an_edit_are_the_most(faults: Faults) -> None:
-            assert sum(isinstance(one, Crash) for one in faults.happenings) <= 2
+        def test_a_plan_has_at_most_two_crashes(faults: Faults) -> None:
+            assert sum(isinstance(fault, Crash) for fault in faults.happenings) <= 2
 
-    All of it begins within so many seconds of the first release. Within `back_within_s` seconds a dead engine is
-    followed by another one (the time that a lease would take to expire). `outsiders` point layers elsewhere and scale
-    revisions; `deletions` take a revision away for good. A `rollout` names the layers and gates; without one an
-    outsider edits the first layer or the last. With `clock_jumps` the engine that follows a dead one may have a clock
-    that is an hour off. What is not needed is left out when a plan shrinks, and moments become round ones.
+    Every fault starts within `within_s` seconds of the first release. A crashed engine is replaced within
+    `back_within_s` seconds, which models the expiry of its lease. With `clock_jumps`, the replacement's clock may be
+    off by up to an hour.
+
+    `outsiders` are other clients that change routers and scale revisions. `deletions` remove a revision permanently.
+    `rollout` supplies the names of routers and gates. Without it, an outsider edits the first or the last router.
+
+    Shrinking removes unnecessary faults and rounds their times.
     """
     limits = {
         "crashes": crashes,
@@ -69,7 +72,7 @@ def fault_plans(
     known = space.faults(
         rollout,
         engines=("A", "B") if twins != 0 else ("A",),
-        back_after_s=tuple(one for one in (1.0, 0.0, 5.0, 10.0, 30.0, 300.0) if one <= back_within_s),
+        back_after_s=tuple(delay_s for delay_s in (1.0, 0.0, 5.0, 10.0, 30.0, 300.0) if delay_s <= back_within_s),
         clocks_s=clocks_s,
         twins_clocks_s=clocks_s,
     )
@@ -77,11 +80,11 @@ def fault_plans(
 
 
 def commands(rollout: Rollout | None = None, *, most: int = 5, within_s: float = 600.0) -> st.SearchStrategy[Faults]:
-    """A sequence of what people ask for, sensible or not, as a plan in which nothing else happens.
+    """Return a strategy for up to `most` operator commands, sensible or not, as a fault plan with no other faults.
 
     @given(commands(SHOP))
-    def test_whatever_people_ask_for_traffic_stays_somewhere(asked: Faults) -> None:
-        assert simulate(SHOP, faults=asked).downtime == timedelta(0)
+    def test_commands_never_cause_downtime(plan: Faults) -> None:
+        assert simulate(SHOP, faults=plan).downtime == timedelta(0)
     """
     return fault_plans(rollout, commands=most, within_s=within_s)
 
@@ -91,19 +94,19 @@ def _at_most(
     known: Mapping[str, Sequence[space.Fault]],
     at_s: st.SearchStrategy[float],
 ) -> st.SearchStrategy[Faults]:
-    """A slot for each that there may be, most of them empty where there are many.
+    """Return a strategy with one optional slot for each allowed fault. If there are many slots, most stay empty.
 
-    Slots, and not a list: whatever is not needed goes away by itself, wherever it stands.
+    Slots shrink better than a list: an unnecessary fault is dropped on its own, whatever its position.
     """
     slots: list[st.SearchStrategy[Any]] = []
     for name, limit in limits.items():
         slot = st.one_of(*(st.builds(kind, at_s, **fields(values)) for kind, values in known[name]))
-        slots += [slot] * (ANY if limit is None else limit)
-    return _plans(slots, first(False, *[False] * (len(slots) // FEW - 1), True))
+        slots += [slot] * (DEFAULT_MAX_PER_KIND if limit is None else limit)
+    return _plans(slots, first(False, *[False] * (len(slots) // TYPICAL_FAULT_COUNT - 1), True))
 
 
 @st.composite
 def _plans(draw: st.DrawFn, slots: Sequence[st.SearchStrategy[Any]], used: st.SearchStrategy[bool]) -> Faults:
-    """Drawn here, and not mapped, so that Hypothesis shows a plan as what it is and not as how it came about."""
+    """Draw a fault plan. Using a composite instead of `map` makes Hypothesis print the plan, not its recipe."""
     drawn: list[Happening] = [draw(slot) for slot in slots if draw(used)]
-    return Faults(tuple(sorted(drawn, key=lambda one: one.at_s)))
+    return Faults(tuple(sorted(drawn, key=lambda happening: happening.at_s)))

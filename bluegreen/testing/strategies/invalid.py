@@ -1,4 +1,4 @@
-"""Rollouts and manifests with one thing wrong: for those who show errors to people, and for our own."""
+"""Hypothesis strategies for rollouts and manifests with exactly one error, for testing code that reports errors."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ Place = tuple[str | int, ...]
 
 @frozen
 class NearValid(Generic[T]):
-    """A thing that would be valid but for what is wrong at `place`, in the manifest's words; `what` says what it is."""
+    """A value (`thing`) with exactly one error. `place` is its path in the manifest, and `what` describes it."""
 
     place: Place
     what: str
     thing: T
 
     def named_in(self, problem: Problem) -> bool:
-        """Whether this problem is about the place."""
+        """Return True if the problem's path ends with the path of this error."""
         return problem.path[-len(self.place) :] == self.place
 
 
@@ -38,7 +38,7 @@ _Broken = tuple[Place, str, Callable[[Rollout], Rollout]]
 _BLUE_GREEN: Final = ("spec", "strategy", "blueGreen")
 
 
-def _own(**fields: Any) -> Callable[[Rollout], Rollout]:
+def _set_rollout(**fields: Any) -> Callable[[Rollout], Rollout]:
     return lambda rollout: evolve(rollout, **fields)
 
 
@@ -46,110 +46,138 @@ def _strategy(change: Callable[[BlueGreen], BlueGreen]) -> Callable[[Rollout], R
     return lambda rollout: evolve(rollout, strategy=change(rollout.strategy))
 
 
-def _set(**fields: Any) -> Callable[[Rollout], Rollout]:
+def _set_strategy(**fields: Any) -> Callable[[Rollout], Rollout]:
     return _strategy(lambda strategy: evolve(strategy, **fields))
 
 
-def _policy(**fields: Any) -> Callable[[Rollout], Rollout]:
+def _set_policy(**fields: Any) -> Callable[[Rollout], Rollout]:
     return lambda rollout: evolve(rollout, policy=evolve(rollout.policy, **fields))
 
 
 def _metric(change: Callable[[Metric], Metric]) -> Callable[[Rollout], Rollout]:
     def changed(strategy: BlueGreen) -> BlueGreen:
         analysis = strategy.pre_promotion_analysis
-        assert analysis is not None, "it is pinned"
+        assert analysis is not None, "near_valid_rollouts always sets a pre-promotion analysis"
         first, *others = analysis.metrics
         return evolve(strategy, pre_promotion_analysis=evolve(analysis, metrics=(change(first), *others)))
 
     return _strategy(changed)
 
 
-def _with(**fields: Any) -> Callable[[Rollout], Rollout]:
+def _set_metric(**fields: Any) -> Callable[[Rollout], Rollout]:
     return _metric(lambda metric: evolve(metric, **fields))
 
 
 def _hook(name: str = "step", point: HookPoint = HookPoint.BEFORE_PREVIEW, **more: Any) -> Callable[[Rollout], Rollout]:
-    return _policy(hooks=(Hook(name, point, "command", {"argv": ["go"]}, **more),))
+    return _set_policy(hooks=(Hook(name, point, "command", {"argv": ["go"]}, **more),))
 
 
 _PRE: Final = (*_BLUE_GREEN, "prePromotionAnalysis")
-_FIRST: Final = (*_PRE, "metrics", 0)
+_FIRST_METRIC: Final = (*_PRE, "metrics", 0)
 _ROLLOUTS: Final[tuple[_Broken, ...]] = (
-    (("spec", "replicas"), "a negative number", _own(replicas=-1)),
-    (("spec", "minReadySeconds"), "a negative number", _own(min_ready_seconds=-1)),
-    (("spec", "minReadySeconds"), "not below the deadline", _own(min_ready_seconds=60, progress_deadline_seconds=60)),
-    (("spec", "progressDeadlineSeconds"), "no time at all", _own(progress_deadline_seconds=0)),
-    (("spec", "rollbackWindow", "revisions"), "a negative number", _own(rollback_window_revisions=-1)),
-    (("spec", "revisionHistoryLimit"), "a negative number", _own(revision_history_limit=-1)),
-    (("spec", "analysis", "successfulRunHistoryLimit"), "a negative number", _own(successful_run_history_limit=-1)),
-    (("spec", "analysis", "unsuccessfulRunHistoryLimit"), "a negative number", _own(unsuccessful_run_history_limit=-1)),
-    (("metadata", "name"), "no name", _own(name="")),
-    ((*_BLUE_GREEN, "activeService"), "no Service", _set(active_service="", preview_service="")),
+    (("spec", "replicas"), "a negative number", _set_rollout(replicas=-1)),
+    (("spec", "minReadySeconds"), "a negative number", _set_rollout(min_ready_seconds=-1)),
+    (
+        ("spec", "minReadySeconds"),
+        "not below the deadline",
+        _set_rollout(min_ready_seconds=60, progress_deadline_seconds=60),
+    ),
+    (("spec", "progressDeadlineSeconds"), "zero seconds", _set_rollout(progress_deadline_seconds=0)),
+    (("spec", "rollbackWindow", "revisions"), "a negative number", _set_rollout(rollback_window_revisions=-1)),
+    (("spec", "revisionHistoryLimit"), "a negative number", _set_rollout(revision_history_limit=-1)),
+    (
+        ("spec", "analysis", "successfulRunHistoryLimit"),
+        "a negative number",
+        _set_rollout(successful_run_history_limit=-1),
+    ),
+    (
+        ("spec", "analysis", "unsuccessfulRunHistoryLimit"),
+        "a negative number",
+        _set_rollout(unsuccessful_run_history_limit=-1),
+    ),
+    (("metadata", "name"), "no name", _set_rollout(name="")),
+    ((*_BLUE_GREEN, "activeService"), "no Service", _set_strategy(active_service="", preview_service="")),
     (
         (*_BLUE_GREEN, "previewService"),
         "the active Service",
         _strategy(lambda s: evolve(s, preview_service=s.active_service)),
     ),
-    ((*_BLUE_GREEN, "previewReplicaCount"), "no replica", _set(preview_replica_count=0)),
-    ((*_BLUE_GREEN, "autoPromotionSeconds"), "a negative number", _set(auto_promotion_seconds=-1)),
-    ((*_BLUE_GREEN, "scaleDownDelaySeconds"), "a negative number", _set(scale_down_delay_seconds=-1)),
-    ((*_BLUE_GREEN, "scaleDownDelayRevisionLimit"), "more than are kept", _set(scale_down_delay_revision_limit=11)),
-    ((*_BLUE_GREEN, "abortScaleDownDelaySeconds"), "a negative number", _set(abort_scale_down_delay_seconds=-1)),
-    (("spec", "policy", "layerDeadlineSeconds"), "no time at all", _policy(layer_deadline_seconds=0)),
-    (("spec", "policy", "settleSeconds"), "a negative number", _policy(settle_seconds=-0.5)),
-    (("spec", "policy", "drain", "minSeconds"), "a negative number", _policy(drain_min_seconds=-1)),
-    (("spec", "policy", "routers"), "no layer", _policy(routers=())),
-    (("spec", "policy", "routers", 1, "name"), "two layers of one name", _policy(routers=(RouterSpec(), RouterSpec()))),
-    (("spec", "policy", "hooks", "beforePreview", 0, "name"), "no name for a hook", _hook("Not A Name")),
-    (("spec", "policy", "hooks", "beforePreview", 0, "deadlineSeconds"), "no time at all", _hook(deadline_seconds=0)),
+    ((*_BLUE_GREEN, "previewReplicaCount"), "zero replicas", _set_strategy(preview_replica_count=0)),
+    ((*_BLUE_GREEN, "autoPromotionSeconds"), "a negative number", _set_strategy(auto_promotion_seconds=-1)),
+    ((*_BLUE_GREEN, "scaleDownDelaySeconds"), "a negative number", _set_strategy(scale_down_delay_seconds=-1)),
+    (
+        (*_BLUE_GREEN, "scaleDownDelayRevisionLimit"),
+        "above revisionHistoryLimit",
+        _set_strategy(scale_down_delay_revision_limit=11),
+    ),
+    (
+        (*_BLUE_GREEN, "abortScaleDownDelaySeconds"),
+        "a negative number",
+        _set_strategy(abort_scale_down_delay_seconds=-1),
+    ),
+    (("spec", "policy", "layerDeadlineSeconds"), "zero seconds", _set_policy(layer_deadline_seconds=0)),
+    (("spec", "policy", "settleSeconds"), "a negative number", _set_policy(settle_seconds=-0.5)),
+    (("spec", "policy", "drain", "minSeconds"), "a negative number", _set_policy(drain_min_seconds=-1)),
+    (("spec", "policy", "routers"), "no routers", _set_policy(routers=())),
+    (
+        ("spec", "policy", "routers", 1, "name"),
+        "two routers with the same name",
+        _set_policy(routers=(RouterSpec(), RouterSpec())),
+    ),
+    (("spec", "policy", "hooks", "beforePreview", 0, "name"), "an invalid hook name", _hook("Not A Name")),
+    (("spec", "policy", "hooks", "beforePreview", 0, "deadlineSeconds"), "zero seconds", _hook(deadline_seconds=0)),
     (
         ("spec", "policy", "hooks", "onAbort", 0, "onDeadline"),
-        "nothing to hold",
+        "hold on an onAbort hook",
         _hook(point=HookPoint.ON_ABORT, on_deadline=OnDeadline.HOLD),
     ),
-    (("gates",), "a gate that is named like a second run", _own(gates=(ManualGate("mine.2"),))),
-    (("gates",), "two gates of one name", _own(gates=(ManualGate("mine"), ManualGate("mine")))),
-    ((*_PRE, "metrics"), "nothing is measured", _set(pre_promotion_analysis=Analysis(()))),
-    ((*_FIRST, "name"), "no name", _with(name="")),
-    ((*_FIRST, "provider"), "no provider", _with(provider="")),
-    ((*_FIRST, "count"), "measured for ever", _with(count=None, interval_seconds=5.0)),
-    ((*_FIRST, "interval"), "no time between", _with(count=10_000, interval_seconds=0.0)),
-    ((*_FIRST, "failureLimit"), "nothing could fail", _with(failure_limit=-1, consecutive_success_limit=0)),
+    (("gates",), "a gate name reserved for repeated runs", _set_rollout(gates=(ManualGate("mine.2"),))),
+    (("gates",), "two gates with the same name", _set_rollout(gates=(ManualGate("mine"), ManualGate("mine")))),
+    ((*_PRE, "metrics"), "no metrics", _set_strategy(pre_promotion_analysis=Analysis(()))),
+    ((*_FIRST_METRIC, "name"), "no name", _set_metric(name="")),
+    ((*_FIRST_METRIC, "provider"), "no provider", _set_metric(provider="")),
+    ((*_FIRST_METRIC, "count"), "an interval without a count", _set_metric(count=None, interval_seconds=5.0)),
+    ((*_FIRST_METRIC, "interval"), "a count without an interval", _set_metric(count=10_000, interval_seconds=0.0)),
     (
-        (*_FIRST, "inconclusiveLimit"),
-        "could not be exceeded",
+        (*_FIRST_METRIC, "failureLimit"),
+        "the metric can never fail",
+        _set_metric(failure_limit=-1, consecutive_success_limit=0),
+    ),
+    (
+        (*_FIRST_METRIC, "inconclusiveLimit"),
+        "a limit above count",
         _metric(lambda m: evolve(m, count=m.wanted, inconclusive_limit=m.wanted + 1)),
     ),
-    ((*_FIRST, "consecutiveErrorLimit"), "a negative number", _with(consecutive_error_limit=-1)),
-    ((*_FIRST, "retention"), "nothing is kept", _with(retention=0)),
-    ((*_FIRST, "timeoutSeconds"), "no time at all", _with(timeout_seconds=0.0)),
-    ((*_FIRST, "errorBackoffSeconds"), "no time at all", _with(error_backoff_seconds=0.0)),
+    ((*_FIRST_METRIC, "consecutiveErrorLimit"), "a negative number", _set_metric(consecutive_error_limit=-1)),
+    ((*_FIRST_METRIC, "retention"), "zero measurements", _set_metric(retention=0)),
+    ((*_FIRST_METRIC, "timeoutSeconds"), "zero seconds", _set_metric(timeout_seconds=0.0)),
+    ((*_FIRST_METRIC, "errorBackoffSeconds"), "zero seconds", _set_metric(error_backoff_seconds=0.0)),
 )
 
 
 def near_valid_rollouts() -> st.SearchStrategy[NearValid[Callable[[], Rollout]]]:
-    """A rollout with one thing wrong; `thing` makes it, and raises the `SpecError` that names the place.
+    """Return a strategy for rollouts with one error. Calling `thing` raises a `SpecError` that names the error's path.
 
     @given(near_valid_rollouts())
-    def test_each_is_refused_for_what_is_wrong_with_it(broken: NearValid[Callable[[], Rollout]]) -> None:
+    def test_the_error_names_the_field(broken: NearValid[Callable[[], Rollout]]) -> None:
         with pytest.raises(SpecError) as refused:
             broken.thing()
         assert any(broken.named_in(problem) for problem in refused.value.problems)
     """
-    whole = rollouts(pre_promotion_analysis=analyses())
-    return st.builds(_broken, whole, st.sampled_from(_ROLLOUTS))
+    valid = rollouts(pre_promotion_analysis=analyses())
+    return st.builds(_near_valid_rollout, valid, st.sampled_from(_ROLLOUTS))
 
 
-def _broken(rollout: Rollout, broken: _Broken) -> NearValid[Callable[[], Rollout]]:
+def _near_valid_rollout(rollout: Rollout, broken: _Broken) -> NearValid[Callable[[], Rollout]]:
     place, what, change = broken
     return NearValid(place, what, lambda: change(rollout))
 
 
 def near_valid_manifests() -> st.SearchStrategy[NearValid[str]]:
-    """The YAML of a rollout with one thing wrong: a field is misspelt, is of the wrong kind, or is missing.
+    """Return a strategy for rollout manifests in YAML in which one field is misspelt, has the wrong type or is missing.
 
     @given(near_valid_manifests())
-    def test_what_is_said_names_the_place(broken: NearValid[str]) -> None:
+    def test_the_error_names_the_field(broken: NearValid[str]) -> None:
         with pytest.raises(ManifestError) as refused:
             load(broken.thing)
         assert any(broken.named_in(problem) for problem in refused.value.problems), broken.what
@@ -158,9 +186,9 @@ def near_valid_manifests() -> st.SearchStrategy[NearValid[str]]:
 
 
 def _near_valid(rollout: Rollout) -> st.SearchStrategy[NearValid[str]]:
-    whole = documents(rollout)
-    ways = [(number, *way) for number, document in enumerate(whole) for way in _ways(document)]
-    return st.sampled_from(ways).map(lambda way: _written(whole, *way))
+    valid = documents(rollout)
+    mutations = [(number, *mutation) for number, document in enumerate(valid) for mutation in _mutations(document)]
+    return st.sampled_from(mutations).map(lambda mutation: _mutated_manifest(valid, *mutation))
 
 
 _REQUIRED: Final = (
@@ -171,7 +199,7 @@ _REQUIRED: Final = (
     ("spec", "rolloutRef"),
     ("metadata", "name"),
 )
-_OPEN: Final = (
+_FREE_FORM: Final = (
     "template",
     "selector",
     "provider",
@@ -186,13 +214,13 @@ _OPEN: Final = (
     "activeMetadata",
     "previewMetadata",
 )
-"""Below these, and in what a layer's adapter is told, names are not ours, or another rule says what is wrong."""
-_ADAPTERS: Final = {one.kind for one in LAYERS} - {"service"}
-"""Another name may be that of an adapter that somebody installs."""
+"""Fields that are not mutated, nor are a router's options: their keys are free-form or checked by other rules."""
+_ADAPTERS: Final = {router.kind for router in LAYERS} - {"service"}
+"""Router kinds that are never misspelt, because any other name could belong to an installed plugin."""
 
 
-def _ways(document: dict[str, JSON]) -> Iterator[tuple[str, Place]]:
-    """What can be done to a document so that it is wrong, and where."""
+def _mutations(document: dict[str, JSON]) -> Iterator[tuple[str, Place]]:
+    """Yield (mutation, path) for every way to make a document invalid."""
     required = _REQUIRED if document["kind"] != "Service" else (("metadata", "name"),)
     yield from (("missing", place) for place in required if _at(document, place) is not None)
     for place in _fields(document.get("spec"), ("spec",)):
@@ -202,16 +230,16 @@ def _ways(document: dict[str, JSON]) -> Iterator[tuple[str, Place]]:
 
 
 def _fields(value: JSON, place: Place) -> Iterator[Place]:
-    """The places of all fields at and below this one whose names are ours."""
+    """Yield the path of every field inside this value whose name is fixed by the manifest schema."""
     if isinstance(value, dict):
-        for key, below in value.items():
-            if key not in _OPEN and place[-2:-1] != ("metrics",):
+        for key, child in value.items():
+            if key not in _FREE_FORM and place[-2:-1] != ("metrics",):
                 yield (*place, key)
                 if place[-2:-1] != ("routers",):
-                    yield from _fields(below, (*place, key))
+                    yield from _fields(child, (*place, key))
     elif isinstance(value, list):
-        for index, below in enumerate(value):
-            yield from _fields(below, (*place, index))
+        for index, child in enumerate(value):
+            yield from _fields(child, (*place, index))
 
 
 def _at(value: JSON, place: Place) -> JSON:
@@ -220,23 +248,25 @@ def _at(value: JSON, place: Place) -> JSON:
     return value
 
 
-def _written(whole: list[dict[str, JSON]], number: int, way: str, place: Place) -> NearValid[str]:
-    changed = [_changed(one, way, place) if at == number else one for at, one in enumerate(whole)]
-    where = place if way != "misspelt" else (*place[:-1], f"{place[-1]}x")
-    return NearValid(where, f"{way}: {'.'.join(map(str, place))}", yaml.safe_dump_all(changed, sort_keys=False))
+def _mutated_manifest(valid: list[dict[str, JSON]], number: int, mutation: str, place: Place) -> NearValid[str]:
+    changed = [_mutate(item, mutation, place) if index == number else item for index, item in enumerate(valid)]
+    where = place if mutation != "misspelt" else (*place[:-1], f"{place[-1]}x")
+    return NearValid(where, f"{mutation}: {'.'.join(map(str, place))}", yaml.safe_dump_all(changed, sort_keys=False))
 
 
-def _changed(value: JSON, way: str, place: Place) -> JSON:
+def _mutate(value: JSON, mutation: str, place: Place) -> JSON:
     first, *rest = place
     if rest:
         if isinstance(value, list):
-            return [_changed(one, way, tuple(rest)) if at == first else one for at, one in enumerate(value)]
-        return {key: _changed(one, way, tuple(rest)) if key == first else one for key, one in value.items()}
-    if way == "missing":
-        return {key: one for key, one in value.items() if key != first}
-    if way == "misspelt":
-        return {f"{key}x" if key == first else key: one for key, one in value.items()}
-    return {key: _of_another_kind(one) if key == first else one for key, one in value.items()}
+            return [
+                _mutate(item, mutation, tuple(rest)) if index == first else item for index, item in enumerate(value)
+            ]
+        return {key: _mutate(item, mutation, tuple(rest)) if key == first else item for key, item in value.items()}
+    if mutation == "missing":
+        return {key: item for key, item in value.items() if key != first}
+    if mutation == "misspelt":
+        return {f"{key}x" if key == first else key: item for key, item in value.items()}
+    return {key: _of_another_kind(item) if key == first else item for key, item in value.items()}
 
 
 def _of_another_kind(value: JSON) -> JSON:

@@ -1,4 +1,4 @@
-"""Rollouts as the text that declares them."""
+"""A Hypothesis strategy for rollout manifests, and the conversion of a `Rollout` to YAML."""
 
 from __future__ import annotations
 
@@ -24,47 +24,55 @@ from bluegreen.core.spec import (
 from bluegreen.testing.strategies.rollouts import rollouts
 
 _ARGO = "argoproj.io/v1alpha1"
-_OWN = "bluegreen.dev/v1alpha1"
+_BLUEGREEN = "bluegreen.dev/v1alpha1"
 _EXTRAS = ("on_no_data", "min_samples", "timeout_seconds", "error_backoff_seconds", "error_total_seconds")
 _TIMES = ("interval_seconds", "initial_delay_seconds")
 
 
 def manifests(**pins: Any) -> st.SearchStrategy[str]:
-    """The YAML of a rollout, its Services, templates and policy, as `bluegreen.manifests.load` reads it.
+    """Return a strategy for YAML manifests of a rollout with its Services, AnalysisTemplates and policy.
 
         @given(manifests(replicas=3))
-        def test_what_is_declared_loads(text: str) -> None:
+        def test_the_manifest_loads(text: str) -> None:
             assert load(text).replicas == 3
 
-    Keywords pin fields, as in `rollouts`. Gates of one's own live in code, and so in no manifest.
+    `bluegreen.manifests.load` accepts every result. Keywords fix fields, as in `rollouts`. Custom gates are defined in
+    code, so they are never included.
     """
     return rollouts(**{"gates": (), **pins}).map(manifest)
 
 
 def manifest(rollout: Rollout) -> str:
-    """The YAML that loads into this rollout; all that is left at its default is left out.
+    """Return a YAML manifest that loads as this rollout, omitting fields that have their default.
 
-    Gates of one's own cannot be written down; of several templates of one analysis the first has all its metrics.
+    Custom gates cannot be written as YAML. If an analysis has several templates, all its metrics go into the first.
     """
     written: str = yaml.safe_dump_all(documents(rollout), sort_keys=False)
     return written
 
 
 def documents(rollout: Rollout) -> list[dict[str, JSON]]:
-    """The documents of `manifest`, as values: the Rollout, its templates, its policy and its Services."""
+    """Return the documents of `manifest` as dicts: the Rollout, its AnalysisTemplates, its policy and its Services."""
     strategy = rollout.strategy
     analyses = (strategy.pre_promotion_analysis, strategy.post_promotion_analysis)
-    found = [_object(_ARGO, "Rollout", rollout.name, rollout, _spec(rollout))]
+    objects = [_object(_ARGO, "Rollout", rollout.name, rollout, _spec(rollout))]
     for analysis in analyses:
         if analysis and analysis.templates:
-            declared = {**_some({"args": [{"name": one.name} for one in analysis.args]}), **_measured(analysis)}
-            found.append(_object(_ARGO, "AnalysisTemplate", analysis.templates[0], rollout, declared))
-    policy = _policy(rollout.policy) | _some({"metrics": dict(_all_extras(rollout))})
+            declared = {
+                **_non_empty({"args": [{"name": arg.name} for arg in analysis.args]}),
+                **_analysis_spec(analysis),
+            }
+            objects.append(_object(_ARGO, "AnalysisTemplate", analysis.templates[0], rollout, declared))
+    policy = _policy(rollout.policy) | _non_empty({"metrics": dict(_all_extras(rollout))})
     if policy:
-        found.append(
-            _object(_OWN, "RolloutPolicy", rollout.name, rollout, {"rolloutRef": {"name": rollout.name}, **policy})
+        objects.append(
+            _object(
+                _BLUEGREEN, "RolloutPolicy", rollout.name, rollout, {"rolloutRef": {"name": rollout.name}, **policy}
+            )
         )
-    return found + [_object("v1", "Service", one.name, rollout, _service(one)) for one in rollout.services]
+    return objects + [
+        _object("v1", "Service", service.name, rollout, _service(service)) for service in rollout.services
+    ]
 
 
 def _object(version: str, kind: str, name: str, rollout: Rollout, spec: JSON) -> dict[str, JSON]:
@@ -74,12 +82,14 @@ def _object(version: str, kind: str, name: str, rollout: Rollout, spec: JSON) ->
 
 def _spec(rollout: Rollout) -> dict[str, JSON]:
     labels = dict(rollout.template.get("metadata", {}).get("labels", {}))
-    limits = _changed(rollout, "successful_run_history_limit", "unsuccessful_run_history_limit")
+    limits = _non_defaults(rollout, "successful_run_history_limit", "unsuccessful_run_history_limit")
     window = rollout.rollback_window_revisions
     return {
-        **_changed(rollout, "replicas", "min_ready_seconds", "progress_deadline_seconds", "progress_deadline_abort"),
-        **_changed(rollout, "revision_history_limit", "paused"),
-        **_some({"analysis": limits, "rollbackWindow": {} if window is None else {"revisions": window}}),
+        **_non_defaults(
+            rollout, "replicas", "min_ready_seconds", "progress_deadline_seconds", "progress_deadline_abort"
+        ),
+        **_non_defaults(rollout, "revision_history_limit", "paused"),
+        **_non_empty({"analysis": limits, "rollbackWindow": {} if window is None else {"revisions": window}}),
         "selector": {"matchLabels": labels},
         "template": _plain(rollout.template),
         "strategy": {"blueGreen": _blue_green(rollout)},
@@ -96,15 +106,19 @@ def _blue_green(rollout: Rollout) -> dict[str, JSON]:
     }
     return {
         "activeService": strategy.active_service,
-        **_changed(strategy, "preview_service", "preview_replica_count", "auto_promotion_enabled"),
-        **_changed(strategy, "auto_promotion_seconds", "scale_down_delay_seconds", "scale_down_delay_revision_limit"),
-        **_changed(strategy, "abort_scale_down_delay_seconds", "max_unavailable", "anti_affinity"),
-        **_some(blocks),
+        **_non_defaults(strategy, "preview_service", "preview_replica_count", "auto_promotion_enabled"),
+        **_non_defaults(
+            strategy, "auto_promotion_seconds", "scale_down_delay_seconds", "scale_down_delay_revision_limit"
+        ),
+        **_non_defaults(strategy, "abort_scale_down_delay_seconds", "max_unavailable", "anti_affinity"),
+        **_non_empty(blocks),
     }
 
 
 def _metadata(metadata: PodMetadata | None) -> dict[str, JSON]:
-    return _some({"labels": _plain(metadata.labels), "annotations": _plain(metadata.annotations)}) if metadata else {}
+    return (
+        _non_empty({"labels": _plain(metadata.labels), "annotations": _plain(metadata.annotations)}) if metadata else {}
+    )
 
 
 # Analyses.
@@ -113,17 +127,21 @@ def _metadata(metadata: PodMetadata | None) -> dict[str, JSON]:
 def _block(analysis: Analysis | None) -> dict[str, JSON]:
     if analysis is None:
         return {}
-    args = {"args": [_arg(one) for one in analysis.args]}
+    args = {"args": [_arg(arg) for arg in analysis.args]}
     if analysis.templates:
-        return {"templates": [{"templateName": analysis.templates[0]}], **_some(args)}
-    return {**_some(args), **_measured(analysis)}
+        return {"templates": [{"templateName": analysis.templates[0]}], **_non_empty(args)}
+    return {**_non_empty(args), **_analysis_spec(analysis)}
 
 
-def _measured(analysis: Analysis) -> dict[str, JSON]:
-    dry = [{"metricName": f"^{one.name}$"} for one in analysis.metrics if one.dry_run]
-    kept = [{"metricName": f"^{one.name}$", "limit": one.retention} for one in analysis.metrics if one.retention != 10]
-    metrics = [_metric(one) for one in analysis.metrics]
-    return {**_some({"dryRun": dry, "measurementRetention": kept}), "metrics": metrics}
+def _analysis_spec(analysis: Analysis) -> dict[str, JSON]:
+    dry = [{"metricName": f"^{metric.name}$"} for metric in analysis.metrics if metric.dry_run]
+    kept = [
+        {"metricName": f"^{metric.name}$", "limit": metric.retention}
+        for metric in analysis.metrics
+        if metric.retention != 10
+    ]
+    metrics = [_metric(metric) for metric in analysis.metrics]
+    return {**_non_empty({"dryRun": dry, "measurementRetention": kept}), "metrics": metrics}
 
 
 def _metric(metric: Metric) -> dict[str, JSON]:
@@ -132,7 +150,7 @@ def _metric(metric: Metric) -> dict[str, JSON]:
     return {
         "name": metric.name,
         **{_camel(name.removesuffix("_seconds")): f"{value:g}s" for name, value in times.items() if value},
-        **_changed(metric, "count", *limits, "success_condition", "failure_condition"),
+        **_non_defaults(metric, "count", *limits, "success_condition", "failure_condition"),
         "provider": {metric.provider: _plain(metric.query)},
     }
 
@@ -146,10 +164,10 @@ def _all_extras(rollout: Rollout) -> Iterator[tuple[str, JSON]]:
         for metric in analysis.metrics if analysis else ():
             assert analysis is not None
             template = analysis.templates[0] if analysis.templates else where
-            said = {**_changed(metric, *_EXTRAS), "timeoutSeconds": metric.timeout_seconds}
+            entry = {**_non_defaults(metric, *_EXTRAS), "timeoutSeconds": metric.timeout_seconds}
             if metric.comparison is not None:
-                said["comparison"] = _changed(metric.comparison, "direction", "tolerance", "confidence")
-            yield f"{template}/{metric.name}", said
+                entry["comparison"] = _non_defaults(metric.comparison, "direction", "tolerance", "confidence")
+            yield f"{template}/{metric.name}", entry
 
 
 def _arg(arg: Arg) -> dict[str, JSON]:
@@ -164,30 +182,33 @@ def _arg(arg: Arg) -> dict[str, JSON]:
 
 
 def _policy(policy: RolloutPolicy) -> dict[str, JSON]:
-    hooks = {str(point): [_hook(one) for one in policy.hooks if one.point is point] for point in HookPoint}
+    hooks = {str(point): [_hook(hook) for hook in policy.hooks if hook.point is point] for point in HookPoint}
     drain = {} if policy.drain_min_seconds == 5 else {"minSeconds": policy.drain_min_seconds}
     drain |= {} if policy.drain_max_seconds is None else {"maxSeconds": policy.drain_max_seconds}
-    local = _changed(policy.local, "command", "listen", "hosts")
-    routers = [] if policy.routers == (RouterSpec(),) else [_router(one) for one in policy.routers]
-    said = {"routers": routers, "drain": drain, "hooks": _some(hooks), "local": local}
-    return {**_changed(policy, "layer_deadline_seconds", "settle_seconds", "on_failure"), **_some(said)}
+    local = _non_defaults(policy.local, "command", "listen", "hosts")
+    routers = [] if policy.routers == (RouterSpec(),) else [_router(router) for router in policy.routers]
+    entry = {"routers": routers, "drain": drain, "hooks": _non_empty(hooks), "local": local}
+    return {**_non_defaults(policy, "layer_deadline_seconds", "settle_seconds", "on_failure"), **_non_empty(entry)}
 
 
 def _router(router: RouterSpec) -> dict[str, JSON]:
-    said: dict[str, JSON] = {router.kind: _plain(router.options), "name": router.name}
+    entry: dict[str, JSON] = {router.kind: _plain(router.options), "name": router.name}
     if router.probe is not None:
-        said["probe"] = {"url": router.probe.url, **_changed(router.probe, "header", "preview_url", "preview_headers")}
-    return said
+        entry["probe"] = {
+            "url": router.probe.url,
+            **_non_defaults(router.probe, "header", "preview_url", "preview_headers"),
+        }
+    return entry
 
 
 def _hook(hook: Hook) -> dict[str, JSON]:
     options = hook.options
     if hook.kind == "command":
-        said = {"command": list(options["argv"]), **_some({"env": _pairs(hook, options.get("env", {}))})}
+        entry = {"command": list(options["argv"]), **_non_empty({"env": _pairs(hook, options.get("env", {}))})}
     else:
-        headers = _some({"headers": _pairs(hook, options.get("headers", {}))})
-        said = {"webhook": {**_plain(options), **headers}}
-    return {"name": hook.name, **said, **_changed(hook, "deadline_seconds", "on_deadline", "on_failure")}
+        headers = _non_empty({"headers": _pairs(hook, options.get("headers", {}))})
+        entry = {"webhook": {**_plain(options), **headers}}
+    return {"name": hook.name, **entry, **_non_defaults(hook, "deadline_seconds", "on_deadline", "on_failure")}
 
 
 def _pairs(hook: Hook, pairs: Mapping[str, str]) -> list[dict[str, JSON]]:
@@ -201,26 +222,26 @@ def _pairs(hook: Hook, pairs: Mapping[str, str]) -> list[dict[str, JSON]]:
 
 
 def _service(service: Service) -> dict[str, JSON]:
-    ports = [{"name": one.name, "port": one.port, "targetPort": one.target_port} for one in service.ports]
+    ports = [{"name": port.name, "port": port.port, "targetPort": port.target_port} for port in service.ports]
     return {"selector": dict(service.selector), "ports": ports}
 
 
 # Values.
 
 
-def _changed(thing: Any, *names: str) -> dict[str, JSON]:
-    """The fields of an attrs object that are not at their defaults, by the manifest's names."""
-    fields = {one.name: one for one in type(thing).__attrs_attrs__}
-    return {_camel(name): _plain(getattr(thing, name)) for name in names if not _is_default(thing, fields[name])}
+def _non_defaults(instance: Any, *names: str) -> dict[str, JSON]:
+    """Return those named fields of an attrs object that differ from their defaults, with camelCase keys."""
+    fields = {attribute.name: attribute for attribute in type(instance).__attrs_attrs__}
+    return {_camel(name): _plain(getattr(instance, name)) for name in names if not _is_default(instance, fields[name])}
 
 
-def _is_default(thing: Any, field: Any) -> bool:
+def _is_default(instance: Any, field: Any) -> bool:
     default = field.default
-    return bool(getattr(thing, field.name) == (default.factory() if hasattr(default, "factory") else default))
+    return bool(getattr(instance, field.name) == (default.factory() if hasattr(default, "factory") else default))
 
 
-def _some(said: Mapping[str, JSON]) -> dict[str, JSON]:
-    return {key: value for key, value in said.items() if value}
+def _non_empty(entry: Mapping[str, JSON]) -> dict[str, JSON]:
+    return {key: value for key, value in entry.items() if value}
 
 
 def _camel(name: str) -> str:
@@ -229,11 +250,11 @@ def _camel(name: str) -> str:
 
 
 def _plain(value: Any) -> JSON:
-    """The value as YAML has it."""
+    """Convert a value to the plain dicts, lists and strings that YAML can represent."""
     if isinstance(value, Mapping):
-        return {key: _plain(one) for key, one in value.items()}
+        return {key: _plain(item) for key, item in value.items()}
     if isinstance(value, str):
         return str(value)
     if isinstance(value, Sequence):
-        return [_plain(one) for one in value]
+        return [_plain(item) for item in value]
     return value

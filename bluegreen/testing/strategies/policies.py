@@ -1,4 +1,4 @@
-"""Policies: layers, hooks, deadlines, and gates of one's own."""
+"""Hypothesis strategies for rollout policies: routers, hooks, deadlines and custom gates."""
 
 from __future__ import annotations
 
@@ -22,46 +22,48 @@ LAYERS = (
     ),
     RouterSpec("haproxy", "haproxy"),
 )
-"""Layers that are drawn, the simplest first."""
+"""The sample routers that strategies choose from, simplest first."""
 
 
 def routers(most: int = 3) -> st.SearchStrategy[tuple[RouterSpec, ...]]:
-    """From one layer to three."""
-    return first(*(LAYERS[at : at + size] for size in range(1, most + 1) for at in range(len(LAYERS) - size + 1)))
+    """Return a strategy for tuples of one to `most` routers."""
+    return first(
+        *(LAYERS[start : start + size] for size in range(1, most + 1) for start in range(len(LAYERS) - size + 1))
+    )
 
 
 @st.composite
 def hooks(draw: st.DrawFn) -> Hook:
-    """A step beside the release, a command or a webhook, at any of its points."""
+    """Return a strategy for command and webhook hooks, at any point of a release."""
     point = draw(first(*HookPoint))
-    plain: dict[str, Any] = {"argv": ["migrate", "--once"]}
-    asked: dict[str, Any] = {"url": "http://steps.test/"}
+    command: dict[str, Any] = {"argv": ["migrate", "--once"]}
+    webhook: dict[str, Any] = {"url": "http://steps.test/"}
     ref = SecretKeyRef("steps", "key")
     kind, options, secrets = draw(
         first(
-            ("command", plain, {}),
-            ("command", {**plain, "env": {"MODE": "fast", "KEY": "{{args.KEY}}"}}, {"KEY": ref}),
-            ("webhook", asked, {}),
-            ("webhook", {**asked, "headers": {"X-Key": "{{args.X_Key}}"}, "body": {"go": 1}}, {"X_Key": ref}),
+            ("command", command, {}),
+            ("command", {**command, "env": {"MODE": "fast", "KEY": "{{args.KEY}}"}}, {"KEY": ref}),
+            ("webhook", webhook, {}),
+            ("webhook", {**webhook, "headers": {"X-Key": "{{args.X_Key}}"}, "body": {"go": 1}}, {"X_Key": ref}),
         )
     )
     name = draw(first("migrate", "announce"))
-    limits = {field: draw(one) for field, one in fields(space.hook(point)).items()}
+    limits = {field: draw(strategy) for field, strategy in fields(space.hook(point)).items()}
     return Hook(name, point, kind, options, secrets, **limits)
 
 
 def gates() -> st.SearchStrategy[Gate]:
-    """A gate of one's own that waits for a person, or for a while; at any stage."""
+    """Return a strategy for custom gates at any stage, which wait either for manual approval or for a fixed time."""
     return st.builds(ManualGate, **fields(space.MANUAL_GATE)) | st.builds(ClockGate, **fields(space.CLOCK_GATE))
 
 
 def policies(pins: Pins | None = None) -> st.SearchStrategy[RolloutPolicy]:
-    """All that a RolloutPolicy says of a release."""
+    """Return a strategy for `RolloutPolicy` objects. `pins` fixes fields to values or to strategies."""
     drawn = pinned(
         pins or {},
         routers=routers(),
         **fields(space.POLICY),
-        hooks=st.lists(hooks(), max_size=3, unique_by=lambda one: (one.point, one.name)).map(_by_point),
+        hooks=st.lists(hooks(), max_size=3, unique_by=lambda hook: (hook.point, hook.name)).map(_by_point),
         local=first(
             LocalSpec(),
             LocalSpec(
@@ -73,5 +75,5 @@ def policies(pins: Pins | None = None) -> st.SearchStrategy[RolloutPolicy]:
 
 
 def _by_point(hooks: list[Hook]) -> tuple[Hook, ...]:
-    """In the order that a manifest has them."""
-    return tuple(sorted(hooks, key=lambda one: list(HookPoint).index(one.point)))
+    """Sort hooks by their point in the release, which is the order that loading a manifest gives."""
+    return tuple(sorted(hooks, key=lambda hook: list(HookPoint).index(hook.point)))

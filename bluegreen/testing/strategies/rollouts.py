@@ -1,4 +1,4 @@
-"""Rollouts, all fields of them, valid by construction."""
+"""Hypothesis strategies for valid rollouts and pod templates."""
 
 from __future__ import annotations
 
@@ -20,53 +20,55 @@ _AFFINITIES: tuple[Mapping[str, JSON], ...] = (
 
 
 def rollouts(**pins: Any) -> st.SearchStrategy[Rollout]:
-    """A rollout that a person could have declared; it shrinks to one in which all is left at its default.
+    """Return a strategy for valid rollouts. They shrink to a rollout in which every field has its default.
 
         @given(rollouts(auto_promotion_enabled=False, paused=False, replicas=st.integers(1, 3)))
-        def test_nothing_is_promoted_unless_a_person_says_so(rollout: Rollout) -> None:
+        def test_nothing_is_promoted_without_an_operator(rollout: Rollout) -> None:
             trace = simulate(rollout, SimulatedWorld.of(rollout, Build("next"), promotes_after_s=None))
             assert not trace.promotions, trace
 
-    A keyword pins a field of `Rollout`, `BlueGreen` or `RolloutPolicy` to a value, or to what a strategy gives. Raises
-    `TypeError` for a keyword that is no field. Two pins that cannot be together raise `SpecError`.
+    A keyword fixes a field of `Rollout`, `BlueGreen` or `RolloutPolicy` to a value or to a strategy. An unknown keyword
+    raises `TypeError`. Values that conflict with each other raise `SpecError`.
     """
     if unknown := sorted(set(pins) - OWN_FIELDS - STRATEGY_FIELDS - POLICY_FIELDS):
         raise TypeError(f"no such field of a rollout: {', '.join(unknown)}")
-    own = {name: one for name, one in pins.items() if name in OWN_FIELDS}
-    blue_green = _blue_green({name: one for name, one in pins.items() if name in STRATEGY_FIELDS})
-    policy = policies({name: one for name, one in pins.items() if name in POLICY_FIELDS})
-    return _whole(st.fixed_dictionaries(_own(own)), st.builds(BlueGreen, **blue_green), policy, own)
+    top_level = {name: pin for name, pin in pins.items() if name in OWN_FIELDS}
+    blue_green = _blue_green({name: pin for name, pin in pins.items() if name in STRATEGY_FIELDS})
+    policy = policies({name: pin for name, pin in pins.items() if name in POLICY_FIELDS})
+    return _complete_rollout(
+        st.fixed_dictionaries(_top_level_fields(top_level)), st.builds(BlueGreen, **blue_green), policy, top_level
+    )
 
 
 @st.composite
-def _whole(
+def _complete_rollout(
     draw: st.DrawFn,
-    own: st.SearchStrategy[dict[str, Any]],
+    top_level: st.SearchStrategy[dict[str, Any]],
     blue_green: st.SearchStrategy[BlueGreen],
     policy: st.SearchStrategy[RolloutPolicy],
     pins: Pins,
 ) -> Rollout:
     strategy = draw(blue_green)
-    said = draw(policy)
-    known = draw(own)
+    drawn_policy = draw(policy)
+    drawn_fields = draw(top_level)
     if "services" not in pins and draw(st.booleans()):
-        known["services"] = _services(strategy)
-    _fit(known, strategy, pins)
-    return Rollout(strategy=strategy, policy=said, **known)
+        drawn_fields["services"] = _services(strategy)
+    _adjust_dependent_fields(drawn_fields, strategy, pins)
+    return Rollout(strategy=strategy, policy=drawn_policy, **drawn_fields)
 
 
-def _fit(own: dict[str, Any], strategy: BlueGreen, pins: Pins) -> None:
-    """What depends on another field follows it, unless it is pinned itself."""
-    if own["min_ready_seconds"] >= own["progress_deadline_seconds"]:
+def _adjust_dependent_fields(top_level: dict[str, Any], strategy: BlueGreen, pins: Pins) -> None:
+    """Adjust the fields that depend on other fields so that the rollout is valid, unless the caller fixed them."""
+    if top_level["min_ready_seconds"] >= top_level["progress_deadline_seconds"]:
         if "min_ready_seconds" in pins:
-            own["progress_deadline_seconds"] = own["min_ready_seconds"] + 60
+            top_level["progress_deadline_seconds"] = top_level["min_ready_seconds"] + 60
         else:
-            own["min_ready_seconds"] = own["progress_deadline_seconds"] - 1
+            top_level["min_ready_seconds"] = top_level["progress_deadline_seconds"] - 1
     if (limit := strategy.scale_down_delay_revision_limit) is not None and "revision_history_limit" not in pins:
-        own["revision_history_limit"] = max(own["revision_history_limit"], limit)
+        top_level["revision_history_limit"] = max(top_level["revision_history_limit"], limit)
 
 
-def _own(pins: Pins) -> dict[str, st.SearchStrategy[Any]]:
+def _top_level_fields(pins: Pins) -> dict[str, st.SearchStrategy[Any]]:
     return pinned(
         pins,
         name=st.just("shop"),
@@ -96,7 +98,7 @@ def _blue_green(pins: Pins) -> dict[str, st.SearchStrategy[Any]]:
 
 
 def templates() -> st.SearchStrategy[Mapping[str, JSON]]:
-    """A pod template: its container, and what a cluster may be told besides."""
+    """Return a strategy for pod templates: one container, optionally with a probe, env and ports, and a sidecar."""
     probe = {"readinessProbe": {"httpGet": {"path": "/healthz", "port": 8080}}}
     env = {"env": [{"name": "COLOUR", "value": "0"}], "ports": [{"name": "http", "containerPort": 8080}]}
     sidecar = {"name": "proxy", "image": "proxy@sha256:0123456789abcdef"}

@@ -1,4 +1,4 @@
-"""Worlds: what builds are like, above all the bad ones, and what metrics say of them."""
+"""Hypothesis strategies for simulated worlds, good and bad builds, and metric series."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from bluegreen.testing.simulator.world_spec import Build, LayerBehaviour, Schedu
 from bluegreen.testing.strategies.common import first, seconds
 
 NAMES: Final = ("next", "later", "latest")
-"""What the builds that are released are called, in their order; the one that is live before is `stable`."""
+"""The names of the released builds, in order. The build that is live at the start is named `stable`."""
 BADNESS: Final = (
     "bad from the start",
     "bad after a while",
@@ -28,30 +28,30 @@ BADNESS: Final = (
     "hooks fail",
     "passing",
 )
-"""What may be wrong with a build. `passing` is bad for some seconds only; no one who looks later can tell."""
-LASTING: Final = tuple(one for one in BADNESS if one != "passing")
-"""What stays wrong for as long as the build is there."""
+"""The kinds of bad build. A `passing` build is bad for only some seconds, so a later measurement cannot detect it."""
+LASTING: Final = tuple(kind for kind in BADNESS if kind != "passing")
+"""The kinds of bad build that stay bad for as long as the build runs."""
 
 
 def series(within_s: float = 60.0) -> st.SearchStrategy[Series]:
-    """What a metric says as time goes by: steady, a step, a ramp, a spike or a gap, flapping; or nothing at all.
+    """Return a strategy for a metric's values over time: steady, a step, a ramp, a spike, a gap, flapping, or no data.
 
         @given(series(), st.floats(0, 1e6))
-        def test_badness_is_a_share_or_silence(said: Series, at_s: float) -> None:
-            now = said.at(at_s)
-            assert isinstance(now, Silence) or 0 <= now <= 1
+        def test_a_value_is_a_fraction_or_missing(metric: Series, at_s: float) -> None:
+            value = metric.at(at_s)
+            assert isinstance(value, Silence) or 0 <= value <= 1
 
-    Steps, ramps and spikes begin within so many seconds.
+    Steps, ramps and spikes start within `within_s` seconds.
     """
     at_s = seconds(within_s)
-    long_s = seconds(max(within_s, 10.0), 10.0)
-    says: st.SearchStrategy[Any] = first(BAD, 0.5, *Silence)
+    duration_s = seconds(max(within_s, 10.0), 10.0)
+    values: st.SearchStrategy[Any] = first(BAD, 0.5, *Silence)
     return st.one_of(
         st.builds(steady, first(0.0, BAD, 0.5, *Silence)),
-        st.builds(step, at_s, says),
-        st.builds(ramp, at_s, long_s),
-        st.builds(spike, at_s, long_s, says),
-        st.builds(flapping, seconds(max(within_s, 20.0), 20.0), says),
+        st.builds(step, at_s, values),
+        st.builds(ramp, at_s, duration_s),
+        st.builds(spike, at_s, duration_s, values),
+        st.builds(flapping, seconds(max(within_s, 20.0), 20.0), values),
     )
 
 
@@ -62,22 +62,22 @@ def bad_builds(
     within_s: float = 60.0,
     ready_after_s: st.SearchStrategy[float] | None = None,
 ) -> st.SearchStrategy[Build]:
-    """A build that nobody wants, in one of these ways (`BADNESS`), which shows within so many seconds.
+    """Return a strategy for bad builds of the given `kinds` (see `BADNESS`), which fail within `within_s` seconds.
 
     @given(bad_builds(kinds=["crash loop"]))
-    def test_replicas_that_come_go_again(build: Build) -> None:
+    def test_a_crash_looping_build_dies(build: Build) -> None:
         assert build.bad and build.dies_after_s < NEVER
     """
     if unknown := sorted(set(kinds) - set(BADNESS)):
-        raise ValueError(f"nothing is known that is called {', '.join(unknown)}; there are {', '.join(BADNESS)}")
+        raise ValueError(f"unknown kind of bad build: {', '.join(unknown)}; choose from: {', '.join(BADNESS)}")
     ready_s = first(1.0, 0.0, 5.0, 20.0) if ready_after_s is None else ready_after_s
-    ways = _ways(within_s)
-    chosen = [{"ready_after_s": ready_s, **ways[kind]} for kind in BADNESS if kind in kinds]
-    return st.one_of(*(st.builds(Build, st.just(name), **way) for way in chosen))
+    fields_by_kind = _fields_by_kind(within_s)
+    chosen = [{"ready_after_s": ready_s, **fields_by_kind[kind]} for kind in BADNESS if kind in kinds]
+    return st.one_of(*(st.builds(Build, st.just(name), **build_fields) for build_fields in chosen))
 
 
-def _ways(within_s: float) -> Mapping[str, Mapping[str, st.SearchStrategy[Any]]]:
-    """By the kinds of badness, the fields that make a build so."""
+def _fields_by_kind(within_s: float) -> Mapping[str, Mapping[str, st.SearchStrategy[Any]]]:
+    """Map each kind of bad build to strategies for the `Build` fields that produce it."""
     at_s = seconds(within_s)
     ramps = st.builds(ramp, first(0.0, 10.0), seconds(max(within_s, 10.0), 10.0))
     gaps = st.builds(_silent_then_bad, first(*Silence), seconds(within_s, 1.0))
@@ -88,7 +88,7 @@ def _ways(within_s: float) -> Mapping[str, Mapping[str, st.SearchStrategy[Any]]]
         "worse and worse": {"live_metrics": ramps},
         "flapping": {"live_metrics": st.builds(flapping, seconds(max(within_s, 20.0), 20.0))},
         "silent, then bad": {"metrics": gaps},
-        # A choice of one: a kind for which less is drawn would seem simpler than being bad from the start.
+        # Draw from two equal values. Hypothesis would consider a kind with fewer draws simpler than the first kind.
         "never ready": {"ready_after_s": first(NEVER, NEVER)},
         "cannot start": {"ready_after_s": first(NEVER, NEVER), "gives_up_after_s": seconds(within_s, 1.0)},
         "crash loop": {"dies_after_s": seconds(within_s, 1.0)},
@@ -104,10 +104,10 @@ def _silent_then_bad(silence: Silence, until_s: float) -> Series:
 def good_builds(
     name: str = NAMES[0], *, ready_after_s: st.SearchStrategy[float] | None = None
 ) -> st.SearchStrategy[Build]:
-    """A build that there is nothing to say against; it may take its time, and its metrics may be missing for a while.
+    """Return a strategy for good builds. They may be slow to become ready, and may briefly have no metric data.
 
     @given(good_builds())
-    def test_it_does_get_ready(build: Build) -> None:
+    def test_a_good_build_becomes_ready(build: Build) -> None:
         assert not build.bad and build.ready_after_s < NEVER
     """
     ready_s = first(1.0, 0.0, 5.0, 20.0, 100.0) if ready_after_s is None else ready_after_s
@@ -124,27 +124,29 @@ def worlds(
     within_s: float = 60.0,
     people: bool = True,
 ) -> st.SearchStrategy[SimulatedWorld]:
-    """A world for this rollout, in which so many builds are released, at most; `world.bad` is the first bad one.
+    """Return a strategy for simulated worlds in which up to `releases` builds of this rollout are released.
 
         @given(worlds(SHOP))
         def test_a_bad_build_is_seldom_live(world: SimulatedWorld) -> None:
             assert simulate(SHOP, world).live(world.bad) <= timedelta(minutes=2)
 
-    The first build is a bad one, in one of these `kinds`, which shows within so many seconds. `bad=False`: all builds
-    are good; None: each may be either. What only hooks could show is left out for a rollout without any. Without
-    `people` nobody promotes what waits for a person. A world shrinks to one build, whose metrics are bad from the
-    start, and to layers that follow at once. Three `releases` are the most; raises `ValueError` for more.
+    By default, the first build is bad in one of the given `kinds`, and fails within `within_s` seconds. `world.bad` is
+    the first bad build. With `bad=False` all builds are good, and with `bad=None` each may be good or bad. Failing
+    hooks are left out if the rollout has no hooks. With `people=False`, no operator ever promotes a waiting release.
+
+    A world shrinks to one build whose metrics are bad from the start, and to routers without a propagation delay.
+    Raises `ValueError` unless `releases` is between 1 and 3.
     """
     if not 1 <= releases <= len(NAMES):
-        raise ValueError(f"from 1 to {len(NAMES)} builds are released, not {releases}")
-    shown = tuple(one for one in kinds if one != "hooks fail" or _has_hooks(rollout))
-    builds = [_build(name, bad, index, shown, within_s) for index, name in enumerate(NAMES[:releases])]
-    layers = [one.name for one in rollout.policy.routers]
+        raise ValueError(f"releases must be from 1 to {len(NAMES)}, not {releases}")
+    detectable = tuple(kind for kind in kinds if kind != "hooks fail" or _has_hooks(rollout))
+    builds = [_build(name, bad, index, detectable, within_s) for index, name in enumerate(NAMES[:releases])]
+    layers = [router.name for router in rollout.policy.routers]
     return _worlds(
         rollout,
         builds,
         stable=st.builds(Build, st.just("stable"), first(1.0, 0.0, 5.0)),
-        layers=st.dictionaries(st.sampled_from(layers), _manners(), max_size=len(layers)),
+        layers=st.dictionaries(st.sampled_from(layers), _router_behaviours(), max_size=len(layers)),
         promotes_after_s=first(60.0, 5.0, 0.0, 600.0, None) if people else st.none(),
         measure_s=first(0.5, 0.0, 3.0),
         hook_s=first(1.0, 0.0, 10.0),
@@ -155,12 +157,12 @@ def worlds(
 def _worlds(
     draw: st.DrawFn, /, rollout: Rollout, builds: Sequence[st.SearchStrategy[Build]], **fields: st.SearchStrategy[Any]
 ) -> SimulatedWorld:
-    """All strategies are made before: to make them costs more than to draw from them."""
+    """Draw a world. The caller builds the strategies in advance, because that costs more than drawing from them."""
     number = draw(st.integers(1, len(builds))) if len(builds) > 1 else len(builds)
-    released = [draw(one) for one in builds[:number]]
-    ats_s = sorted([0.0, *(draw(_ANY_HOUR) for _ in released[1:])])
-    found = tuple(ScheduledRelease(build, at_s) for build, at_s in zip(released, ats_s, strict=True))
-    return SimulatedWorld(rollout.template, found, **{name: draw(one) for name, one in fields.items()})
+    released = [draw(strategy) for strategy in builds[:number]]
+    times_s = sorted([0.0, *(draw(_ANY_HOUR) for _ in released[1:])])
+    releases = tuple(ScheduledRelease(build, at_s) for build, at_s in zip(released, times_s, strict=True))
+    return SimulatedWorld(rollout.template, releases, **{name: draw(strategy) for name, strategy in fields.items()})
 
 
 _ANY_HOUR = seconds(3600.0)
@@ -170,15 +172,15 @@ def _build(
     name: str, bad: bool | None, index: int, kinds: Collection[str], within_s: float
 ) -> st.SearchStrategy[Build]:
     good = good_builds(name)
-    ill = bad_builds(name, kinds=kinds, within_s=within_s)
+    faulty = bad_builds(name, kinds=kinds, within_s=within_s)
     if bad is False:
         return good
-    return ill if bad and not index else good | ill
+    return faulty if bad and not index else good | faulty
 
 
-def _manners() -> st.SearchStrategy[LayerBehaviour]:
+def _router_behaviours() -> st.SearchStrategy[LayerBehaviour]:
     return st.builds(LayerBehaviour, first(0.0, 1.5, 10.0), first(0.0, 3.0, 20.0), first(True, False))
 
 
 def _has_hooks(rollout: Rollout) -> bool:
-    return any(one.point is not HookPoint.ON_ABORT for one in rollout.policy.hooks)
+    return any(hook.point is not HookPoint.ON_ABORT for hook in rollout.policy.hooks)

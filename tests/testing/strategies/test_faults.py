@@ -79,9 +79,9 @@ def test_a_world_without_badness_has_none(world: SimulatedWorld) -> None:
 
 
 def test_a_kind_of_badness_that_nobody_knows_is_refused_and_so_is_a_fourth_build() -> None:
-    with pytest.raises(ValueError, match=f"called moody; there are {BADNESS[0]}"):
+    with pytest.raises(ValueError, match=f"bad build: moody; choose from: {BADNESS[0]}"):
         bad_builds(kinds=["moody"])
-    with pytest.raises(ValueError, match="from 1 to 3 builds are released, not 4"):
+    with pytest.raises(ValueError, match="releases must be from 1 to 3, not 4"):
         worlds(SHOP, releases=4)
 
 
