@@ -38,11 +38,9 @@ def main() -> None:
     for source, result in CASES.items():
         variables = {"result": result, "labels": {}}
         program = CelEngine().compile(source, VARIABLES)
-        native_program = native_env.compile(source)
+        other = native_env.compile(source)
         rate = _rate(lambda program=program, variables=variables: program.evaluate(variables))  # type: ignore[misc]
-        native = _rate(
-            lambda native_program=native_program, variables=variables: native_program.eval(data=variables).value()
-        )  # type: ignore[misc]
+        native = _rate(lambda other=other, variables=variables: other.eval(data=variables).value())  # type: ignore[misc]
         compiling = _rate(lambda source=source: CelEngine().compile(source, VARIABLES))  # type: ignore[misc]
         print(
             f"{source}: {rate:,.0f} evaluations/s, {native / rate:.0f} x slower than C++ ({native:,.0f}/s); "

@@ -106,8 +106,9 @@ def _late_failures(evidence: Evidence) -> Iterator[Answer]:
     before = max((after_s for after_s in known if after_s < late[0][0]), default=0.0)
     first_s, shown = late[0]
     message = (
-        f"A build that turns bad after the gates have passed stays live until an operator acts. A problem that "
-        f"appeared {span(before)} after going live was detected, but one at {span(first_s)} was not."
+        f"A build that turns bad too late for the analysis stays live until an operator acts. A problem that "
+        f"appeared {span(before)} after going live was detected, but one at {span(first_s)} was not. Nothing is "
+        f"measured once the gates have passed."
     )
     rests_on = describe_evidence([result for _, result in turned_bad(evidence)])
     remedy = "run postPromotionAnalysis for longer, and set up your own alerts for later problems"
