@@ -53,7 +53,8 @@ def kustomize_patches(folder: Path) -> set[str]:
         reader = DocumentReader(source, ProblemList())
         for root in documents(source, ProblemList()):
             if isinstance(root, MapNode) and (document := reader.document(root)):
-                patches += [patch for key in _PATCHES for patch in document.value.get(key) or ()]
+                lists = (document.value.get(key) for key in _PATCHES)
+                patches += [patch for listed in lists if isinstance(listed, list) for patch in listed]
     paths = [patch.get("path") if isinstance(patch, dict) else patch for patch in patches]
     return {os.path.normpath(patch) for patch in paths if isinstance(patch, str) and "\n" not in patch}
 

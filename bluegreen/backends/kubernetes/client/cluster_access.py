@@ -7,6 +7,7 @@ from base64 import b64decode, b64encode
 from collections.abc import Generator, Mapping
 from contextlib import contextmanager
 from http.client import HTTPConnection
+from inspect import signature
 from tempfile import NamedTemporaryFile
 from typing import TYPE_CHECKING, Any, Final
 from urllib.request import getproxies, proxy_bypass
@@ -30,6 +31,8 @@ if TYPE_CHECKING:
 
 BUFFER_BYTES: Final = 2**21
 """Size of the read buffer. A watch sends each object as one line, and etcd accepts objects of up to 1.5 MiB."""
+HEADER_LIMITS: Final = {"max_field_size": 2**16, "max_headers": 2048}
+"""Above aiohttp's defaults: an authenticating proxy may send large cookies, and the server one header per warning."""
 
 
 @frozen(eq=False)
@@ -119,6 +122,8 @@ def _replace_session(client: ApiClient) -> None:
     rest_client: Any = client.rest_client
     connector = rest_client.pool_manager.connector
     rest_client.pool_manager.detach()
+    known = signature(ClientSession).parameters  # older versions of aiohttp have no `max_headers`
+    limits: dict[str, Any] = {name: limit for name, limit in HEADER_LIMITS.items() if name in known}
     rest_client.pool_manager = ClientSession(
         connector=connector,
         read_bufsize=BUFFER_BYTES,
@@ -129,6 +134,7 @@ def _replace_session(client: ApiClient) -> None:
         cookie_jar=DummyCookieJar(),
         response_class=_AbortingResponse,
         middlewares=(_never_resend_writes,),
+        **limits,
     )
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Mapping
 from typing import Any, Final
 
@@ -12,13 +13,14 @@ from bluegreen.backends.kubernetes.client.kinds import MANAGER, Kind
 
 MERGE: Final = "application/merge-patch+json"
 JSON_PATCH: Final = "application/json-patch+json"
-APPLY: Final = "application/apply-patch+yaml"
+APPLY: Final = "application/apply-patch+yaml; charset=utf-8"
+"""With a parameter in the content type, `kubernetes_asyncio` sends the encoded body as it is."""
 _METHODS: Final = {"create": "POST", "patch": "PATCH", "apply": "PATCH", "update": "PUT", "delete": "DELETE"}
 
 
 @frozen
 class WireRequest:
-    """An HTTP request. `body` is a JSON value, or None for no body."""
+    """An HTTP request. `body` is a JSON value, encoded bytes, or None for no body."""
 
     method: str
     path: str
@@ -66,7 +68,18 @@ class ApiRequest:
         content = {"patch": patch, "apply": APPLY}.get(self.verb, "application/json")
         method = _METHODS.get(self.verb, "GET")
         path = self.kind.path(self.namespace, self.name, self.part)
-        return WireRequest(method, path, query, {"Accept": "application/json", "Content-Type": content}, self.body)
+        body = _as_yaml(self.body) if self.verb == "apply" else self.body
+        return WireRequest(method, path, query, {"Accept": "application/json", "Content-Type": content}, body)
+
+
+def _as_yaml(body: Any) -> bytes:
+    """Encode a body as JSON that is also valid YAML.
+
+    The server's YAML parser rejects the surrogate pairs that JSON uses for characters such as emoji, so those are sent
+    as UTF-8. Other non-ASCII characters stay escaped, because YAML forbids some of them.
+    """
+    text = json.dumps(body, ensure_ascii=False, default=lambda date: date.isoformat())
+    return re.sub(r"[\x7f-\uffff]", lambda match: f"\\u{ord(match[0]):04x}", text).encode()
 
 
 class RequestInterceptor:

@@ -6,6 +6,7 @@ and drop the nulls that a patch needs.
 
 from __future__ import annotations
 
+import asyncio
 from collections import Counter
 from collections.abc import AsyncGenerator, Mapping
 from contextlib import asynccontextmanager
@@ -17,7 +18,7 @@ from aiohttp import ClientResponse, ClientTimeout
 from bluegreen.backends.kubernetes.client.cluster_access import ClusterAccess, new_client
 from bluegreen.backends.kubernetes.client.request_info import WireRequest
 from bluegreen.backends.kubernetes.client.responses import Response
-from bluegreen.errors import PermanentBackendError
+from bluegreen.errors import BackendError, PermanentBackendError
 
 if TYPE_CHECKING:
     from kubernetes_asyncio.client import ApiClient
@@ -42,7 +43,7 @@ class Transport:
 
     async def call(self, request: WireRequest) -> Response:
         """Send a request and read the complete response within `TIMEOUT_S`. Raises the same errors as `stream`."""
-        async with self.stream(request, ClientTimeout(total=TIMEOUT_S, sock_connect=CONNECT_S)) as response:
+        async with asyncio.timeout(TIMEOUT_S), self.stream(request, ClientTimeout(sock_connect=CONNECT_S)) as response:
             return response if isinstance(response, Response) else await Response.of(response)
 
     @asynccontextmanager
@@ -77,6 +78,8 @@ class Transport:
                 auth_settings=["BearerToken"],
                 **options,
             )
+        except RecursionError:  # the client copies the body recursively, which fails at about 500 levels
+            raise PermanentBackendError(f"the object for {request.path} is nested too deeply to be sent") from None
         except ApiException as error:
             # Versions 34 to 37 return every status of an unread response. Do not depend on that: it is a known bug.
             headers: Mapping[str, str] = error.headers or {}
@@ -96,6 +99,7 @@ class KubeconfigTransport(Transport):
         self._access = access
         self._headers = access.headers
         self._open_requests = Counter({self._client: 0})
+        self._closed = False
 
     @property
     def access(self) -> ClusterAccess:
@@ -114,6 +118,8 @@ class KubeconfigTransport(Transport):
     @asynccontextmanager
     async def stream(self, request: WireRequest, limits: ClientTimeout) -> AsyncGenerator[ClientResponse | Response]:
         """Send a request as `Transport.stream` does, and afterwards close replaced clients that are idle."""
+        if self._closed:
+            raise BackendError("the connection to the API server is closed")
         client = self._client
         self._open_requests[client] += 1
         try:
@@ -129,5 +135,6 @@ class KubeconfigTransport(Transport):
 
     async def close(self) -> None:
         """Close all connections."""
+        self._closed = True
         for client in list(self._open_requests):
             await client.close()

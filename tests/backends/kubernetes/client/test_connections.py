@@ -12,7 +12,7 @@ from kubernetes_asyncio.client import ApiException, rest
 
 from bluegreen.backends.kubernetes.client import transport
 from bluegreen.backends.kubernetes.client.errors import Gone
-from bluegreen.backends.kubernetes.client.kinds import SERVICE
+from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, SERVICE
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError
 from tests.backends.kubernetes.client.test_api import answered
 from tests.backends.kubernetes.fault_proxy import changed_access
@@ -181,3 +181,29 @@ async def test_a_replaced_client_finishes_its_requests_and_is_then_closed(tmp_pa
             assert (await api.get(SERVICE, "shop", "a"))["name"] == "a"
             assert (await slow)["name"] == "slow"
             assert old.closed
+
+
+async def test_a_response_may_have_large_and_many_headers(tmp_path):
+    async def verbose(_request, _number):
+        return web.json_response({}, headers=[("Set-Cookie", "a=" + "x" * 9000), *[("Warning", "299 - x")] * 200])
+
+    async with answered(tmp_path, verbose) as (api, _):
+        assert await api.patch(SERVICE, "shop", "a", {}) == {}
+
+
+async def test_a_body_that_is_too_deep_and_a_closed_connection_are_backend_errors(tmp_path):
+    deep = {}
+    for _ in range(2000):
+        deep = {"a": deep}
+    async with answered(tmp_path, peer) as (api, _):
+        with pytest.raises(PermanentBackendError, match="nested too deeply"):
+            await api.patch(SERVICE, "shop", "a", deep)
+    with pytest.raises(BackendError, match="is closed"):
+        await api.get(SERVICE, "shop", "a")
+
+
+@pytest.mark.cluster
+async def test_server_side_apply_keeps_all_characters(api, namespace):
+    data = {"note": "\U0001f680 größer \x7f \x85 \u2028 \\ud83d"}
+    body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "notes"}, "data": data}
+    assert (await api.apply(CONFIG_MAP, namespace, "notes", body))["data"] == data
