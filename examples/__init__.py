@@ -1,1 +1,1 @@
-"""Examples; each one runs."""
+"""Runnable examples."""

@@ -1,9 +1,9 @@
-"""A CI job that releases an image on Kubernetes and ends with what became of it: no controller, no CRD.
+"""A CI job that releases an image on Kubernetes and exits with the result. It needs no controller and no CRD.
 
     python -m examples.ci_release MANIFEST IMAGE
 
-It promotes by itself what the manifest's analysis has passed. When it fails, traffic is back where it was before this
-ends, and the exit code is 1.
+The revision is promoted automatically once the manifest's analysis passes. If the release fails, traffic is rolled back
+before the job exits with code 1.
 """
 
 from __future__ import annotations
@@ -18,14 +18,16 @@ from bluegreen.backends import kubernetes
 
 
 async def main(manifest: str, image: str) -> int:
-    """Releases the image as the manifest says; the exit code."""
+    """Release the image using the manifest, and return the exit code."""
     rollout = load(manifest).with_image(image)
-    rollout = evolve(rollout, strategy=evolve(rollout.strategy, auto_promotion_enabled=True))  # nobody is there to ask
+    rollout = evolve(rollout, strategy=evolve(rollout.strategy, auto_promotion_enabled=True))  # CI has no operator.
     async with (
         kubernetes.connection() as cluster,
         kubernetes.backend_for(rollout, cluster) as backend,
-        kubernetes.backend_for(rollout, cluster, drive=False) as looking,
-        metrics.connect(rollout, looking.workloads, services=await kubernetes.addresses(cluster, rollout)) as providers,
+        kubernetes.backend_for(rollout, cluster, drive=False) as read_only,
+        metrics.connect(
+            rollout, read_only.workloads, services=await kubernetes.addresses(cluster, rollout)
+        ) as providers,
         Engine(rollout, evolve(backend, metrics=providers)) as engine,
     ):
         report = await release(engine, rollout, timeout_s=600, by="ci")

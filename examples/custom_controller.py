@@ -1,7 +1,7 @@
-"""A controller for a kind of one's own, `Shop`, whose releases are blue-green: one queue, driven by `Engine.step`.
+"""A controller that does blue-green releases for a custom resource, `Shop`. It uses one loop around `Engine.step`.
 
-`python -m examples.custom_controller NAMESPACE` minds every Shop of a namespace until it is stopped. Its CRD is in
-`examples/custom_controller.yaml`, and it takes no other: what was done is remembered in ConfigMaps.
+`python -m examples.custom_controller NAMESPACE` reconciles every Shop in a namespace until it is stopped. The only CRD
+that it needs is in `examples/custom_controller.yaml`, because it keeps its records in ConfigMaps.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ SHOP = Kind("example.com/v1", "Shop", "shops")
 
 
 def rollout_of(shop: Object) -> Rollout:
-    """What a Shop declares: an image, and how many."""
+    """Return the rollout for a Shop, which declares an image and a replica count."""
     name = shop["metadata"]["name"]
     spec = shop["spec"]
     container = {"name": "shop", "image": spec["image"], **spec.get("container", {})}
@@ -33,15 +33,15 @@ def rollout_of(shop: Object) -> Rollout:
 
 
 async def step(engine: Engine, shop: Object) -> float:
-    """Declares what the Shop says, takes one step, and returns after how many seconds the next one is due."""
-    with suppress(RecordConflict):  # somebody else was first: look again
+    """Apply the Shop's spec, run one engine step, and return the number of seconds until the next step is due."""
+    with suppress(RecordConflict):  # Another process saved the record first, so retry soon.
         await engine.apply(rollout_of(shop))
         return (await engine.step()).due_s(engine.clock.now())
     return 0.1
 
 
 async def control(namespace: str) -> None:
-    """Minds the Shops of a namespace, each when it is due, and all of them when one changes."""
+    """Reconcile the Shops in a namespace whenever a step is due or any Shop changes."""
     async with AsyncExitStack() as closing:
         cluster = await closing.enter_async_context(kubernetes.connection())
         engines: dict[str, Engine] = {}
@@ -53,7 +53,7 @@ async def control(namespace: str) -> None:
                 if name not in engines:
                     backend = await closing.enter_async_context(kubernetes.backend_for(rollout_of(shop), cluster))
                     engines[name] = Engine(rollout_of(shop), backend)
-                    await closing.enter_async_context(engines[name].tasks)  # where gates measure and run hooks
+                    await closing.enter_async_context(engines[name].tasks)  # Runs measurements and hooks for gates.
                 try:
                     due_s = min(due_s, await step(engines[name], shop))
                 except BackendError as error:

@@ -1,4 +1,4 @@
-# The least that is a rollout: two Services, the pods behind them, and how to switch.
+# A minimal rollout: the pods, two Services, and the strategy for switching traffic.
 apiVersion: argoproj.io/v1alpha1
 kind: Rollout
 metadata:
@@ -18,7 +18,7 @@ spec:
     blueGreen:
       activeService: shop
       previewService: shop-preview
-      autoPromotionEnabled: false # a person looks at the preview, then promotes
+      autoPromotionEnabled: false # an operator checks the preview, then promotes
 ---
 apiVersion: v1
 kind: Service
@@ -39,7 +39,7 @@ spec:
   - port: 8081
     targetPort: 8080
 ---
-# What Argo's Rollout cannot say.
+# Settings that Argo's Rollout has no fields for.
 apiVersion: bluegreen.dev/v1alpha1
 kind: RolloutPolicy
 metadata:

@@ -1,7 +1,7 @@
-"""One promotion over two layers: a Service in memory, and a gateway of one's own behind HTTP.
+"""One promotion across two routers: an in-memory Service and a custom gateway with an HTTP API.
 
-`GatewayRouter` is all that it takes to teach the engine a new layer: three methods, and nothing to inherit. The gateway
-here is a small server that keeps two slots and a version, as many gateways do. Run it: `python -m examples.two_layers`.
+`GatewayRouter` shows all that a new router needs: three methods and no base class. The gateway is a small server that
+stores two slots and a version, as many gateways do. Run the example with `python -m examples.two_layers`.
 """
 
 from __future__ import annotations
@@ -21,25 +21,25 @@ from bluegreen.errors import BackendError, Conflict
 
 
 @asynccontextmanager
-async def said_in_words() -> AsyncGenerator[None]:
-    """Whatever goes wrong on the way is an error that may pass, for the engine and for people."""
+async def as_backend_error() -> AsyncGenerator[None]:
+    """Convert connection errors and timeouts into a readable `BackendError`, which the engine retries."""
     try:
         yield
     except (ClientError, TimeoutError) as error:
-        raise BackendError(f"the gateway cannot be asked: {str(error) or type(error).__name__}") from error
+        raise BackendError(f"the gateway request failed: {str(error) or type(error).__name__}") from error
 
 
 @frozen
 class GatewayRouter:
-    """A traffic layer behind an HTTP API that refuses a write whose `If-Match` is stale."""
+    """A router for an HTTP API that rejects a write if its `If-Match` version is stale."""
 
     name: str
     url: str
     http: ClientSession
 
     async def observe(self) -> RouterState:
-        """What the gateway's slots show, and the version that a write must carry."""
-        async with said_in_words(), self.http.get(self.url) as reply:
+        """Return the revision in each of the gateway's slots, and the version that the next write must send."""
+        async with as_backend_error(), self.http.get(self.url) as reply:
             reply.raise_for_status()
             slots = await reply.json()
             active = slots.get(Slot.ACTIVE)
@@ -47,13 +47,13 @@ class GatewayRouter:
             return RouterState(active or NOTHING, reply.headers["ETag"], preview or NOTHING)
 
     async def prepare(self, targets: Collection[Target]) -> None:
-        """Nothing: this gateway knows every revision by its name."""
+        """Do nothing, because this gateway addresses every revision by its ID."""
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
-        """One conditional write. A preview may be asked to show nothing, which is null here."""
+        """Route a slot to a revision with one conditional write. `NOTHING` clears the preview, and is sent as null."""
         headers = {"If-Match": if_version}
-        shown = {slot: None if revision == NOTHING else revision}
-        async with said_in_words(), self.http.patch(self.url, json=shown, headers=headers) as reply:
+        update = {slot: None if revision == NOTHING else revision}
+        async with as_backend_error(), self.http.patch(self.url, json=update, headers=headers) as reply:
             if reply.status == 412:
                 raise Conflict(f"{self.url} changed since it was read")
             reply.raise_for_status()
@@ -61,7 +61,7 @@ class GatewayRouter:
 
 @asynccontextmanager
 async def gateway() -> AsyncGenerator[str]:
-    """A gateway on a free port of this machine; yields the address of its one route."""
+    """Start a gateway on a free local port, and yield the URL of its only route."""
     slots: dict[str, str | None] = {}
     versions = itertools.count(1)
     version = f'"{next(versions)}"'
@@ -74,7 +74,7 @@ async def gateway() -> AsyncGenerator[str]:
         if request.headers.get("If-Match") != version:
             return web.Response(status=412)
         slots.update(await request.json())
-        version = f'"{next(versions)}"'  # never the same twice, even when the value is
+        version = f'"{next(versions)}"'  # Every write gets a new version, even if the value is unchanged.
         return web.json_response(slots, headers={"ETag": version})
 
     app = web.Application()
@@ -91,7 +91,7 @@ async def gateway() -> AsyncGenerator[str]:
 
 
 async def main() -> None:
-    """Releases twice; the second time a person promotes, and both layers move, one after the other."""
+    """Release twice. The second release is promoted manually, and the two routers switch one after the other."""
     rollout = load("examples/minimal.yaml")
     world = memory.World(rollout)
     async with gateway() as url, ClientSession() as http:

@@ -1,23 +1,27 @@
-"""The command line `bluegreen`. Every command also has a `--help`, and docs/cli.md has the exit codes.
+"""The `bluegreen` command line. Every command has `--help`, and docs/cli.md lists the exit codes.
 
-What always holds
-    - A command that changes a rollout is saved first, so that nothing is lost when a process dies. One process at a
-      time drives a rollout, and acts on commands within a second; where there is none, the command drives it itself.
-    - A command ends with 0 only if what it was asked for is seen to be true, whoever drives: `end_condition` is the
-      rule, `command_ends` says what it means for each command. Tracebacks are printed only with `--debug`.
-    - With `-o json` or `-o yaml` standard output has the data alone. Of a pod template only the images are shown.
+Guarantees
+    - A command that changes a rollout is saved first, so nothing is lost if a process dies. One supervisor at a time
+      reconciles a rollout, and it acts on saved commands within a second. If no supervisor is running, the command
+      reconciles the rollout itself.
+    - A command exits with code 0 only if the requested state was observed, whichever process is the supervisor.
+      `end_condition` implements this rule, and `command_ends` describes it for each command.
+    - Tracebacks are printed only with `--debug`.
+    - With `-o json` or `-o yaml`, standard output contains only the data.
+    - Only the images of a pod template are shown.
 
-How `bluegreen run -f shop.yaml` goes through
-    options        the common options; errors to messages and exit codes
-    run, release   reads the manifest, and finds its place in the `rollout_store`: `local_rollouts`, `cluster_rollouts`
-    follow         drives the rollout with an engine, or follows the process that does as an `onlooker`
-    end_condition  tells when it may end (`--until`), `signals` when it must
-    rollout_view   what is shown: by `screen`, as a live tree (`render`) or as lines (`progress`)
-    next_steps     the last lines: what still runs, and what to type to continue
+The path of `bluegreen run -f shop.yaml`
+    options              parses the common options, and turns errors into messages and exit codes
+    commands.run         reads the manifest
+    release.start        finds the rollout in its store (`stores.local` or `stores.cluster`) and declares it
+    release.follow       runs the engine, or follows the supervisor that is already running
+    end_condition        decides when the command is done (`--until`); `signals` handles interrupts and timeouts
+    output.screen        prints `bluegreen.views` as a live tree (`output.render`) or as lines (`output.progress`)
+    release.next_steps   prints what is still running and the command to type next
 
-Where to read on: `program` lists all commands; each is in the file of its name, but for those that are alike:
-`commands` (promote, abort ...) and `declare` (undo, set image), which share `release_command`; `get` (those that only
-read), `controller` (install and rbac too).
+`program` lists all commands with their modules. Related commands share a module in `commands`: `promote` (also abort,
+retry and others), `declare` (undo, set image, delete), `get` (read-only commands) and `controller` (also install and
+rbac). `release.release_command` has the code that `promote` and `declare` have in common.
 """
 
 from __future__ import annotations
@@ -27,11 +31,14 @@ import sys
 
 from bluegreen.cli.exit_codes import Exit
 
-INSTALL = "the bluegreen command needs its extras: pip install 'bluegreen[cli,local]'"
+INSTALL = (
+    "error: the bluegreen command needs extra packages: install the `cli` and `local` extras, "
+    "for example with pip install '.[cli,local]' in a clone of bluegreen"
+)
 
 
 def main() -> None:
-    """Runs the program with the arguments of this process, and exits with its code."""
+    """Run the command line with this process's arguments, and exit with the command's exit code."""
     for stream in (sys.stdout, sys.stderr):
         if reconfigure := getattr(stream, "reconfigure", None):
             reconfigure(errors="replace")
@@ -43,21 +50,21 @@ def main() -> None:
             sys.exit(Exit.BACKEND)
         raise
     finally:
-        gc.freeze()  # else the interpreter ends by collecting all classes and modules, for a tenth of a short command
+        gc.freeze()  # Skip the garbage collection at interpreter exit, which takes a tenth of a short command's time.
 
 
 def _run() -> None:
-    gc.disable()  # what imports make is there to stay: searching it for garbage, now or later, is time lost
+    gc.disable()  # Imported objects live until exit, so scanning them for garbage wastes time.
     import click
 
     from bluegreen.cli.program import program
 
     for name in sys.argv[1:2]:
-        program.commands.get(name)  # imports it
+        program.commands.get(name)  # Imports the command's module.
     gc.freeze()
     gc.enable()
     try:
         program.main(prog_name="bluegreen")
-    except click.ClickException as error:  # nothing else leaves it but SystemExit
+    except click.ClickException as error:  # The only other exception that can escape is SystemExit.
         error.show()
         sys.exit(error.exit_code)

@@ -1,4 +1,4 @@
-"""What it means that a command ends with 0, and with what else it may end. Help texts and docs/cli.md say the same."""
+"""The exit codes of each command, and what code 0 means for it. The help texts and docs/cli.md use the same wording."""
 
 from __future__ import annotations
 
@@ -10,53 +10,62 @@ from attrs import frozen
 from bluegreen.cli.exit_codes import Exit
 
 ANY_COMMAND: Final = (Exit.INTERNAL, Exit.BAD_INPUT, Exit.BACKEND, Exit.INTERRUPTED, Exit.TERMINATED)
-"""With these every command may end."""
+"""The exit codes that any command can return."""
 
 
 @frozen
 class CommandEnd:
-    """`ok` completes the sentence "0 means that ..."; `others` are the codes beside those of `ANY_COMMAND`."""
+    """The exit codes of one command.
+
+    `ok` completes the sentence "Exits with code 0 when ...". It is empty for a command that never exits with code 0.
+    `others` are the command's exit codes in addition to 0 and `ANY_COMMAND`.
+    """
 
     ok: str
     others: tuple[Exit, ...] = ()
 
     def text(self) -> str:
-        """The same as a help text has it."""
-        others = "".join(f", {one.value} {one.name.lower().replace('_', ' ')}" for one in self.others)
-        return f"Ends with 0 when {self.ok}" + (f"; else with{others[1:]}." if others else ".")
+        """Return the closing paragraph of the command's help text."""
+        if not self.ok:
+            return "Runs until stopped."
+        others = ", ".join(f"{code.value} {code.name.lower().replace('_', ' ')}" for code in self.others)
+        return f"Exits with code 0 when {self.ok}." + (f" Other exit codes: {others}." if others else "")
 
 
-_LIVE = "the declared revision has the live traffic, with as many replicas available as are wanted"
+_LIVE = "the declared revision has the live traffic and is fully available"
 _RELEASE = CommandEnd(_LIVE, (Exit.DEGRADED, Exit.PAUSED, Exit.TIMED_OUT))
-_PRINTED = CommandEnd("it is printed")
+_PRINTED = CommandEnd("the output has been printed")
 
 COMMAND_ENDS: Final[Mapping[str, CommandEnd]] = {
-    "run": CommandEnd(f"{_LIVE}, and the old one is scaled down, unless connections to it are open", _RELEASE.others),
-    "serve": CommandEnd("it was stopped"),
+    "run": CommandEnd(
+        f"{_LIVE}, and the old revision is scaled down or only open connections keep it running", _RELEASE.others
+    ),
+    "serve": CommandEnd("it is stopped by SIGTERM or Ctrl-C"),
     "get": _PRINTED,
     "list": _PRINTED,
     "status": _RELEASE,
     "promote": _RELEASE,
     "approve": _RELEASE,
     "abort": CommandEnd(
-        "live traffic is on the stable revision, with all its replicas; where there is none, has left the failed one",
+        "the stable revision has the live traffic and is fully available, or, if there is no stable revision, when "
+        "the failed revision has no live traffic",
         (Exit.DEGRADED, Exit.TIMED_OUT),
     ),
     "retry": _RELEASE,
-    "pause": CommandEnd("no promotion can start any more"),
+    "pause": CommandEnd("no new promotion can start"),
     "resume": _RELEASE,
     "undo": _RELEASE,
     "set image": _RELEASE,
     "logs": _PRINTED,
     "history": _PRINTED,
-    "lint": CommandEnd("no error was found, and with --strict no warning"),
+    "lint": CommandEnd("there are no errors (with --strict, no warnings either)"),
     "rbac": _PRINTED,
     "install": _PRINTED,
-    "controller": CommandEnd("it ended by itself, which it does not do"),
+    "controller": CommandEnd(""),
     "verify": CommandEnd("no fault was found", (Exit.DEGRADED,)),
-    "simulate": CommandEnd("the engine kept its rules, whatever became of the release"),
+    "simulate": CommandEnd("the engine violated none of its invariants, even if the simulated release failed"),
     "create analysisrun": CommandEnd("the analysis is Successful", _RELEASE.others),
-    "delete": CommandEnd("everything of it is stopped, and forgotten"),
+    "delete": CommandEnd("the rollout is stopped and its state is deleted"),
     "version": _PRINTED,
 }
-"""By the words that call the command."""
+"""The exit codes of each command, by command name."""

@@ -9,15 +9,15 @@ from bluegreen.errors import BluegreenError, CommandError, RolloutDegraded, Spec
 
 
 class Exit(IntEnum):
-    """The exit codes. Anything but 0 says where to look first; docs/cli.md explains each."""
+    """The exit codes of the `bluegreen` command. docs/cli.md explains each code."""
 
     OK = 0
-    INTERNAL = 1  # a bug of this program
-    BAD_INPUT = 2  # the manifest, the arguments, or a command that does not fit: nothing was changed
+    INTERNAL = 1  # A bug in bluegreen.
+    BAD_INPUT = 2  # An invalid manifest or argument, or a command that the current state rejects. Nothing was changed.
     DEGRADED = 3
-    PAUSED = 4  # for a person
+    PAUSED = 4  # The release is waiting for an operator.
     TIMED_OUT = 5
-    BACKEND = 6  # the backend, or what is stored there, cannot be used; or another process drives
+    BACKEND = 6  # The backend or its stored state is unusable, or another supervisor holds the rollout.
     INTERRUPTED = 130
     TERMINATED = 143
 
@@ -36,7 +36,7 @@ _WORST_FIRST = (
 
 
 def worst(codes: Iterable[Exit]) -> Exit:
-    """The code that matters most of several: an error before a refused release, that before one that waits."""
+    """Return the most severe exit code. Errors rank above failed releases, which rank above waiting releases."""
     return min(codes, key=_WORST_FIRST.index, default=Exit.OK)
 
 
@@ -44,7 +44,7 @@ EPILOG = "Exit codes: " + "; ".join(f"{code.value} {code.name.lower().replace('_
 
 
 def code_of(error: BluegreenError) -> Exit:
-    """The exit code for an error, by whose fault it is."""
+    """Return the exit code for an error, based on its class."""
     match error:
         case SpecError() | CommandError():
             return Exit.BAD_INPUT

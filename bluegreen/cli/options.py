@@ -1,4 +1,4 @@
-"""Options that all commands have, and how an error becomes a message and an exit code."""
+"""The options that all commands share, and the conversion of errors into messages and exit codes."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from attrs import field, frozen
 
 from bluegreen.cli.exit_codes import Exit, code_of
 from bluegreen.cli.output.formats import OutputFormat
-from bluegreen.errors import BluegreenError
+from bluegreen.errors import BluegreenError, SpecError
 
 LOCAL = "local"
 KUBERNETES = "kubernetes"
@@ -26,10 +26,13 @@ KUBERNETES = "kubernetes"
 
 @frozen
 class CommonOptions:
-    """The common options. `state_dir` None is the default one; `secrets` None: there are none to be read.
+    """The options that all commands share.
 
-    `context` and `namespace` are a cluster's; None means that the kubeconfig's count. `backend_given`: the backend was
-    named, and is no default. `closing` is closed at the end of the command.
+    - `state_dir` is None for the default state directory.
+    - `secrets` is None if no secrets directory was given.
+    - `context` and `namespace` select a cluster. If they are None, the kubeconfig's values apply.
+    - `backend_given` is True if --backend was passed explicitly.
+    - `closing` holds resources that are closed when the command ends.
     """
 
     state_dir: Path | None
@@ -44,7 +47,7 @@ class CommonOptions:
 
     @property
     def flags(self) -> str:
-        """These options as another command needs them to find the same rollout, with a leading blank."""
+        """The flags that another command needs to find the same rollout. Each flag is preceded by a space."""
         given = (
             ("--backend", self.backend if self.backend != LOCAL else None),
             ("--context", self.context),
@@ -59,56 +62,61 @@ CommandFunction = Callable[..., Coroutine[Any, Any, Exit | None]]
 
 
 def command(function: CommandFunction) -> Callable[..., None]:
-    """Makes a click command of a coroutine that takes `(common, screen, ...)` and returns its exit code.
+    """Turn a coroutine function into a click callback. It takes `(common, screen, ...)` and returns an exit code.
 
-    A `BluegreenError` is printed as it is. Any other exception is a bug: it prints one line, and its traceback goes to
-    a file.
+    A `BluegreenError` is printed as an error message. Any other exception is a bug, so one line is printed and the
+    traceback is written to a file.
     """
-    return _add_store_options(_run(function))
+    return _add_store_options(_as_callback(function))
 
 
 def checking_command(function: CommandFunction) -> Callable[..., None]:
-    """A `command` that only reads manifests. Without --backend it takes each to be for where it says that it runs."""
-    return _add_store_options(_run(function, checks=True))
+    """Decorate a `command` that only reads manifests. Without --backend, the backend is inferred from each manifest."""
+    return _add_store_options(_as_callback(function, checks=True))
 
 
-def driving_command(function: CommandFunction) -> Callable[..., None]:
-    """A `command` that may drive the rollout: measure and run hooks, for which it may need secrets."""
+def reconciling_command(function: CommandFunction) -> Callable[..., None]:
+    """Decorate a `command` that may reconcile a rollout. It adds --secrets, which metrics and hooks may need."""
     folder = click.Path(path_type=Path, file_okay=False, exists=True)
-    text = "Directory with secrets, a file each: DIRECTORY/NAME/KEY."
-    return _add_store_options(click.option("--secrets", type=folder, metavar="DIRECTORY", help=text)(_run(function)))
+    text = "Directory of secrets, with one file per value: DIRECTORY/NAME/KEY."
+    return _add_store_options(
+        click.option("--secrets", type=folder, metavar="DIRECTORY", help=text)(_as_callback(function))
+    )
 
 
 def manifest_option(function: Callable[..., None]) -> Callable[..., None]:
-    """The option -f, as kubectl has it: given once or several times, with one path or several between commas."""
-    text = "Manifest file or folder, or - for standard input; all of them are one declaration."
-    return click.option("-f", "--file", "files", metavar="FILE", multiple=True, callback=_paths, help=text)(function)
+    """Add the -f option. As in kubectl, it can be repeated and accepts comma-separated paths."""
+    text = "Manifest file or directory, or - for standard input. Can be repeated; all files are read together."
+    return click.option("-f", "--file", "files", metavar="FILE", multiple=True, callback=_expand_paths, help=text)(
+        function
+    )
 
 
-def _paths(ctx: click.Context, option: click.Parameter, given: tuple[str, ...]) -> tuple[str, ...]:
+def _expand_paths(ctx: click.Context, option: click.Parameter, given: tuple[str, ...]) -> tuple[str, ...]:
     if not given:
         raise click.MissingParameter(ctx=ctx, param=option)
-    parts = [part for one in given for part in ([one] if os.path.exists(one) else one.split(","))]
-    # Shells on Windows leave patterns as they are, and so do quotes.
-    return tuple(path for one in parts for path in ([one] if os.path.exists(one) else sorted(glob(one)) or [one]))
+    parts = [part for value in given for part in ([value] if os.path.exists(value) else value.split(","))]
+    # Expand glob patterns here, because Windows shells do not, and no shell expands a quoted pattern.
+    return tuple(path for part in parts for path in ([part] if os.path.exists(part) else sorted(glob(part)) or [part]))
 
 
 def _add_store_options(function: Callable[..., None]) -> Callable[..., None]:
     backends = click.Choice([LOCAL, KUBERNETES])
+    directory = click.Path(path_type=Path, file_okay=False)
     for option in (
-        click.option("--state-dir", type=click.Path(path_type=Path, file_okay=False), help="Where local rollouts are."),
-        click.option("-n", "--namespace", metavar="NAME", help="Namespace in the cluster; default: the context's."),
-        click.option("--context", metavar="NAME", help="Context in the kubeconfig; default: the current one."),
-        click.option("--backend", type=backends, help="Processes on this machine, which is the default, or a cluster."),
+        click.option("--state-dir", type=directory, help="State directory of the local backend."),
+        click.option("-n", "--namespace", metavar="NAME", help="Kubernetes namespace. Default: the context's."),
+        click.option("--context", metavar="NAME", help="Kubeconfig context. Default: the current context."),
+        click.option("--backend", type=backends, help="Use processes on this machine (default) or a cluster."),
     ):
         function = option(function)
     return function
 
 
-def _run(function: CommandFunction, *, checks: bool = False) -> Callable[..., None]:
-    formats = click.Choice([one.value for one in OutputFormat])
+def _as_callback(function: CommandFunction, *, checks: bool = False) -> Callable[..., None]:
+    formats = click.Choice([output_format.value for output_format in OutputFormat])
 
-    @click.option("-o", "--output", type=formats, default="text", help="Format of the result.")
+    @click.option("-o", "--output", type=formats, default="text", help="Output format.")
     @click.option("--debug", is_flag=True, help="Print tracebacks of internal errors.")
     @click.pass_context
     @functools.wraps(function)
@@ -125,25 +133,25 @@ def _run(function: CommandFunction, *, checks: bool = False) -> Callable[..., No
         **options: Any,
     ) -> None:
         if (context or namespace) and (backend == LOCAL or not (backend or checks)):
-            raise click.UsageError("--context and --namespace are a cluster's: say --backend kubernetes")
+            raise click.UsageError("--context and --namespace apply only to a cluster: add --backend kubernetes")
         state_dir, secrets = (path.absolute() if path else None for path in (state_dir, secrets))
         common = CommonOptions(
             state_dir, OutputFormat(output), debug, secrets, backend or LOCAL, context, namespace, backend is not None
         )
 
-        from bluegreen.cli.output.screen import Screen  # none of which a help text needs
+        from bluegreen.cli.output.screen import Screen  # Imported late, because --help does not need it.
 
-        async def closed() -> Exit | None:
+        async def run_and_close() -> Exit | None:
             async with common.closing:
                 return await function(common, Screen(common.output), **options)
 
-        ctx.exit(run_to_exit_code(closed, debug=debug))
+        ctx.exit(run_to_exit_code(run_and_close, debug=debug))
 
     return run
 
 
 def run_to_exit_code(main: Callable[[], Coroutine[Any, Any, Exit | None]], *, debug: bool) -> Exit:
-    """Runs the coroutine to its end. What it raises is printed, and becomes an exit code."""
+    """Run the coroutine and return its exit code. An exception is printed and converted into an exit code."""
     import asyncio
 
     try:
@@ -151,10 +159,10 @@ def run_to_exit_code(main: Callable[[], Coroutine[Any, Any, Exit | None]], *, de
     except (KeyboardInterrupt, click.Abort):
         return Exit.INTERRUPTED
     except BrokenPipeError:
-        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # nobody reads any more: nothing to say
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # The reader has gone, so discard all output.
         return Exit.INTERRUPTED
     except click.ClickException:
-        raise  # it knows how to show itself
+        raise  # click prints it.
     except Exception as error:
         if debug:
             import traceback
@@ -162,34 +170,41 @@ def run_to_exit_code(main: Callable[[], Coroutine[Any, Any, Exit | None]], *, de
             click.echo("".join(traceback.format_exception(error)), err=True, nl=False)
         else:
             click.echo(error_text(error), err=True)
-        first = _first(error)
-        if _of_this_machine(first):
+        first = _first_error(error)
+        if _is_file_error(first):
             return Exit.BACKEND
         return code_of(first) if isinstance(first, BluegreenError) else Exit.INTERNAL
 
 
 def error_text(error: Exception) -> str:
-    """The message of a `BluegreenError`; of any other error the place of its traceback, which is written to a file."""
-    first = _first(error)
+    """Return the text to print for an error, with the prefix `error:`.
+
+    For an unexpected exception, write the traceback to a temporary file and name that file in the text.
+    """
+    first = _first_error(error)
+    if isinstance(first, SpecError) and first.problems:
+        # Prefix each problem, and keep any closing remark that follows the list.
+        remark = str(first).removeprefix("\n".join(map(str, first.problems)))
+        return "\n".join(f"error: {problem}" for problem in first.problems) + remark
     if isinstance(first, BluegreenError):
-        return str(first)
-    if _of_this_machine(first):
-        return f"{first.filename} cannot be used: {first.strerror}"
+        return f"error: {first}"
+    if _is_file_error(first):
+        return f"error: cannot use {first.filename}: {first.strerror}"
     import tempfile
     import traceback
 
     with tempfile.NamedTemporaryFile("w", prefix="bluegreen-", suffix=".txt", delete=False) as file:
         file.writelines(traceback.format_exception(error))
-    return f"bluegreen itself failed: {type(first).__name__}; the traceback is in {file.name} (--debug prints it)"
+    return f"error: internal error ({type(first).__name__}); the traceback is in {file.name} (--debug prints it)"
 
 
-def _of_this_machine(error: Exception) -> TypeGuard[OSError]:
-    """A file or folder that the system does not let us use: its name is too long, the disk is full."""
+def _is_file_error(error: Exception) -> TypeGuard[OSError]:
+    """Return True for an operating system error about a path, such as a name that is too long or a full disk."""
     return isinstance(error, OSError) and error.filename is not None and error.strerror is not None
 
 
-def _first(error: Exception) -> Exception:
-    """The error itself: a group's first one, where tasks side by side ended together."""
+def _first_error(error: Exception) -> Exception:
+    """Return the error itself, or the first error of an `ExceptionGroup` from concurrent tasks."""
     while isinstance(error, ExceptionGroup):
         error = error.exceptions[0]
     return error

@@ -1,10 +1,13 @@
-"""The program `bluegreen`: all its commands, and `version`."""
+"""The top-level `bluegreen` command group, and the `version` command."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, MutableMapping
+import io
+import re
+from collections.abc import Generator, Iterator, MutableMapping
+from contextlib import contextmanager
 from importlib import import_module
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
@@ -17,65 +20,69 @@ if TYPE_CHECKING:
     from bluegreen.cli.output.screen import Screen
 
 COMMANDS: Final = {
-    "run": ("commands.run", "Release what a manifest declares, and follow the release to its end."),
-    "serve": (
-        "commands.run",
-        "Drive rollouts in the foreground until stopped: releases, restarts of crashed replicas, scale-down.",
-    ),
-    "get": ("commands.get", "Show a rollout: phase, traffic, revisions, replicas."),
+    "run": ("commands.run", "Release a manifest and follow the release until it ends."),
+    "serve": ("commands.run", "Supervise rollouts: run releases, restart crashed replicas, scale down old revisions."),
+    "get": ("commands.get", "Show a rollout's phase, traffic, revisions and replicas."),
     "list": ("commands.get", "List all rollouts."),
-    "status": ("commands.get", "Wait for the result of a release; the exit code says which."),
+    "status": ("commands.get", "Wait for the result of a release and report it in the exit code."),
     "promote": ("commands.promote", "Promote a paused release to live traffic."),
-    "approve": ("commands.promote", "Approve one gate, for this attempt of the release."),
-    "abort": ("commands.promote", "Roll back: live traffic returns to the stable revision at once."),
-    "retry": ("commands.promote", "Retry an aborted release, with all its gates."),
-    "pause": ("commands.promote", "Hold back promotions until you resume them."),
-    "resume": ("commands.promote", "Allow promotions again, and follow the release that waited."),
+    "approve": ("commands.promote", "Approve one gate for the current attempt."),
+    "abort": ("commands.promote", "Roll back: return live traffic to the stable revision immediately."),
+    "retry": ("commands.promote", "Retry an aborted release, including all its gates."),
+    "pause": ("commands.promote", "Block promotions until you resume them."),
+    "resume": ("commands.promote", "Allow promotions again and follow the waiting release."),
     "undo": ("commands.declare", "Release an earlier revision again."),
     "set": ("commands.declare", "Change one field of the declared rollout."),
-    "logs": ("commands.logs", "Print the replicas' logs by time, each line with its revision and replica."),
-    "history": ("commands.get", "Show a rollout's events and analysis runs: when, what, by whom, why."),
-    "lint": ("commands.lint", "Check a manifest, without starting anything."),
-    "rbac": ("commands.controller", "Print the ServiceAccount, Role and RoleBinding that releasing a manifest needs."),
+    "logs": ("commands.logs", "Print the logs of a rollout's replicas or hooks."),
+    "history": ("commands.get", "Show a rollout's events and analysis runs."),
+    "lint": ("commands.lint", "Check a manifest without starting anything."),
+    "rbac": ("commands.controller", "Print the ServiceAccount, Role and RoleBinding needed to release a manifest."),
     "install": ("commands.controller", "Print the controller's manifests, for kubectl apply -f -."),
-    "controller": (
-        "commands.controller",
-        "Run the controller for Rollout objects, in place of Argo Rollouts' controller.",
-    ),
-    "verify": ("commands.verify", "Find faults of a rollout policy by simulating releases."),
-    "simulate": ("commands.simulate", "Simulate one release, and print a time line of phases, traffic and replicas."),
-    "create": ("commands.create", "Run something outside a release."),
-    "delete": ("commands.declare", "Delete a rollout: stop its replicas and live traffic, and forget its history."),
+    "controller": ("commands.controller", "Run the Kubernetes controller that replaces the Argo Rollouts controller."),
+    "verify": ("commands.verify", "Find faults in a rollout policy by simulating releases."),
+    "simulate": ("commands.simulate", "Simulate one release and print a timeline of phases, traffic and replicas."),
+    "create": ("commands.create", "Run an analysis without a release."),
+    "delete": ("commands.declare", "Delete a rollout: stop its replicas and live traffic, and remove its history."),
     "version": ("program", "Print the version."),
 }
-"""The commands in the order in which a release needs them, each with its module and the first sentence of its help.
-
-So the list of commands is printed without importing them."""
+"""The module and the first help sentence of each command, so that --help can list commands without importing them."""
+HELP_SECTIONS: Final = {
+    "Release commands": ("run", "set", "undo", "serve", "delete"),
+    "Commands for a release in progress": ("promote", "approve", "abort", "retry", "pause", "resume"),
+    "Inspection commands": ("get", "list", "status", "logs", "history"),
+    "Testing commands": ("lint", "verify", "simulate", "create"),
+    "Kubernetes commands": ("install", "controller", "rbac"),
+    "Other commands": ("version",),
+}
+"""The commands under each heading of --help."""
 _BUILTINS: Final = ("list", "set")
-"""Names that Python has too; their functions end with an underscore."""
+"""Commands that are named like Python builtins. Their function names end with an underscore."""
+_ROLLBACK_HINT: Final = (
+    "Use 'abort' to return live traffic to the stable revision, or 'undo' to release an earlier revision again."
+)
 
 
 class Commands(MutableMapping[str, click.Command]):
-    """The commands by their names. Each is imported when it is looked up: `status` needs little of what `run` does."""
+    """Maps names to commands. Each command is imported on first access, so `status` does not load what `run` needs."""
 
     def __init__(self) -> None:
         self._modules = {name: module for name, (module, _) in COMMANDS.items()}
-        self._found = dict[str, click.Command]()
+        self._loaded = dict[str, click.Command]()
 
     def __getitem__(self, name: str) -> click.Command:
-        if name not in self._found:
+        if name not in self._loaded:
             module = import_module(f"bluegreen.cli.{self._modules[name]}")
             self[name] = getattr(module, f"{name}_" if name in _BUILTINS else name)
-            _say_how_it_ends(self[name], name)
-        return self._found[name]
+            _set_epilog(self[name], name)
+        return self._loaded[name]
 
     def __setitem__(self, name: str, command: click.Command) -> None:
         self._modules.setdefault(name, "")
-        self._found[name] = command
+        self._loaded[name] = command
 
     def __delitem__(self, name: str) -> None:
         del self._modules[name]
-        self._found.pop(name, None)
+        self._loaded.pop(name, None)
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._modules)
@@ -84,30 +91,79 @@ class Commands(MutableMapping[str, click.Command]):
         return len(self._modules)
 
 
-def _say_how_it_ends(command: click.Command, name: str) -> None:
+def _set_epilog(command: click.Command, name: str) -> None:
     if isinstance(command, click.Group):
-        for inner, one in command.commands.items():
-            _say_how_it_ends(one, f"{name} {inner}")
+        for subname, subcommand in command.commands.items():
+            _set_epilog(subcommand, f"{name} {subname}")
     else:
         command.epilog = COMMAND_ENDS[name].text()
 
 
+@contextmanager
+def _report_usage_errors() -> Generator[None]:
+    """Print click's errors with the same `error:` prefix as all other errors, and exit with their code."""
+    try:
+        yield
+    except click.ClickException as error:
+        text = io.StringIO()
+        error.show(text)
+        click.echo(re.sub(r"(?m)^Error: ", "error: ", text.getvalue(), count=1), err=True, nl=False)
+        raise click.exceptions.Exit(error.exit_code) from error
+
+
 class CommandGroup(click.Group):
-    """The program's commands in their own order, and what the exit codes mean."""
+    """The top-level command group. It customizes the help text and the messages for usage errors."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Parse the top-level options, and report usage errors."""
+        with _report_usage_errors():
+            return super().parse_args(ctx, args)
+
+    def invoke(self, ctx: click.Context) -> Any:
+        """Run the selected command, and report usage errors."""
+        with _report_usage_errors():
+            return super().invoke(ctx)
+
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        """Look up the command that `args` names. For `rollback`, suggest the two commands that roll back."""
+        if args[0] in ("rollback", "roll-back", "revert") and not ctx.resilient_parsing:
+            ctx.fail(f"No such command {args[0]!r}. {_ROLLBACK_HINT}")
+        return super().resolve_command(ctx, args)
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        """The names of all commands."""
+        """Return the names of all commands."""
         return list(self.commands)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Lists the commands, each with one sentence."""
-        with formatter.section("Commands"):
-            formatter.write_dl([(name, sentence) for name, (_, sentence) in COMMANDS.items()])
+        """Write the commands to the help text in sections, with one sentence for each command."""
+        width = max(map(len, COMMANDS))
+        for heading, names in HELP_SECTIONS.items():
+            with formatter.section(heading):
+                formatter.write_dl([(name.ljust(width), COMMANDS[name][1]) for name in names])
 
     def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Ends the help text with the exit codes."""
+        """Write the exit codes at the end of the help text."""
         formatter.write_paragraph()
         formatter.write_text(EPILOG)
+
+
+def _versions() -> dict[str, str]:
+    import platform
+    from importlib.metadata import version as installed
+
+    return {"bluegreen": installed("bluegreen"), "python": platform.python_version(), "system": platform.system()}
+
+
+def _version_line() -> str:
+    return "bluegreen {bluegreen} (Python {python}, {system})".format_map(_versions())
+
+
+def _print_version(ctx: click.Context, _option: click.Parameter, given: bool) -> None:
+    if given and not ctx.resilient_parsing:
+        click.echo(_version_line())
+        ctx.exit()
 
 
 @click.group(
@@ -115,13 +171,18 @@ class CommandGroup(click.Group):
     commands=Commands(),
     context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110},
 )
+@click.option(
+    "--version", is_flag=True, is_eager=True, expose_value=False, callback=_print_version, help="Print the version."
+)
 def program() -> None:
-    """Blue-green releases that drop no request, with automatic rollback.
+    """Blue-green releases that drop no requests, with automatic rollback.
 
-    Begin with: bluegreen run -f FILE. It releases what the manifest declares, and follows the release to its end.
+    Start with: bluegreen run -f FILE. It releases the manifest and follows the release until it ends.
 
-    One process at a time drives a rollout (`run` or `serve`). Every other command is saved for that process; if there
-    is none, the command drives the rollout itself. NAME may be left out where there is only one rollout.
+    One supervisor (`run` or `serve`) at a time reconciles a rollout. Commands such as `promote` are saved for the
+    supervisor to act on. If no supervisor is running, the command reconciles the rollout itself.
+
+    You can omit NAME if there is only one rollout.
     """
 
 
@@ -132,12 +193,8 @@ async def version(common: CommonOptions, screen: Screen) -> Exit:
 
     Example: bluegreen version
     """
-    import platform
-    from importlib.metadata import version as installed
-
-    known = {"bluegreen": installed("bluegreen"), "python": platform.python_version(), "system": platform.system()}
     if screen.output is OutputFormat.TEXT:
-        click.echo(f"bluegreen {known['bluegreen']} (Python {known['python']}, {known['system']})")
+        click.echo(_version_line())
     else:
-        screen.data(known)
+        screen.data(_versions())
     return Exit.OK

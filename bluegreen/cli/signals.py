@@ -1,4 +1,4 @@
-"""SIGINT, SIGTERM and a timeout end a command after the write in progress."""
+"""Stops a command on SIGINT, SIGTERM or a timeout, after the write in progress has finished."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ T = TypeVar("T")
 
 
 class StopSignal:
-    """While entered, notes SIGINT, SIGTERM and the end of `timeout_s` seconds; it cancels nothing."""
+    """A context manager that records SIGINT, SIGTERM or a timeout of `timeout_s` seconds. It cancels no task."""
 
     def __init__(self, timeout_s: float | None = None) -> None:
         self._timeout_s = timeout_s
@@ -39,17 +39,20 @@ class StopSignal:
 
     @property
     def received(self) -> Exit | None:
-        """The exit code to stop with; None as long as there is no reason to stop."""
+        """The exit code for the signal or timeout, or None if neither has occurred."""
         return self._received.result() if self._received.done() else None
 
     async def or_(self, other: asyncio.Future[T], timeout_s: float | None = None) -> T | Exit | None:
-        """Waits for the other, for the signal, or so long, and returns the result of what came first, if any."""
+        """Wait until `other` is done, a stop is requested, or `timeout_s` seconds have passed.
+
+        Return the result of `other` if it is done. Otherwise return the stop's exit code, or None if there is none.
+        """
         both: list[asyncio.Future[Any]] = [self._received, other]
         await asyncio.wait(both, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
         return other.result() if other.done() else self.received
 
     async def sleep(self, seconds: float) -> Exit | None:
-        """Waits so long, or until the signal, and returns its code if there is one."""
+        """Sleep for `seconds`, or until a stop is requested. Return the stop's exit code, or None."""
         await asyncio.wait([self._received], timeout=seconds)
         return self.received
 

@@ -1,1 +1,1 @@
-"""A rollout as data for display. Views do no I/O and know nothing about terminals."""
+"""Display models of a rollout. Views do no I/O and do not depend on a terminal."""

@@ -1,4 +1,4 @@
-"""What `get` and `history` show of gates and analysis runs."""
+"""Display models of gates and analysis runs, for `get` and `history`."""
 
 from __future__ import annotations
 
@@ -14,105 +14,118 @@ from bluegreen.core.json_values import encoded
 from bluegreen.core.record import RECOVERING, Degraded, Record
 from bluegreen.core.runs import AnalysisRun, MetricResult
 from bluegreen.core.spec import JSON
+from bluegreen.views.hooks import hook_name, hooks_in
 
-LAST = 3
-"""So many measurements of a metric are shown as text, the newest; JSON has all that are recorded."""
+MEASUREMENTS_SHOWN = 3
+"""How many of a metric's latest measurements text output shows. JSON output has all recorded measurements."""
 
 _SHOWN: Final = attrs.filters.include(
     *["name", "revision", "attempt", "phase", "message", "started_at", "finished_at", "metrics"],
     *["dry_run", "taken", "successful", "failed", "inconclusive", "error", "samples", "measurements"],
     *["number", "came", "why", "value", "labels", "skipped"],
 )
-"""The fields of a run, of its metrics and of their measurements that `-o json` has."""
+"""The fields of runs, metrics and measurements that are included in `-o json`."""
 
 
 @frozen
 class GateView:
-    """One gate of the current attempt. `answer` is `yes`, `no`, or empty while there is none."""
+    """One gate of the current attempt. `answer` is `yes` if it passed, `no` if it failed, and empty while pending."""
 
     name: str
     answer: str
     why: str
     asked_at: datetime
     run: AnalysisRun | None = None
+    hook_succeeded: bool = attrs.field(default=False, eq=False)
+    """True if the gate is a hook that finished without an error. Used for text output only."""
 
     def data(self) -> dict[str, JSON]:
-        """The gate as JSON values."""
-        data = attrs.asdict(self, recurse=False, value_serializer=plain)
+        """Return the gate as JSON values."""
+        included = attrs.filters.exclude("hook_succeeded")
+        data = attrs.asdict(self, recurse=False, filter=included, value_serializer=json_value)
         return {**data, "run": run_data(self.run) if self.run else None}
+
+    def result_line(self, *, with_reason: bool = True) -> str:
+        """Return the result of a gate that has passed or failed, such as `Hook migrate succeeded`."""
+        hook = hook_name(self.name)
+        reason = f": {self.why}" if with_reason and self.why else ""
+        if self.answer == "yes":
+            return f"Hook {hook} succeeded" if self.hook_succeeded else f"Gate {self.name} passed{reason}"
+        return f"Hook {hook} failed{reason}" if hook else f"Gate {self.name} failed{reason}"
 
 
 def gates_in(record: Record | None) -> tuple[GateView, ...]:
-    """The gates of the current attempt, in the order in which they were first asked."""
+    """Return the gates of the current attempt, in the order in which they were first evaluated."""
     if record is None:
         return ()
-    record = _without_what_ended(record)
-    mine = [one for one in record.gates if (one.revision, one.attempt) == (record.current, record.attempt)]
+    record = _end_aborted_runs(record)
+    succeeded = {name for name, hook in hooks_in(record).items() if hook.succeeded}
+    current = [gate for gate in record.gates if (gate.revision, gate.attempt) == (record.current, record.attempt)]
     return tuple(
-        GateView(one.gate, one.answer, one.why, one.asked_at, one.run)
-        for one in sorted(mine, key=lambda one: one.asked_at)
+        GateView(gate.gate, gate.answer, gate.why, gate.asked_at, gate.run, gate.gate in succeeded)
+        for gate in sorted(current, key=lambda gate: gate.asked_at)
     )
 
 
 def runs_in(record: Record) -> tuple[AnalysisRun, ...]:
-    """Every recorded analysis run, of this attempt and of earlier ones, the oldest first."""
-    record = _without_what_ended(record)
-    known = (*record.runs, *(one.run for one in record.gates if one.run))
-    return tuple(sorted(known, key=lambda one: one.started_at))
+    """Return the recorded analysis runs of the current and earlier attempts, oldest first."""
+    record = _end_aborted_runs(record)
+    runs = (*record.runs, *(gate.run for gate in record.gates if gate.run))
+    return tuple(sorted(runs, key=lambda run: run.started_at))
 
 
-def as_it_ended(run: AnalysisRun) -> AnalysisRun:
-    """The run, with no metric that is still running once the run is over: it ended with it."""
+def with_final_phases(run: AnalysisRun) -> AnalysisRun:
+    """Return the run for display. If it has finished, each unfinished metric gets the run's final phase."""
     if not run.phase.is_terminal:
         return run
-    metrics = (one if one.phase.is_terminal else attrs.evolve(one, phase=run.phase) for one in run.metrics)
+    metrics = (metric if metric.phase.is_terminal else attrs.evolve(metric, phase=run.phase) for metric in run.metrics)
     return attrs.evolve(run, metrics=tuple(metrics))
 
 
-def _without_what_ended(record: Record) -> Record:
-    """The record with no run in it that still waits for a verdict after its release was given up."""
+def _end_aborted_runs(record: Record) -> Record:
+    """Return the record with its unfinished analysis runs marked as ended, if the release was aborted."""
     phase = record.phase
-    given_up = isinstance(phase, Degraded) and phase.reason not in RECOVERING
-    return record.ended_runs(phase.since, "its release was given up") if given_up else record
+    aborted = isinstance(phase, Degraded) and phase.reason not in RECOVERING
+    return record.ended_runs(phase.since, "the release was aborted") if aborted else record
 
 
 def run_data(run: AnalysisRun) -> dict[str, JSON]:
-    """An analysis run as strict JSON values: NaN is `{"$float": "NaN"}`, times are ISO 8601."""
-    run = as_it_ended(run)
-    data = attrs.asdict(run, filter=_SHOWN, value_serializer=plain)
-    del data["number"]  # of the run: its name says it
-    for shown, metric in zip(data["metrics"], run.metrics, strict=True):
-        shown["query"] = encoded(metric.query)
+    """Return an analysis run as strict JSON values. NaN becomes `{"$float": "NaN"}`, and times are ISO 8601."""
+    run = with_final_phases(run)
+    data = attrs.asdict(run, filter=_SHOWN, value_serializer=json_value)
+    del data["number"]  # The run's name already includes its number.
+    for metric_data, metric in zip(data["metrics"], run.metrics, strict=True):
+        metric_data["query"] = encoded(metric.query)
     return {**data, "name": run.id}
 
 
-def plain(_instance: Any, _field: Any, value: Any) -> Any:
-    """A `value_serializer` for JSON and YAML: times become ISO 8601, members of an enumeration plain texts."""
+def json_value(_instance: Any, _field: Any, value: Any) -> Any:
+    """Convert times to ISO 8601 and enum members to strings. Use it as the `value_serializer` of `attrs.asdict`."""
     if isinstance(value, datetime):
         return value.isoformat()
     return str(value) if isinstance(value, StrEnum) else value
 
 
-def counts(metric: MetricResult) -> str:
-    """Its measurements by result: `3 measured: 2 successful, 1 failed`."""
+def measurement_counts(metric: MetricResult) -> str:
+    """Summarize a metric's measurements by result: `3 measured: 2 successful, 1 failed`."""
     kinds = {
         "successful": metric.successful,
         "failed": metric.failed,
         "inconclusive": metric.inconclusive,
         "in error": metric.error,
     }
-    found = ", ".join(f"{number} {kind}" for kind, number in kinds.items() if number)
-    return f"{metric.taken} measured" + (f": {found}" if found else "")
+    breakdown = ", ".join(f"{number} {kind}" for kind, number in kinds.items() if number)
+    return f"{metric.taken} measured" + (f": {breakdown}" if breakdown else "")
 
 
 def new_measurements(before: AnalysisRun | None, after: AnalysisRun | None) -> Iterator[str]:
-    """A line for each measurement that is in `after` and not in `before`."""
+    """Yield a line of text for each measurement that is in `after` but not in `before`."""
     known = {
-        (metric.name, one.number)
+        (metric.name, measurement.number)
         for metric in (before.metrics if before and after and before.id == after.id else ())
-        for one in metric.measurements
+        for measurement in metric.measurements
     }
     for metric in after.metrics if after else ():
-        for one in metric.measurements:
-            if (metric.name, one.number) not in known:
-                yield f"{metric.name} {one.number + 1}: {one.phase}: {one.why}"
+        for measurement in metric.measurements:
+            if (metric.name, measurement.number) not in known:
+                yield f"{metric.name} {measurement.number + 1}: {measurement.phase}: {measurement.why}"

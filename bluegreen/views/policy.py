@@ -1,4 +1,4 @@
-"""Where the values of a rollout's policy come from, as `lint` and `get` say it."""
+"""Shows where each value of a rollout's policy comes from, for `lint` and `get`."""
 
 from __future__ import annotations
 
@@ -6,30 +6,30 @@ from collections.abc import Mapping
 
 from bluegreen.core.spec import JSON, PolicySource, PolicyValue
 
-_FROM = {
-    PolicySource.ROLLOUT: "its own policy",
-    PolicySource.NAMESPACE: "the default for its namespace",
-    PolicySource.CLUSTER: "the default for the cluster",
+_SOURCE_NAMES = {
+    PolicySource.ROLLOUT: "rollout policy",
+    PolicySource.NAMESPACE: "namespace default",
+    PolicySource.CLUSTER: "cluster default",
     PolicySource.BUILT_IN: "built in",
 }
 
 
 def policy_lines(values: Mapping[str, PolicyValue]) -> list[str]:
-    """What each source says of a rollout's policy; nothing if no default counts for it."""
-    sources = {one.source for one in values.values()}
+    """Return one line per source with the values it sets. Return no lines if no default policy applies."""
+    sources = {setting.source for setting in values.values()}
     if not sources & {PolicySource.NAMESPACE, PolicySource.CLUSTER}:
         return []
     lines = list[str]()
-    for source in (one for one in PolicySource if one in sources):
-        said = (f"{name} {_shown(one.value)}" for name, one in values.items() if one.source is source)
-        lines.append(f"{_FROM[source]}: {', '.join(said)}")
+    for source in (source for source in PolicySource if source in sources):
+        settings = (f"{name} {_format(setting.value)}" for name, setting in values.items() if setting.source is source)
+        lines.append(f"{_SOURCE_NAMES[source]}: {', '.join(settings)}")
     return lines
 
 
-def _shown(value: JSON) -> str:
+def _format(value: JSON) -> str:
     return f"{value:g}" if isinstance(value, float) else "none" if value is None else str(value)
 
 
 def policy_data(values: Mapping[str, PolicyValue]) -> dict[str, JSON]:
-    """The values by their names as JSON."""
-    return {name: {"value": one.value, "source": str(one.source)} for name, one in values.items()}
+    """Return each policy value and its source as JSON values, by field name."""
+    return {name: {"value": setting.value, "source": str(setting.source)} for name, setting in values.items()}

@@ -1,6 +1,6 @@
-"""What `get` and `run` show of a rollout: its record and one snapshot, joined.
+"""The display model of a rollout for `get` and `run`, built from its record and one snapshot.
 
-Of a pod template only the images are shown: environment and arguments may hold secrets.
+Only the images of a pod template are shown, because its environment variables and arguments may contain secrets.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from attrs import field, frozen
 
 from bluegreen.core import stored_text
 from bluegreen.core.record import (
+    Degraded,
     Healthy,
     Paused,
     Progressing,
@@ -30,14 +31,23 @@ from bluegreen.core.snapshot import (
     WorkloadsState,
 )
 from bluegreen.core.spec import JSON, PolicyValue, RevisionId, Rollout, policy_values
-from bluegreen.views.analysis import GateView, gates_in, plain
+from bluegreen.views.activity import activity_of
+from bluegreen.views.analysis import GateView, gates_in, json_value
+from bluegreen.views.text import plural, with_indented_log, with_revision_numbers, without_log
+
+# Values of `LayerView.active` and `LayerView.preview` that are not revision IDs. They are part of the JSON output.
+NO_TARGET = "nothing"
+_FOREIGN_PREFIX = "something foreign: "
+_ALL_REVISIONS = "every revision at once"
 
 
 @frozen
 class LayerView:
-    """One traffic layer. `active` and `preview` are a revision's ID or words; `error`: it could not be observed.
+    """The observed state of one router.
 
-    `in_flight` are the revisions that requests are in flight to beside the active one; None: it cannot tell.
+    `active` and `preview` hold a revision ID, or a description if the target is not a single revision. `error` is set
+    if the router could not be observed. `in_flight` lists the inactive revisions that still have requests in flight,
+    and is None if the router cannot report them.
     """
 
     name: str
@@ -51,16 +61,19 @@ class LayerView:
     in_flight: tuple[str, ...] | None = None
 
     def busy(self, revision: str) -> bool:
-        """Somebody may be connected to this revision, which has no live traffic here any more."""
+        """Return True if clients may still be connected to this revision, which has lost its live traffic."""
         return not self.drained and (self.in_flight is None or revision in self.in_flight)
 
 
 @frozen
 class RevisionView:
-    """One revision. `roles` are of `stable`, `current`, `previous`; `live_on` names the layers that send it traffic.
+    """The observed state of one revision.
 
-    `retires_at` is when a retained revision is scaled down at the earliest; None if not retained, or as long as its
-    delay has not begun. `delay_s` is that delay; None: it is retained for good, or not at all.
+    `roles` contains any of `stable`, `current` and `previous`. `live_on` names the routers that send it live traffic.
+
+    `retires_at` is the earliest time at which a retained revision is scaled down. It is None if the revision is not
+    retained or its delay has not started. `delay_s` is that delay in seconds. It is None if the revision is retained
+    indefinitely or not at all.
     """
 
     id: str
@@ -81,11 +94,14 @@ class RevisionView:
 
 @frozen
 class RolloutView:
-    """One rollout at one moment. `until` is when the phase ends by itself at the latest, if that is known.
+    """The state of one rollout at one moment.
 
-    `gate` is the one that the release waits for; `gates` are all of this attempt's so far. `declared` differs from
-    `current` until its release has begun. `waived` is why this attempt asks no gate and runs no hook. `driver`: a
-    process of this machine by its number, any other by its name. `policy` has its values by their names.
+    - `until` is the latest time at which the phase ends automatically, if known.
+    - `gate` is the gate that the release is waiting for. `gates` are all gates evaluated so far in this attempt.
+    - `declared` differs from `current` until the release of the declared revision starts.
+    - `waived` is the reason why this attempt skips its gates and hooks.
+    - `driver` identifies the supervisor: a process ID on this machine, otherwise a name.
+    - `policy` holds the policy values by field name.
     """
 
     name: str
@@ -112,23 +128,54 @@ class RolloutView:
     gates: tuple[GateView, ...] = ()
     waived: str = ""
     policy: Mapping[str, PolicyValue] = field(factory=dict[str, PolicyValue])
-
-    def describe(self, revision: str) -> str:
-        """A revision's ID as `revision 2 (3f2a91c0de)`; what is no revision, as it is."""
-        found = next((one for one in self.revisions if one.id == revision), None)
-        return f"revision {found.ordinal} ({found.id})" if found else revision
-
-    def data(self) -> dict[str, JSON]:
-        """The view as JSON values; times are ISO 8601."""
-        own = attrs.filters.exclude(attrs.fields(RolloutView).gates)
-        data: dict[str, JSON] = attrs.asdict(self, filter=own, value_serializer=plain)
-        return {**data, "gates": [one.data() for one in self.gates]}
+    activity: str = field(default="", eq=False)
+    """A sentence that replaces the phase in text output during a routine wait, or an empty string."""
+    cause: str = field(default="", eq=False)
+    """Why the rollout is Degraded, without the advice that follows it in `message`. Used for text output only."""
 
     @property
-    def waits_for_a_person(self) -> bool:
-        """Whether only a person can continue it: at a pause without a time, or at a gate after all traffic has moved.
+    def revision_numbers(self) -> dict[str, int]:
+        """The number of each known revision, by ID."""
+        return {revision.id: revision.ordinal for revision in self.revisions}
 
-        Such a gate may also be waiting for work of its own, which a view does not show.
+    def describe(self, target: str) -> str:
+        """Return a revision ID as `revision 2 (3f2a91c0de)`, or any other router target in readable form."""
+        if (number := self.revision_numbers.get(target)) is not None:
+            return f"revision {number} ({target})"
+        if target.startswith(_FOREIGN_PREFIX):
+            return f"an unmanaged target: {target.removeprefix(_FOREIGN_PREFIX)}"
+        return "no revision" if target == NO_TARGET else target
+
+    def numbered(self, message: str) -> str:
+        """Return the message with revision numbers in place of the known revision IDs."""
+        return with_revision_numbers(message, self.revision_numbers)
+
+    def message_text(self, *, with_log: bool = True) -> str:
+        """Return the phase's message for text output. Set `with_log` to False if its log lines were already printed."""
+        text = self.numbered(with_indented_log(self.message, self.cause))
+        return text if with_log else without_log(text)
+
+    def repeats_reason_of(self, gate: GateView) -> bool:
+        """Return True if the gate failed and the phase's message already includes the gate's reason."""
+        return gate.answer == "no" and gate.why in self.message
+
+    @property
+    def no_traffic_text(self) -> str:
+        """The text to show for a router that sends live traffic to no revision."""
+        return "No active revision" if self.stable else "No active revision yet"
+
+    def data(self) -> dict[str, JSON]:
+        """Return the view as JSON values, with times in ISO 8601."""
+        fields = attrs.fields(RolloutView)
+        included = attrs.filters.exclude(fields.gates, fields.activity, fields.cause)
+        data: dict[str, JSON] = attrs.asdict(self, filter=included, value_serializer=json_value)
+        return {**data, "gates": [gate.data() for gate in self.gates]}
+
+    @property
+    def waits_for_operator(self) -> bool:
+        """True if the release is paused, or at a post-promotion gate, and no timer will continue it.
+
+        The gate may also be waiting for its own work to finish, which this property does not check.
         """
         waits = self.phase == Paused.__name__ or (self.phase == Promoting.__name__ and bool(self.reason))
         return waits and self.until is None
@@ -137,12 +184,13 @@ class RolloutView:
 def view_of(
     rollout: Rollout, record: Record | None, snapshot: Snapshot, now: datetime, driver: int | str | None
 ) -> RolloutView:
-    """The view of a rollout. `record` None: nothing is recorded yet."""
+    """Build the view of a rollout. `record` is None if nothing has been recorded yet."""
     phase = record.phase if record else None
     workloads = snapshot.workloads
     state = workloads.value if isinstance(workloads, Observed) else None
-    name, message = _phase_as_seen(rollout, record, snapshot)
-    layers = tuple(_layer(one) for one in snapshot.layers)
+    name, message = _observed_phase(rollout, record, snapshot)
+    layers = tuple(_layer(layer) for layer in snapshot.layers)
+    routine = record is not None and not replica_shortfall(rollout, record, snapshot)
     return RolloutView(
         name=rollout.name,
         namespace=rollout.namespace,
@@ -164,36 +212,38 @@ def view_of(
         layers=layers,
         revisions=_revisions(state, record, layers),
         workloads_error=workloads.error if isinstance(workloads, Unobserved) else "",
-        troubles=tuple(f"{one.what}: {one.error}" for one in snapshot.troubles),
+        troubles=tuple(f"{failure.what}: {failure.error}" for failure in snapshot.troubles),
         gates=gates_in(record),
         waived=waiver.why if record and (waiver := record.waived()) else "",
         policy=policy_values(rollout),
+        activity=activity_of(rollout, record, snapshot, now) if record and routine else "",
+        cause=phase.why if isinstance(phase, Degraded) else "",
     )
 
 
-def _phase_as_seen(rollout: Rollout, record: Record | None, snapshot: Snapshot) -> tuple[str, str]:
-    """The phase's name and message. What is recorded as Healthy is shown so only if it is seen to be."""
+def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot) -> tuple[str, str]:
+    """Return the phase's name and message. A recorded Healthy phase is shown only if the snapshot confirms it."""
     if record is None:
         return "Unknown", "nothing is recorded yet"
     phase = record.phase
-    lacks = lacking(rollout, record, snapshot)
-    said = "" if stored_text.NOTHING_AVAILABLE in phase.message else lacks
-    message = "; ".join(filter(None, (phase.message, said)))
+    shortfall = replica_shortfall(rollout, record, snapshot)
+    addition = "" if stored_text.NOTHING_AVAILABLE in phase.message else shortfall
+    message = "; ".join(filter(None, (phase.message, addition)))
     if waits_for_replicas(rollout, record):
         return Healthy.__name__, message
     if not isinstance(phase, Healthy):
         return type(phase).__name__, message
     parts = (snapshot.workloads, *(layer.seen for layer in snapshot.layers))
-    errors = [one.error for one in parts if isinstance(one, Unobserved)]
-    if lacks:
+    errors = [part.error for part in parts if isinstance(part, Unobserved)]
+    if shortfall:
         return Progressing.__name__, message
-    return ("Unknown", message or f"cannot be looked at: {errors[0]}") if errors else (Healthy.__name__, message)
+    return ("Unknown", message or f"observation failed: {errors[0]}") if errors else (Healthy.__name__, message)
 
 
 def images_of(template: Mapping[str, JSON] | None) -> tuple[str, ...]:
-    """The images of a pod template."""
+    """Return the container images of a pod template."""
     containers = (template or {}).get("spec", {}).get("containers", ())
-    return tuple(str(one.get("image", "")) for one in containers if one.get("image"))
+    return tuple(str(container.get("image", "")) for container in containers if container.get("image"))
 
 
 def _until(rollout: Rollout, record: Record | None) -> datetime | None:
@@ -226,20 +276,20 @@ def _target_text(shown: Shown) -> str:
     if isinstance(shown, str):
         return shown
     if isinstance(shown, Nothing):
-        return "nothing"
-    return f"something foreign: {what}" if (what := getattr(shown, "what", "")) else "every revision at once"
+        return NO_TARGET
+    return _FOREIGN_PREFIX + description if (description := getattr(shown, "what", "")) else _ALL_REVISIONS
 
 
 def _revisions(
     state: WorkloadsState | None, record: Record | None, layers: tuple[LayerView, ...]
 ) -> tuple[RevisionView, ...]:
-    known = sorted(state.revisions, key=lambda one: one.ordinal, reverse=True) if state else []
-    return tuple(_revision(one, record, layers) for one in known)
+    known = sorted(state.revisions, key=lambda revision: revision.ordinal, reverse=True) if state else []
+    return tuple(_revision(revision, record, layers) for revision in known)
 
 
 def _revision(state: RevisionState, record: Record | None, layers: tuple[LayerView, ...]) -> RevisionView:
     named = (("stable", record.stable), ("current", record.current), ("previous", record.previous)) if record else ()
-    retained = next((one for one in record.retained if one.revision == state.id), None) if record else None
+    retained = next((entry for entry in record.retained if entry.revision == state.id), None) if record else None
     retires_at = None
     if retained is not None and retained.since is not None and retained.delay_s is not None:
         retires_at = retained.since + timedelta(seconds=retained.delay_s)
@@ -251,8 +301,8 @@ def _revision(state: RevisionState, record: Record | None, layers: tuple[LayerVi
         available=state.available,
         ready=state.ready,
         roles=tuple(role for role, revision in named if revision == state.id),
-        live_on=tuple(one.name for one in layers if one.active == state.id),
-        preview_on=tuple(one.name for one in layers if one.preview == state.id),
+        live_on=tuple(layer.name for layer in layers if layer.active == state.id),
+        preview_on=tuple(layer.name for layer in layers if layer.preview == state.id),
         retained=retained is not None,
         retires_at=retires_at,
         addresses=state.addresses,
@@ -261,40 +311,47 @@ def _revision(state: RevisionState, record: Record | None, layers: tuple[LayerVi
     )
 
 
-def summary(view: RolloutView) -> str:
-    """The rollout in one line."""
-    live = ", ".join(view.describe(one) for one in sorted({one.active for one in view.layers if not one.error}))
-    why = f" ({view.reason})" if view.reason else ""
-    message = f": {view.message}" if view.message else ""
-    return f"{view.name}: {view.phase}{why}; live traffic on {live or 'nothing seen'}{message}"
+def summary(view: RolloutView, *, with_log: bool = True) -> str:
+    """Summarize the rollout's phase, live traffic and message. Only a message that quotes a log has several lines."""
+    targets = sorted({layer.active for layer in view.layers if not layer.error})
+    if targets == [NO_TARGET]:
+        traffic = view.no_traffic_text.lower()
+    else:
+        traffic = f"live traffic on {', '.join(map(view.describe, targets))}" if targets else "live traffic unknown"
+    if view.activity:
+        return f"{view.name}: {view.numbered(view.activity)}; {traffic}"
+    reason = f" ({view.reason})" if view.reason else ""
+    message = f": {view.message_text(with_log=with_log)}" if view.message else ""
+    return f"{view.name}: {view.phase}{reason}; {traffic}{message}"
 
 
-def lacking(rollout: Rollout, record: Record | None, snapshot: Snapshot) -> str:
-    """What live traffic lacks, as seen: a live revision with fewer replicas available than are wanted. Else empty.
+def replica_shortfall(rollout: Rollout, record: Record | None, snapshot: Snapshot) -> str:
+    """Describe each active revision that has fewer available replicas than desired. Return "" if there is none.
 
-    Of a layer that cannot be looked at, the stable revision counts as the live one.
+    If a router cannot be observed, the stable revision is assumed to be active on it.
     """
     if not isinstance(snapshot.workloads, Observed):
         return ""
     state = snapshot.workloads.value
     stable = record.stable if record else None
-    seen = {one.seen.value.active for one in snapshot.layers if isinstance(one.seen, Observed)}
-    blind = any(not isinstance(one.seen, Observed) for one in snapshot.layers)
-    available = {one.id: one.available for one in state.revisions}
+    active = {layer.seen.value.active for layer in snapshot.layers if isinstance(layer.seen, Observed)}
+    unobserved = any(not isinstance(layer.seen, Observed) for layer in snapshot.layers)
+    available = {revision.id: revision.available for revision in state.revisions}
+    targets = active | {stable} if unobserved else active
     return "; ".join(
-        f"{name_of(state, one)} {'has live traffic, and' if one in seen else 'should have live traffic, and has'} "
-        f"{available.get(one, 0)} of {rollout.replicas} replicas available"
-        for one in sorted({one for one in (seen | {stable} if blind else seen) if isinstance(one, str)})
-        if available.get(one, 0) < rollout.replicas
+        f"{name_of(state, revision)} {'has' if revision in active else 'should have'} live traffic, but has only "
+        f"{available.get(revision, 0)} of {plural(rollout.replicas, 'replica')} available"
+        for revision in sorted({target for target in targets if isinstance(target, str)})
+        if available.get(revision, 0) < rollout.replicas
     )
 
 
 def name_of(state: WorkloadsState, revision: RevisionId) -> str:
-    """A revision in words: `revision 2 (3f2a91c0de)`."""
-    found = next((one for one in state.revisions if one.id == revision), None)
-    return f"revision {found.ordinal} ({found.id})" if found else f"revision {revision}"
+    """Return a revision's display name: `revision 2 (3f2a91c0de)`."""
+    known = next((candidate for candidate in state.revisions if candidate.id == revision), None)
+    return f"revision {known.ordinal} ({known.id})" if known else f"revision {revision}"
 
 
 def waits_for_replicas(rollout: Rollout, record: Record) -> bool:
-    """None are wanted: the release goes on once some are, and there is nothing to wait for until then."""
+    """Return True if the release cannot progress because the rollout is scaled to zero replicas."""
     return rollout.replicas == 0 and isinstance(record.phase, Progressing) and record.current is not None

@@ -1,12 +1,12 @@
-"""What a ServiceMonitor is on a cluster: tells a Prometheus of this machine which replicas stand behind which Service.
+"""Service discovery for a local Prometheus. It lists the replicas behind each Service, like a ServiceMonitor.
 
     python -m examples.article.discovery examples/article/targets.json
 
-Writes the file (Prometheus' file_sd) anew once a second, each replica with the labels `service` and
-`rollouts_pod_template_hash`, for as long as it runs.
+The program rewrites the file (in Prometheus' file_sd format) once per second. Each replica gets the labels `service`
+and `rollouts_pod_template_hash`.
 
-Between releases both Services show the same revision. It is listed under the active one only: under both, the next
-revision's preview would begin with two minutes of somebody else's good numbers, and be promoted on them.
+Between releases, both Services route to the same revision. That revision is listed only under the active Service.
+Otherwise the next preview would start with two minutes of the old revision's good metrics, and be promoted on them.
 """
 
 from __future__ import annotations
@@ -22,17 +22,17 @@ from bluegreen.backends import local
 from bluegreen.manifests import load_path
 
 MANIFEST = Path(__file__).parent / "as-written"
-AGAIN_S = 1.0
+INTERVAL_S = 1.0
 
 
 async def targets(rollout: Rollout, backend: Backend) -> list[dict[str, Any]]:
-    """The replicas that stand behind each Service now."""
-    seen = await backend.workloads.observe(rollout)
-    addresses = {one.id: list(one.addresses) for one in seen.revisions}
-    shown = [await router.observe() for router in backend.routers]
+    """Return the replicas that are currently behind each Service, as file_sd target groups."""
+    workloads = await backend.workloads.observe(rollout)
+    addresses = {revision.id: list(revision.addresses) for revision in workloads.revisions}
+    routes = [await router.observe() for router in backend.routers]
     strategy = rollout.strategy
-    pairs = [(strategy.active_service, shown[0].active), (strategy.preview_service, shown[0].preview)]
-    if shown[0].preview == shown[0].active:
+    pairs = [(strategy.active_service, routes[0].active), (strategy.preview_service, routes[0].preview)]
+    if routes[0].preview == routes[0].active:
         pairs.pop()
     return [
         {
@@ -45,17 +45,17 @@ async def targets(rollout: Rollout, backend: Backend) -> list[dict[str, Any]]:
 
 
 async def discover(rollout: Rollout, backend: Backend, file: Path) -> None:
-    """Keeps the file up to date, for good. The backend only looks."""
+    """Keep the file up to date until cancelled. The backend is only read."""
     while True:
-        found = json.dumps(await targets(rollout, backend))
+        content = json.dumps(await targets(rollout, backend))
         new = file.with_suffix(".new")
-        new.write_text(found)
-        new.replace(file)  # whoever reads it reads the old or the new, never half
-        await asyncio.sleep(AGAIN_S)
+        new.write_text(content)
+        new.replace(file)  # The rename is atomic, so a reader never sees a partial file.
+        await asyncio.sleep(INTERVAL_S)
 
 
 async def main(file: Path) -> None:
-    """Does it for the example as it runs on this machine."""
+    """Run discovery for the example's rollout on this machine."""
     rollout = load_path(MANIFEST)
     async with local.connect(rollout, drive=False) as backend:
         await discover(rollout, backend, file)

@@ -1,10 +1,10 @@
-"""The migration that runs before the new revision exists: it expands the schema, so that old and new can live with it.
+"""A migration that runs before the new revision starts. It expands the schema so that both revisions can use it.
 
     python -m examples.article.migrate my-app.db
 
-Each step is made once, and says so; a step only adds. What a step would take away waits for a later release, when no
-revision that could come back needs it any more. A failure leaves the database as it was, and the release ends before it
-began.
+Each step is applied once and recorded in the database. Steps only add to the schema. Remove things in a later release,
+when no revision that you could roll back to needs them. A failure leaves the database unchanged, and stops the release
+before any replica starts.
 """
 
 from __future__ import annotations
@@ -15,15 +15,15 @@ import sys
 
 STEPS = (
     "CREATE TABLE orders (id INTEGER PRIMARY KEY, item TEXT NOT NULL)",
-    "ALTER TABLE orders ADD COLUMN note TEXT",  # may be empty: the revision before this one does not know it
+    "ALTER TABLE orders ADD COLUMN note TEXT",  # Nullable, because the previous revision does not set it.
 )
 
 
 def migrate(path: str) -> int:
-    """Brings the database up to the last step, in one transaction; returns how many steps that took."""
+    """Apply all pending steps in one transaction, and return how many were applied."""
     database = sqlite3.connect(path, isolation_level=None, timeout=30)
     try:
-        database.execute("BEGIN IMMEDIATE")  # whoever comes second waits, and finds it done
+        database.execute("BEGIN IMMEDIATE")  # A concurrent run waits here, and then finds nothing to do.
         (done,) = database.execute("PRAGMA user_version").fetchone()
         for step in STEPS[done:]:
             database.execute(step)
@@ -31,8 +31,8 @@ def migrate(path: str) -> int:
         database.execute("COMMIT")
         return max(len(STEPS) - int(done), 0)
     finally:
-        database.close()  # what was not committed is undone
+        database.close()  # Rolls back anything that was not committed.
 
 
 if __name__ == "__main__":
-    print(f"{migrate(sys.argv[1])} steps for {os.environ.get('BLUEGREEN_REVISION', 'nobody')}")
+    print(f"Steps applied for revision {os.environ.get('BLUEGREEN_REVISION', 'unknown')}: {migrate(sys.argv[1])}")

@@ -1,10 +1,10 @@
-"""Live traffic for the preview, the other way: an ingress that sends a copy of some requests to it.
+"""An ingress that mirrors live requests to the preview, as an alternative to generated load.
 
     python -m examples.article.mirror 127.0.0.1:8000 127.0.0.1:8080 127.0.0.1:8081
 
-Listens on the first address, answers with what the second (the active Service) says, and sends a copy of each GET to
-the third (the preview), whose answer nobody sees and nobody waits for. Only GETs are copied: what changes something
-must not happen twice.
+It listens on the first address and proxies requests to the second (the active Service). It also sends a copy of each
+GET request to the third (the preview Service), and discards that response without waiting for it. Only GET requests
+are mirrored, because a request that changes data must not run twice.
 """
 
 from __future__ import annotations
@@ -16,11 +16,11 @@ from contextlib import suppress
 from aiohttp import ClientError, ClientSession, ClientTimeout, web
 
 COPIES_MAX = 100
-"""So many copies are under way at most: a slow preview must cost the customers nothing."""
+"""The maximum number of mirrored requests in flight. The limit keeps a slow preview from affecting customers."""
 
 
 class Mirror:
-    """Passes requests on to the active Service, and copies of them to the preview."""
+    """Proxies requests to the active Service and mirrors them to the preview Service."""
 
     def __init__(self, session: ClientSession, active: str, preview: str) -> None:
         self._session = session
@@ -29,7 +29,7 @@ class Mirror:
         self._copies: set[asyncio.Task[None]] = set()
 
     async def handle(self, request: web.Request) -> web.Response:
-        """The active Service's answer."""
+        """Return the active Service's response to a request."""
         if request.method == "GET" and len(self._copies) < COPIES_MAX:
             copy = asyncio.create_task(self._copy(request.path_qs))
             self._copies.add(copy)
@@ -48,7 +48,7 @@ class Mirror:
 
 
 async def main(listen: str, active: str, preview: str) -> None:
-    """Serves until it is told to stop."""
+    """Serve until cancelled."""
     host, _, port = listen.rpartition(":")
     async with ClientSession(timeout=ClientTimeout(total=10)) as session:
         app = web.Application()
@@ -57,7 +57,7 @@ async def main(listen: str, active: str, preview: str) -> None:
         await runner.setup()
         try:
             await web.TCPSite(runner, host, int(port)).start()
-            print(f"{listen} answers as {active}, and copies to {preview}", flush=True)
+            print(f"Listening on {listen}, proxying to {active}, mirroring to {preview}", flush=True)
             await asyncio.Event().wait()
         finally:
             await runner.cleanup()

@@ -1,4 +1,4 @@
-# On a cluster this takes the place of `policy.yaml`: pods run their image, and Services have addresses of their own.
+# Use this instead of `policy.yaml` on a cluster, where pods run their image and Services have their own addresses.
 apiVersion: bluegreen.dev/v1alpha1
 kind: RolloutPolicy
 metadata:
@@ -7,5 +7,5 @@ metadata:
 spec:
   rolloutRef: {name: my-app}
   local:
-    hosts: # for who releases from outside, beside: kubectl -n monitoring port-forward service/prometheus 9090
+    hosts: # to release from outside the cluster, also run: kubectl -n monitoring port-forward service/prometheus 9090
       prometheus.monitoring:9090: 127.0.0.1:9090

@@ -1,4 +1,4 @@
-# prometheus --config.file=examples/article/prometheus.yml, beside: python -m examples.article.discovery
+# Run prometheus --config.file=examples/article/prometheus.yml together with python -m examples.article.discovery
 global:
   scrape_interval: 5s
 scrape_configs:

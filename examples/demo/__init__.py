@@ -1,1 +1,1 @@
-"""`python -m examples.demo`: a good build and a bad one, released behind a real proxy under real load."""
+"""`python -m examples.demo` releases a good build and a bad build behind a real proxy, under real load."""

@@ -1,11 +1,11 @@
-"""A good build goes live without one failed request, and a bad one is taken back. `make demo` runs this.
+"""The demo that `make demo` runs. A good build goes live with no failed request, and a bad build is rolled back.
 
-    v1 serves, and customers ask it 200 times a second.
-    v2 is released: started beside v1, put under load, promoted, watched, and v1 kept for a way back.
-    v3 is released likewise, and breaks some seconds after it went live. The analysis sees that, and takes it back.
+    v1 serves 200 customer requests per second.
+    v2 starts next to v1, is load tested, promoted and monitored. v1 keeps running for a fast rollback.
+    v3 is released in the same way, but starts failing a few seconds after it goes live. The analysis rolls it back.
 
-Everything runs on this machine, on free ports, in a temporary folder, and is gone afterwards. The exit code is 0 only
-if v2's release failed no request, and live traffic ended on v2.
+Everything runs on this machine, on free ports and in a temporary directory that is removed afterwards. The exit code
+is 0 only if no request failed during the release of v2 and live traffic ends on v2.
 """
 
 from __future__ import annotations
@@ -30,43 +30,46 @@ from examples.demo.customers import Customers, customers
 from examples.demo.report import BAD, GOOD, Report
 
 HERE = Path(__file__).parent
-PATIENCE_S = 60.0
-"""No step takes so long unless something is wrong."""
+TIMEOUT_S = 60.0
+"""The timeout for each step, in seconds. A step takes this long only if something is wrong."""
 INTRODUCTION = """\
-A small service runs on this machine: two processes behind a real proxy. Customers send it 200 requests a second.
-Two new builds of it are released, a good one and a bad one. That takes some 40 seconds, and leaves nothing behind.
-Until then its files are in {folder}
+This demo runs a small service on this machine: two processes behind a real proxy, with 200 requests per second.
+It releases two new builds, a good one and a bad one. That takes about 40 seconds, and everything is removed afterwards.
+The temporary files are in {folder}
 """
 
 
 async def demo() -> bool:
-    """The whole of it, from nothing to nothing. Says whether all went well."""
-    rollout = rollout_on_this_machine()
+    """Run the demo and clean up afterwards. Return True if it succeeded."""
+    rollout = local_rollout()
     report = Report()
     with TemporaryDirectory(prefix="bluegreen-demo-", ignore_cleanup_errors=True) as folder:
         print(INTRODUCTION.format(folder=folder), flush=True)
         try:
-            seen = await run(rollout, folder, report)
+            traffic = await run(rollout, folder, report)
         finally:
             await local.delete(folder, rollout.name, rollout.namespace)
-    print(report.text(seen))
+    print(report.text(traffic))
     return report.good
 
 
-def rollout_on_this_machine() -> Rollout:
-    """The manifest's rollout, on free ports, its service run by this very Python."""
+def local_rollout() -> Rollout:
+    """Load the demo's rollout, and change it to use free ports and the current Python interpreter."""
     rollout = load_path(HERE / "demo.yaml")
     strategy = rollout.strategy
     listen = {str(service): free_address() for service in (strategy.active_service, strategy.preview_service)}
     policy = evolve(rollout.policy, local=evolve(rollout.policy.local, listen=listen))
     spec = rollout.template["spec"]
-    containers = [{**one, "command": [sys.executable, str(HERE / "app.py")]} for one in spec["containers"]]
+    command = [sys.executable, str(HERE / "app.py")]
+    containers = [{**container, "command": command} for container in spec["containers"]]
     return evolve(rollout, policy=policy, template={**rollout.template, "spec": {**spec, "containers": containers}})
 
 
 def free_address() -> str:
-    """An address of this machine where nobody listens. The system gives its port to nobody else for a minute, since a
-    connection was closed there."""
+    """Return a local address on which nothing is listening.
+
+    A connection is opened and closed on the port, so the system does not assign it to another process for a minute.
+    """
     with (
         socket.create_server(("127.0.0.1", 0)) as server,
         socket.create_connection(server.getsockname()),
@@ -76,7 +79,7 @@ def free_address() -> str:
 
 
 async def run(rollout: Rollout, folder: str, report: Report) -> Customers:
-    """Drives the rollout from its first deployment through both releases, and returns what its customers saw."""
+    """Run the first deployment and both releases, and return the results of the customers' requests."""
     url = f"http://{rollout.policy.local.listen[rollout.strategy.active_service]}/"
     async with (
         local.connect(rollout, state_dir=folder) as processes,
@@ -84,61 +87,61 @@ async def run(rollout: Rollout, folder: str, report: Report) -> Customers:
     ):
         backend = evolve(processes, metrics=providers)
         async with Engine(rollout, backend) as engine:
-            await engine.wait_for(Healthy, PATIENCE_S)
-            report.say(f"v1 is live at {url}")
-            async with customers(url) as seen:
-                await release_both(engine, backend, seen, report)
-    return seen
+            await engine.wait_for(Healthy, TIMEOUT_S)
+            report.log(f"v1 is live at {url}")
+            async with customers(url) as traffic:
+                await release_both(engine, backend, traffic, report)
+    return traffic
 
 
-async def release_both(engine: Engine, backend: Backend, seen: Customers, report: Report) -> None:
-    """Two releases, under load."""
+async def release_both(engine: Engine, backend: Backend, traffic: Customers, report: Report) -> None:
+    """Release the good build and then the bad build, while customers send requests."""
     await asyncio.sleep(2)
-    report.say("v2 starts beside v1, and gets a test load. Customers still get v1.", title="The good build")
+    report.log("v2 starts next to v1 and is load tested. Customers are still on v1.", title="The good build")
     good = await release(engine, GOOD, report)
-    report.say("It has no errors, and stays. v1 keeps running for a while, for a quick way back.")
+    report.log("No errors, so v2 stays live. v1 keeps running for a while, for a fast rollback.")
     await asyncio.sleep(3)
-    report.failed_by_v2 = seen.failed
-    report.say("v3 starts beside v2, and gets a test load. Customers still get v2.", title="The bad build")
+    report.failed_by_v2 = traffic.failed
+    report.log("v3 starts next to v2 and is load tested. Customers are still on v2.", title="The bad build")
     try:
         await release(engine, BAD, report)
     except RolloutDegraded as caught:
         report.aborted_at = time.monotonic()
-        report.say("It breaks. That is seen, and traffic goes back without anybody's help. The reason:")
-        report.say(getattr(caught.phase, "why", str(caught)))
-    await back_on(backend, good)
-    report.say("All customers get v2 again.")
+        report.log("v3 starts failing. The analysis detects this and rolls back automatically. The reason:")
+        report.log(getattr(caught.phase, "why", str(caught)))
+    await wait_until_active(backend, good)
+    report.log("All customers are on v2 again.")
     await asyncio.sleep(1)
-    report.ended_on = await answering(seen)
+    report.ended_on = await serving_image(traffic)
 
 
 async def release(engine: Engine, image: str, report: Report) -> RevisionId:
-    """Declares the image, promotes it when it has passed its tests, and waits until its customers found no fault.
+    """Declare the image, promote it after its load test, and wait for the post-promotion analysis to pass.
 
-    Raises `RolloutDegraded` when they do.
+    Raises `RolloutDegraded` if the analysis fails.
     """
     revision = await engine.apply(engine.rollout.with_image(image))
-    await only_a_person_is_missing(engine)
-    report.say("It passed, and is promoted: all customers get it at once, and it is watched for errors.")
+    await wait_for_manual_promotion(engine)
+    report.log("The load test passed. All customers switch to the new build, which is monitored for errors.")
     report.promoted_at[image] = time.monotonic()
     await engine.promote(revision, by="demo")
-    await engine.wait_for(Healthy, PATIENCE_S)
+    await engine.wait_for(Healthy, TIMEOUT_S)
     return revision
 
 
-async def only_a_person_is_missing(engine: Engine) -> None:
-    """Waits until nothing but a person's yes is missing."""
-    async with asyncio.timeout(PATIENCE_S):
+async def wait_for_manual_promotion(engine: Engine) -> None:
+    """Wait until the release is paused and needs only a manual promotion."""
+    async with asyncio.timeout(TIMEOUT_S):
         while True:
-            phase = await engine.wait_for(Paused, PATIENCE_S)
+            phase = await engine.wait_for(Paused, TIMEOUT_S)
             if phase.reason is PauseReason.PERSON:
                 return
             await asyncio.sleep(0.1)
 
 
-async def back_on(backend: Backend, revision: RevisionId) -> None:
-    """Waits until live traffic shows the revision on every layer, and the layers have followed."""
-    async with asyncio.timeout(PATIENCE_S):
+async def wait_until_active(backend: Backend, revision: RevisionId) -> None:
+    """Wait until every router sends live traffic to the revision and the change has propagated."""
+    async with asyncio.timeout(TIMEOUT_S):
         while True:
             states = [await router.observe() for router in backend.routers]
             if all(state.active == revision and state.converged for state in states):
@@ -146,30 +149,30 @@ async def back_on(backend: Backend, revision: RevisionId) -> None:
             await asyncio.sleep(0.2)
 
 
-async def answering(seen: Customers) -> str:
-    """The one image whose answers the customers get, all of them good; else what is wrong, in words."""
-    before = dict(seen.counts)
+async def serving_image(traffic: Customers) -> str:
+    """Return the image that serves all requests without errors. Otherwise return a description of the problem."""
+    before = dict(traffic.counts)
     await asyncio.sleep(1)
-    moved = {image: count for image, count in seen.counts.items() if count != before.get(image)}
-    if len(moved) != 1:
-        return f"several: {', '.join(moved)}" if moved else "nobody"
-    image, count = moved.popitem()
+    changed = {image: count for image, count in traffic.counts.items() if count != before.get(image)}
+    if len(changed) != 1:
+        return f"several images: {', '.join(changed)}" if changed else "no image"
+    image, count = changed.popitem()
     failed = count.failed - (before[image].failed if image in before else 0)
-    return f"{image}, which fails" if failed else image
+    return f"{image}, which is failing" if failed else image
 
 
 async def main() -> int:
-    """Runs the demo; SIGTERM and Ctrl-C end it early, with everything stopped."""
+    """Run the demo and return the exit code. SIGTERM and Ctrl-C end it early and stop all its processes."""
     running = asyncio.create_task(demo())
     for number in (signal.SIGINT, signal.SIGTERM):
         asyncio.get_running_loop().add_signal_handler(number, running.cancel)
     try:
         return 0 if await running else 1
     except asyncio.CancelledError:
-        print("stopped before its end", file=sys.stderr)
+        print("The demo was interrupted.", file=sys.stderr)
         return 130
     except (BluegreenError, TimeoutError) as error:
-        print(f"it did not go as it should: {str(error) or 'a step took too long'}", file=sys.stderr)
+        print(f"error: the demo failed: {str(error) or 'a step timed out'}", file=sys.stderr)
         return 1
 
 

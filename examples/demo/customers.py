@@ -1,12 +1,14 @@
-"""The customers of the demo: the load's process, and what it says."""
+"""Simulated customers for the demo. Starts the load generator process and collects its results."""
 
 from __future__ import annotations
 
 import asyncio
 import json
+import os
+import signal
 import sys
 from collections.abc import AsyncGenerator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
 from attrs import frozen
@@ -17,7 +19,7 @@ STOP_S = 10.0
 
 @frozen
 class Count:
-    """What one image answered. Times are seconds of the machine's monotonic clock, 0 before there is any."""
+    """The response counts of one image. `first` and `last` are monotonic times in seconds, or 0 with no response."""
 
     ok: int = 0
     failed: int = 0
@@ -26,53 +28,64 @@ class Count:
 
 
 class Customers:
-    """What came back to the customers so far, by image; kept up to date while they ask."""
+    """The customers' response counts by image, updated while the load generator runs."""
 
     def __init__(self) -> None:
         self.counts: dict[str, Count] = {}
 
     def of(self, image: str) -> Count:
-        """What this image answered."""
+        """Return the response counts of an image."""
         return self.counts.get(image, Count())
 
     @property
     def requests(self) -> int:
-        """How many were asked."""
-        return sum(one.ok + one.failed for one in self.counts.values())
+        """The total number of requests."""
+        return sum(count.ok + count.failed for count in self.counts.values())
 
     @property
     def failed(self) -> int:
-        """How many failed."""
-        return sum(one.failed for one in self.counts.values())
+        """The number of failed requests."""
+        return sum(count.failed for count in self.counts.values())
 
     def read(self, line: bytes) -> None:
-        """Takes in one line of the load."""
-        said = json.loads(line)
+        """Update the counts from one output line of the load generator."""
         self.counts = {
-            image: Count(int(one["ok"]), int(one["failed"]), one["first"], one["last"]) for image, one in said.items()
+            image: Count(int(count["ok"]), int(count["failed"]), count["first"], count["last"])
+            for image, count in json.loads(line).items()
         }
 
 
 @asynccontextmanager
 async def customers(url: str) -> AsyncGenerator[Customers]:
-    """Customers who ask for as long as the block lasts; all of their answers are in when it has ended."""
-    asking = await asyncio.create_subprocess_exec(
+    """Send requests to `url` while the block runs. The counts are complete once the block has ended."""
+    process = await asyncio.create_subprocess_exec(
         *(sys.executable, "-m", "examples.demo.load", url), stdout=asyncio.subprocess.PIPE, cwd=ROOT
     )
-    there = Customers()
+    results = Customers()
 
-    async def listen() -> None:
-        assert asking.stdout is not None  # it was asked for
-        async for line in asking.stdout:
-            there.read(line)
+    async def read_output() -> None:
+        assert process.stdout is not None  # It was requested above.
+        async for line in process.stdout:
+            results.read(line)
 
-    listening = asyncio.create_task(listen())
+    reading = asyncio.create_task(read_output())
     try:
-        yield there
-        asking.terminate()
-        await asyncio.wait_for(listening, STOP_S)
+        yield results
+        _terminate(process)
+        async with asyncio.timeout(STOP_S):
+            await reading
+            await process.wait()
     finally:
-        listening.cancel()
-        if asking.returncode is None:
-            asking.terminate()
-            await asking.wait()
+        reading.cancel()
+        _terminate(process)
+        await process.wait()
+
+
+def _terminate(process: asyncio.subprocess.Process) -> None:
+    """Send SIGTERM to the process, unless it has exited.
+
+    `Process.terminate` can reap a process that has just exited, and asyncio then warns of an unknown child process.
+    """
+    if process.returncode is None:
+        with suppress(ProcessLookupError):
+            os.kill(process.pid, signal.SIGTERM)

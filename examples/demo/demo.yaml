@@ -1,4 +1,4 @@
-# The service that `make demo` releases. `bluegreen run -f examples/demo/demo.yaml` runs it too.
+# The service that `make demo` releases. You can also run it with `bluegreen run -f examples/demo/demo.yaml`.
 apiVersion: argoproj.io/v1alpha1
 kind: Rollout
 metadata:
@@ -17,7 +17,7 @@ spec:
         image: demo:v1
         command: [python3, app.py]
         env:
-        - name: BREAKS_AFTER # so many requests a replica of v3 keeps up appearances
+        - name: BREAKS_AFTER # a v3 replica starts failing after this many requests
           value: "300"
         ports:
         - containerPort: 8080
@@ -28,17 +28,17 @@ spec:
     blueGreen:
       activeService: demo
       previewService: demo-preview
-      autoPromotionEnabled: false # somebody promotes
-      prePromotionAnalysis: # what stands no load is not promoted
+      autoPromotionEnabled: false # promotion is manual
+      prePromotionAnalysis: # a revision that fails the load test is not promoted
         templates:
         - templateName: demo-load
-      postPromotionAnalysis: # what its customers break goes back
+      postPromotionAnalysis: # a revision that fails under live traffic is rolled back
         templates:
         - templateName: demo-errors
         args:
         - name: revision
           valueFrom: {podTemplateHashValue: Latest}
-      scaleDownDelaySeconds: 20 # so long there is a quick way back
+      scaleDownDelaySeconds: 20 # how long a fast rollback is possible
       abortScaleDownDelaySeconds: 5
 ---
 apiVersion: v1
@@ -60,7 +60,7 @@ spec:
   - port: 8081
     targetPort: 8080
 ---
-# Load for the preview, which has no traffic of its own.
+# Generates load for the preview, which has no live traffic.
 apiVersion: argoproj.io/v1alpha1
 kind: AnalysisTemplate
 metadata:
@@ -73,7 +73,7 @@ spec:
       plugin:
         bluegreen/load: {rate: 100, duration: 2s, paths: [{path: /}]}
 ---
-# The share of errors, from what the revision's own replicas say of themselves at /metrics.
+# The error rate, scraped from /metrics on the revision's replicas.
 apiVersion: argoproj.io/v1alpha1
 kind: AnalysisTemplate
 metadata:

@@ -1,1 +1,1 @@
-"""Servers for the router `webhook`: the one in docs/gateways.md (`edge`), and two with a gateway behind it."""
+"""Example servers for the `webhook` router: `edge` from docs/gateways.md, and adapters for Apigee and Caddy."""

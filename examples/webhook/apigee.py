@@ -1,10 +1,10 @@
-"""Apigee behind the router `webhook`: its target servers lead to the replicas of the live revision.
+"""A `webhook` router server for Apigee. It points Apigee's target servers at the replicas of the active revision.
 
-Make `shop-1`, `shop-2` and `shop-3` once, and name them in the proxy's TargetEndpoint, with a LoadBalancer and
-`<MaxFailures>`. A change needs no new deployment. Apigee does not say when its runtimes have it: give the router a
-`probe`.
+Create the target servers `shop-1`, `shop-2` and `shop-3` once. List them in the proxy's TargetEndpoint, with a
+LoadBalancer and `<MaxFailures>`. Changing a target server needs no new deployment. Apigee does not report when a change
+has propagated, so configure a `probe` on the router.
 
-There is no condition on writes to Apigee, so let one such server alone write there. The preview has no target servers.
+Apigee has no conditional writes, so run only one instance of this server. The preview has no target servers.
 
     pip install google-auth[requests]
     EDGE_SECRET=... python -m examples.webhook.apigee organizations/acme/environments/prod
@@ -25,7 +25,7 @@ SERVERS = ("shop-1", "shop-2", "shop-3")
 
 
 class ApigeeEdge(Edge):
-    """Each target server's description names the revision, so that a server that starts anew knows it."""
+    """Stores the active revision in each target server's description, so that it survives a restart of this server."""
 
     def __init__(self, secret: str, environment: str, token: Callable[[], str], api: str = API) -> None:
         super().__init__(secret)
@@ -34,42 +34,41 @@ class ApigeeEdge(Edge):
         self.token = token
 
     async def look(self, request: web.Request) -> web.Response:
-        """Asks Apigee first, since a person may have changed it."""
+        """Report the current state. Read it from Apigee first, because an operator may have changed it."""
         await self.signed(request)
         async with self.writing:
-            found = {
-                one.get("description", "") for one in await asyncio.gather(*(self.ask("GET", one) for one in SERVERS))
-            }
-        shown = found.pop() if len(found) == 1 else "several revisions"
-        if shown != (self.slots["active"] or ""):
-            await super().move("active", shown or None)
+            servers = await asyncio.gather(*(self.call("GET", name) for name in SERVERS))
+            revisions = {server.get("description", "") for server in servers}
+        active = revisions.pop() if len(revisions) == 1 else "several revisions"
+        if active != (self.slots["active"] or ""):
+            await super().move("active", active or None)
         return await super().look(request)
 
     async def fill(self, prepared: dict[str, list[str]]) -> None:
-        """Replicas of the live revision that come and go are told at once."""
+        """Store the replica addresses, and send those of the active revision to Apigee immediately."""
         await super().fill(prepared)
         if self.slots["active"] in prepared:
-            await self.lead_to(str(self.slots["active"]))
+            await self.route_to(str(self.slots["active"]))
 
     async def move(self, slot: str, revision: str | None) -> None:
-        """Leads all target servers to the revision."""
-        await self.lead_to(str(revision))
+        """Point all target servers at the revision."""
+        await self.route_to(str(revision))
         await super().move(slot, revision)
 
-    async def lead_to(self, revision: str) -> None:
-        """A replica for each target server; where there are fewer, some are named twice."""
+    async def route_to(self, revision: str) -> None:
+        """Assign a replica to each target server. If there are fewer replicas than servers, some are used twice."""
         addresses = self.prepared[revision]
         if not addresses:
             raise web.HTTPServiceUnavailable
         writes = []
-        for place, name in enumerate(SERVERS):
-            host, _, port = addresses[place % len(addresses)].rpartition(":")
-            about = {"name": name, "host": host, "port": int(port), "protocol": "HTTP", "isEnabled": True}
-            writes.append(self.ask("PUT", name, {**about, "description": revision}))
+        for index, name in enumerate(SERVERS):
+            host, _, port = addresses[index % len(addresses)].rpartition(":")
+            server = {"name": name, "host": host, "port": int(port), "protocol": "HTTP", "isEnabled": True}
+            writes.append(self.call("PUT", name, {**server, "description": revision}))
         await asyncio.gather(*writes)
 
-    async def ask(self, method: str, name: str, body: object = None) -> Any:
-        """Apigee's answer about a target server."""
+    async def call(self, method: str, name: str, body: object = None) -> Any:
+        """Send a request for one target server to Apigee, and return the response body."""
         headers = {"Authorization": f"Bearer {await asyncio.to_thread(self.token)}"}
         async with (
             ClientSession(timeout=ClientTimeout(total=3)) as http,
@@ -81,13 +80,13 @@ class ApigeeEdge(Edge):
 
 
 def google_token() -> str:
-    """A token of whoever runs this."""
+    """Return an access token from the Google application default credentials."""
     import google.auth
     from google.auth.transport.requests import Request
 
-    found: Any = google.auth.default(scopes=["https://www.googleapis.com/auth/cloud-platform"])[0]
-    found.refresh(Request())
-    return str(found.token)
+    credentials: Any = google.auth.default(scopes=["https://www.googleapis.com/auth/cloud-platform"])[0]
+    credentials.refresh(Request())
+    return str(credentials.token)
 
 
 if __name__ == "__main__":

@@ -14,7 +14,7 @@ from bluegreen.backends import memory
 from bluegreen.cli.end_condition import Ending, Goal, Until
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.follow import ProgressObserver, drive_or_follow
+from bluegreen.cli.release.follow import ProgressObserver, run_or_follow
 from bluegreen.cli.release.release_command import current_revision
 from bluegreen.cli.signals import StopSignal
 from bluegreen.cli.stores.base import RolloutHandle
@@ -122,7 +122,7 @@ def test_no_release_is_said_to_wait_for_a_person_while_its_traffic_cannot_be_see
         async with Engine(rollout(MANUAL, "shop:v2"), memory.backend_for(world), observers=[watch]):
             await asyncio.sleep(100)
             assert not watch.ended.done()
-            assert "cannot look at layer service: " in watch.ending.why
+            assert "cannot observe router service: " in watch.ending.reason
             world.mend()
             assert await watch.ended is Exit.PAUSED
 
@@ -228,7 +228,7 @@ class Handle:
         """It is not deleted."""
         return True
 
-    async def is_doomed(self) -> bool:
+    async def is_being_deleted(self) -> bool:
         """Nobody deletes it."""
         return False
 
@@ -248,7 +248,7 @@ def test_what_is_asked_while_a_driver_leaves_is_not_lost() -> None:
         async def declare(engine: Engine) -> Goal:
             return Goal(Until.RETIRED, await engine.apply(first))
 
-        ending = await drive_or_follow(cast(RolloutHandle, handle), first, Screen(), StopSignal(), None, ask=declare)
+        ending = await run_or_follow(cast(RolloutHandle, handle), first, Screen(), StopSignal(), None, save=declare)
         return world, ending
 
     world, ending = run(main())

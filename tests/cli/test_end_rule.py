@@ -40,7 +40,7 @@ def test_after_a_reboot_run_ends_once_the_live_revision_answers(machine: Machine
         assert (told.code, "Healthy" in told.text) == (Exit.TIMED_OUT, False)
         again = await machine("run", "-f", file)
         assert again.code is Exit.OK
-        assert "has live traffic, and 0 of 2 replicas available" in again.text
+        assert "has live traffic, but has only 0 of 2 replicas available" in again.text
         assert images(machine) == ("shop:v1", 2)
         assert (await machine("status")).code is Exit.OK
 
@@ -88,7 +88,7 @@ def test_what_was_refused_in_time_is_refused_and_not_late(machine: Machine) -> N
         machine.worlds["shop"].set_ready_after("shop:v2", float("inf"))
         bad = machine.write(image="shop:v2", spec={"progressDeadlineSeconds": 20, "progressDeadlineAbort": True})
         late = await machine("run", "-f", bad, "--timeout", "10")
-        assert (late.code, "not done in time" in late.text) == (Exit.TIMED_OUT, True)
+        assert (late.code, "Timed out" in late.text) == (Exit.TIMED_OUT, True)
         refused = await machine("run", "-f", bad, "--timeout", "45")
         assert (refused.code, "Degraded (Aborted)" in refused.text) == (Exit.DEGRADED, True)
 
@@ -102,7 +102,7 @@ def test_a_run_whose_revision_was_replaced_has_not_done_what_it_was_asked_for(ma
         await asyncio.sleep(1)
         assert (await machine("set", "image", "shop:v3")).code is Exit.OK
         replaced = await first
-        assert (replaced.code, "is not declared any more" in replaced.text) == (Exit.DEGRADED, True)
+        assert (replaced.code, "was superseded by revision 3" in replaced.text) == (Exit.DEGRADED, True)
 
     play(main(), machine)
 
@@ -151,7 +151,7 @@ def test_a_pause_by_hand_lasts_until_somebody_resumes(machine: Machine) -> None:
         assert (await machine("pause")).code is Exit.OK
         held = await machine("run", "-f", machine.write(image="shop:v2"))
         assert (held.code, images(machine)[0]) == (Exit.PAUSED, "shop:v1")
-        assert "to go on: bluegreen resume shop" in held.text
+        assert "To continue: bluegreen resume shop" in held.text
         assert (await machine("resume")).code is Exit.OK
         assert images(machine) == ("shop:v2", 1)
 
@@ -159,7 +159,7 @@ def test_a_pause_by_hand_lasts_until_somebody_resumes(machine: Machine) -> None:
 
 
 @pytest.mark.parametrize(
-    ("until", "runs"), [("healthy", " until 00:00:3"), ("retired", ", since connections to it are open")]
+    ("until", "runs"), [("healthy", " until 00:00:3"), ("retired", " because it has open connections")]
 )
 def test_open_connections_to_an_old_revision_hold_nobody(machine: Machine, until: str, runs: str) -> None:
     async def main() -> Said:
@@ -169,8 +169,8 @@ def test_open_connections_to_an_old_revision_hold_nobody(machine: Machine, until
 
     said = play(main(), machine)
     assert said.code is Exit.OK
-    assert f"still runs{runs}" in said.text
-    assert "; to scale it down in time: bluegreen serve shop" in said.text
+    assert f"keeps running{runs}" in said.text
+    assert ". To scale it down on time: bluegreen serve shop" in said.text
 
 
 def test_after_promote_the_old_revision_is_named_with_who_sees_to_it(machine: Machine) -> None:
@@ -183,7 +183,7 @@ def test_after_promote_the_old_revision_is_named_with_who_sees_to_it(machine: Ma
     said, took_s = play(main(), machine)
     assert (said.code, took_s < 60) == (Exit.OK, True)
     assert "revision 1 " in said.text.splitlines()[-1]
-    assert "to scale it down in time: bluegreen serve shop" in said.text.splitlines()[-1]
+    assert "To scale it down on time: bluegreen serve shop" in said.text.splitlines()[-1]
 
 
 def test_the_name_of_a_rollout_is_no_image(machine: Machine) -> None:
@@ -208,7 +208,7 @@ def test_what_failed_is_tried_again_only_with_another_manifest(machine: Machine)
         assert "bluegreen retry shop --revision" in again.text.splitlines()[-1]
         next(reversed(machine.worlds["shop"].revisions.values())).ready_after_s = 30
         mended = await machine("run", "-f", machine.write(image="shop:v2", spec=spec | {"progressDeadlineSeconds": 60}))
-        assert (mended.code, "it is tried again, since the manifest has changed" in mended.text) == (Exit.OK, True)
+        assert (mended.code, ", because the manifest has changed" in mended.text) == (Exit.OK, True)
 
     play(main(), machine)
 
@@ -240,9 +240,9 @@ def test_undo_says_where_it_goes_and_what_is_skipped(machine: Machine) -> None:
 
     said = play(main(), machine)
     assert said.code is Exit.OK
-    assert "undo: back to revision 1 " in said.text
-    assert "since it served before, and still runs" in said.text
-    assert "no gates and no hooks for revision 1 " in said.text
+    assert "Rolling back to revision 1 " in said.text
+    assert "): it served before, and still runs" in said.text
+    assert "Gates and hooks are skipped for revision 1 " in said.text
 
 
 def test_an_abort_ends_once_traffic_is_back_on_a_whole_revision(machine: Machine) -> None:
@@ -309,6 +309,6 @@ def test_who_is_cut_off_before_the_first_look_hears_how_to_go_on(machine: Machin
         world.before = slowly
         told = await machine("run", "-f", file, "--timeout", "1")
         assert told.code is Exit.TIMED_OUT
-        assert "not done in time; replicas keep running; to go on: bluegreen serve shop" in told.text
+        assert "Timed out. Replicas keep running. To continue: bluegreen serve shop" in told.text
 
     play(main(), machine)

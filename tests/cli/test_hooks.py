@@ -55,13 +55,16 @@ def test_a_hook_runs_with_its_secret_which_is_written_nowhere(
     policy = {"hooks": {"beforePreview": [hook(f"{said}; echo I have $TOKEN >&2", secret=True)]}}
     file = manifest.write(policy=policy)
     refused = cli("run", "-f", file, code=Exit.BACKEND)
-    assert "name a directory with --secrets" in refused.stderr
+    assert "pass --secrets DIRECTORY" in refused.stderr
     assert not ran.exists()
     done = cli("run", "-f", file, "--secrets", str(secrets))
     assert ran.read_text() == f"{len(SECRET)} beforePreview/step\n"
     shown = cli("get").stdout
-    assert "gate beforePreview/step  yes  done" in shown
+    assert "hook beforePreview/step  succeeded" in shown
     outputs = [done.stdout, done.stderr, shown, *(cli(one, "-o", "json").stdout for one in ("get", "history"))]
+    logs = cli("logs", "--hook")
+    assert logs.stdout == "I have ***\n"
+    outputs.append(logs.stderr)
     assert "***" in outputs[3]
     assert not [one for one in outputs if SECRET in one]
     for log in cli.state_dir.rglob("output.log"):
@@ -75,7 +78,7 @@ def test_a_driver_without_the_secret_says_so_and_minds_what_runs(cli: Cli, manif
     file = manifest.write(policy={"hooks": {"beforePreview": [hook("true", secret=True)]}})
     cli("run", "-f", file, "--secrets", str(secrets))
     serve = cli.start("serve")
-    said = read_until(serve, "name a directory with --secrets")
+    said = read_until(serve, "pass --secrets DIRECTORY")
     assert "shop needs the secret db/token" in said
     eventually(lambda: json.loads(cli("get", "-o", "json").stdout)["driver"] == serve.pid)
     cli("set", "image", "shop:v2", code=Exit.DEGRADED)
@@ -104,8 +107,8 @@ def test_an_analysis_is_shown_as_it_measures_and_a_person_says_what_follows(cli:
     file = manifest.write("shop:v2", strategy=strategy, more=[unsure])
     paused = cli("run", "-f", file, code=Exit.PAUSED).stdout
     assert "prePromotionAnalysis: page 1: Inconclusive: " in paused
-    (again,) = [line for line in paused.splitlines() if line.startswith("to measure once more: ")]
-    (on,) = [line for line in paused.splitlines() if line.startswith("to go on: ")]
+    (again,) = [line for line in paused.splitlines() if line.startswith("To measure again: ")]
+    (on,) = [line for line in paused.splitlines() if line.startswith("To continue: ")]
     assert (manifest.live(), ask(manifest.preview_port)) == ("shop:v1", "shop:v2")
     cli(*again.split("bluegreen ")[1].split(), code=Exit.PAUSED)
     data = json.loads(cli("get", "-o", "json").stdout)
@@ -131,8 +134,8 @@ def test_after_the_promotion_it_ends_where_only_a_person_can_go_on(cli: Cli, man
     paused = cli("run", "-f", file, code=Exit.PAUSED).stdout
     assert manifest.live() == "shop:v2", "it has the traffic, and may be taken back"
     assert "shop: Promoting (InconclusiveAnalysisRun)" in paused
-    (give_up,) = [line for line in paused.splitlines() if line.startswith("to give up: ")]
-    assert "to give up: " in cli("status", code=Exit.PAUSED).stdout + paused
+    (give_up,) = [line for line in paused.splitlines() if line.startswith("To abort: ")]
+    assert "To abort: " in cli("status", code=Exit.PAUSED).stdout + paused
     cli(*give_up.split("bluegreen ")[1].split())
     assert manifest.live() == "shop:v1"
 

@@ -62,7 +62,7 @@ def test_a_file_may_have_a_comma_in_its_name() -> None:
     assert "shop,v2.yaml: shop: " in typed("lint", "-f", "shop,v2.yaml").stdout
     assert "Missing option '-f' / '--file'" in typed("lint", code=Exit.BAD_INPUT).output
     said = typed("run", "-f", "rollout.yaml", "active.yaml", "--backend", "kubernetes", code=Exit.BAD_INPUT).output
-    assert "active.yaml is a file, and no rollout: write -f before each file" in said
+    assert "active.yaml is a file, not a rollout name: put -f before each file" in said
 
 
 def test_a_manifest_is_checked_for_a_cluster_unless_it_says_otherwise() -> None:
@@ -70,7 +70,7 @@ def test_a_manifest_is_checked_for_a_cluster_unless_it_says_otherwise() -> None:
     done = typed("lint", *all_files)
     assert "volumes" not in done.output
     assert "note: rollout.yaml,active.yaml,preview.yaml: " not in done.stderr
-    assert "checked for a cluster: one machine cannot run shop as written" in done.stderr
+    assert "checked for Kubernetes: the local backend cannot run shop as written" in done.stderr
     refused = "spec.template.spec.volumes: cannot be honoured on one machine"
     said = typed("lint", *all_files, "--backend", "local", code=Exit.BAD_INPUT).stdout
     assert refused in said
@@ -94,12 +94,12 @@ def test_a_namespace_needs_no_backend_where_nothing_is_asked() -> None:
     assert "no Service shop in namespace prod" in typed("lint", *all_files).stderr
     assert "no Service" not in typed("lint", "-n", "prod", *all_files).stderr
     assert "namespace: prod" in typed("rbac", "-n", "prod", *all_files).stdout
-    assert "say --backend kubernetes" in typed("run", "-n", "prod", *all_files, code=Exit.BAD_INPUT).output
+    assert "add --backend kubernetes" in typed("run", "-n", "prod", *all_files, code=Exit.BAD_INPUT).output
 
 
 def test_a_simulation_takes_what_a_cluster_runs() -> None:
     done = typed("simulate", "-f", "rollout.yaml", "-f", "-", given=ACTIVE)
-    assert "in the end: " in done.stdout
+    assert "Result: " in done.stdout
     assert "Service shop-preview is not in these files" in done.stderr
     assert "volumes" not in done.output
 
@@ -110,6 +110,6 @@ def test_an_analysis_may_have_its_templates_in_several_files() -> None:
 
 
 def test_a_template_alone_is_checked() -> None:
-    assert typed("lint", "-f", "fast.yaml").stdout == "fast.yaml: AnalysisTemplate fast: nothing is wrong\n"
+    assert typed("lint", "-f", "fast.yaml").stdout == "fast.yaml: AnalysisTemplate fast: no problems found\n"
     said = typed("lint", "-f", "-", given="apiVersion: v1\nkind: ConfigMap\n").stdout
-    assert said == "-: nothing was checked: no part of a rollout is in it\n"
+    assert said == "-: nothing was checked: no Rollout or related object was found\n"

@@ -56,7 +56,7 @@ def test_the_help_of_every_command_teaches_by_an_example(words: tuple[str, ...])
 
 def test_the_program_says_where_to_begin_and_what_its_exit_codes_are() -> None:
     said = " ".join(CliRunner().invoke(program, ["--help"]).stdout.split())
-    assert "Begin with: bluegreen run -f FILE" in said
+    assert "Start with: bluegreen run -f FILE" in said
     for code in Exit:
         assert f"{code.value} {code.name.lower().replace('_', ' ')}" in said
 
@@ -69,10 +69,15 @@ def test_the_manual_has_every_command_and_every_exit_code() -> None:
 
 
 def test_the_manual_says_of_every_command_what_its_end_means() -> None:
-    table = DOCS.partition("| command | ends with 0 when | else with |\n|---|---|---|\n")[2].partition("\n\n")[0]
+    table = DOCS.partition("| command | exits with code 0 when | other codes |\n|---|---|---|\n")[2].partition("\n\n")[
+        0
+    ]
     rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in table.splitlines()]
     written = {name.strip("`"): (ok, [int(one) for one in codes.split(", ") if one != "-"]) for name, ok, codes in rows}
-    assert written == {name: (one.ok, [code.value for code in one.others]) for name, one in COMMAND_ENDS.items()}
+    assert written == {
+        name: (one.ok or "never: it runs until stopped", [code.value for code in one.others])
+        for name, one in COMMAND_ENDS.items()
+    }
     assert set(written) == {" ".join(words) for words in ALL}
     for words, command in ALL.items():
         assert command.epilog == COMMAND_ENDS[" ".join(words)].text()
@@ -96,7 +101,7 @@ def test_a_fault_of_the_program_is_a_line_and_its_traceback_a_file(capsys: pytes
 
     assert run_to_exit_code(faulty, debug=False) is Exit.INTERNAL
     (line,) = capsys.readouterr().err.splitlines()
-    assert line.startswith("bluegreen itself failed: ZeroDivisionError")
+    assert line.startswith("error: internal error (ZeroDivisionError)")
     written = Path(line.split("the traceback is in ")[1].split(" (")[0])
     try:
         assert "nobody expected this" in written.read_text()
@@ -126,7 +131,10 @@ def test_without_its_extra_it_prints_the_one_line_that_installs_it(missing: str)
     done = subprocess.run(
         [sys.executable, "-c", script, "version"], check=False, capture_output=True, text=True, cwd=ROOT, timeout=150
     )
-    assert done.stderr == "the bluegreen command needs its extras: pip install 'bluegreen[cli,local]'\n"
+    assert done.stderr == (
+        "error: the bluegreen command needs extra packages: install the `cli` and `local` extras, "
+        "for example with pip install '.[cli,local]' in a clone of bluegreen\n"
+    )
     assert (done.returncode, done.stdout) == (Exit.BACKEND, "")
 
 
@@ -141,7 +149,7 @@ def test_a_name_that_is_nearly_right_is_answered_with_the_right_one(tmp_path: Pa
     done = CliRunner().invoke(program, ["get", "shpo", "--state-dir", str(tmp_path)])
     assert (done.exit_code, "did you mean shop?" in done.stderr) == (Exit.BAD_INPUT, True)
     empty = CliRunner().invoke(program, ["get", "--state-dir", str(tmp_path / "none")])
-    assert "begin with bluegreen run -f FILE" in empty.stderr
+    assert "start with bluegreen run -f FILE" in empty.stderr
 
 
 def test_several_rollouts_have_to_be_told_apart(tmp_path: Path) -> None:
@@ -149,7 +157,7 @@ def test_several_rollouts_have_to_be_told_apart(tmp_path: Path) -> None:
         (tmp_path / name).mkdir()
         (tmp_path / name / "state.db").touch()
     done = CliRunner().invoke(program, ["history", "--state-dir", str(tmp_path)])
-    assert "name one of them: shop, till, staging/shop" in done.stderr
+    assert "specify one of: shop, till, staging/shop" in done.stderr
 
 
 def test_the_unit_for_systemd_runs_a_command_that_exists() -> None:
@@ -203,5 +211,5 @@ def test_on_a_terminal_the_tree_is_live_until_ctrl_c(cli: Cli, manifest: Manifes
         os.close(leader)
     text = said.decode()
     assert "\x1b[" in text
-    assert "layer service" in text
+    assert "router service" in text
     assert "live traffic on revision 1" in text

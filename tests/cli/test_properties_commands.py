@@ -129,7 +129,7 @@ class Session:
             assert "shop: Healthy" in said.text, about
         if said.code is Exit.PAUSED:
             assert record is not None, about
-            assert "to go on: bluegreen" in said.text, about
+            assert "To continue: bluegreen" in said.text, about
 
     async def _serve(self) -> None:
         async with self.machine.served():

@@ -1,6 +1,7 @@
 """The demo does what it says, and leaves nothing behind however it ends."""
 
 import asyncio
+import os
 import signal
 import subprocess
 import sys
@@ -9,8 +10,8 @@ from pathlib import Path
 import aiohttp
 import pytest
 
-from examples.demo.customers import Count, Customers
-from examples.demo.load import Tally, ask
+from examples.demo.customers import Count, Customers, customers
+from examples.demo.load import Tally, send_request
 from examples.demo.report import BAD, GOOD, Report
 from tests.metrics.servers.running import free_port
 
@@ -36,7 +37,8 @@ def processes_of(folder: str) -> list[str]:
 def test_a_good_build_fails_no_request_and_a_bad_one_is_taken_back() -> None:
     done = subprocess.run(DEMO, check=False, cwd=ROOT, capture_output=True, text=True, timeout=170)
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "The release of v2 failed 0 requests." in done.stdout
+    assert "Unknown child process" not in done.stderr
+    assert "Failed requests during the release of v2: 0\n" in done.stdout
     assert "Live traffic ended on demo:v2." in done.stdout
     assert "  gate postPromotionAnalysis said no: errors:" in done.stdout, "why v3 was taken back"
     rows = [line.split() for line in done.stdout.splitlines() if line.startswith("demo:v")]
@@ -59,27 +61,27 @@ def test_stopped_in_the_middle_it_leaves_nothing_behind(how: signal.Signals) -> 
         _, said = demo.communicate(timeout=60)
     finally:
         demo.kill()
-    assert (demo.returncode, said) == (130, "stopped before its end\n")
+    assert (demo.returncode, said) == (130, "The demo was interrupted.\n")
     assert not Path(folder).exists()
     assert processes_of(folder) == []
 
 
 @pytest.mark.parametrize(
     ("failed_by_v2", "ended_on", "good"),
-    [(0, GOOD, True), (1, GOOD, False), (None, GOOD, False), (0, BAD, False), (0, f"{GOOD}, which fails", False)],
+    [(0, GOOD, True), (1, GOOD, False), (None, GOOD, False), (0, BAD, False), (0, f"{GOOD}, which is failing", False)],
 )
 def test_it_went_well_only_if_nothing_failed_and_the_good_build_has_the_traffic(
     failed_by_v2: int | None, ended_on: str, good: bool
 ) -> None:
     report = Report(failed_by_v2=failed_by_v2, ended_on=ended_on)
     assert report.good is good
-    assert report.text(Customers()).endswith("\nAll as it should be.") is good
+    assert report.text(Customers()).endswith("\nThe demo succeeded.") is good
 
 
 async def test_a_customer_who_gets_no_answer_counts_it_as_failed() -> None:
     tally, there = Tally(), Customers()
     async with aiohttp.ClientSession() as session:
-        await ask(session, f"http://127.0.0.1:{free_port()}/", 0, tally)
+        await send_request(session, f"http://127.0.0.1:{free_port()}/", 0, tally)
     there.read(tally.line().encode())
     assert there.failed == 1
     assert there.of("no answer").first > 0
@@ -96,6 +98,25 @@ async def test_an_answer_that_is_cut_short_counts_as_failed() -> None:
     host, port = server.sockets[0].getsockname()
     tally, there = Tally(), Customers()
     async with server, aiohttp.ClientSession() as session:
-        await ask(session, f"http://{host}:{port}/", 1, tally)
+        await send_request(session, f"http://{host}:{port}/", 1, tally)
     there.read(tally.line().encode())
     assert (there.failed, there.requests) == (1, 1)
+
+
+@pytest.mark.real
+async def test_the_load_generator_is_signalled_once_and_reaped_by_asyncio(
+    monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    sent: list[int] = []
+    kill = os.kill
+
+    def record(pid: int, number: int) -> None:
+        sent.append(number)
+        kill(pid, number)
+
+    monkeypatch.setattr(os, "kill", record)
+    monkeypatch.setattr(subprocess.Popen, "poll", lambda _self: pytest.fail("poll() can reap the process"))
+    async with customers(f"http://127.0.0.1:{free_port()}/"):
+        pass
+    assert sent == [signal.SIGTERM]
+    assert "Unknown child process" not in caplog.text

@@ -11,19 +11,19 @@ from attrs import evolve
 from rich.console import Console
 
 from bluegreen import Degraded, Paused, Promoting, Record
-from bluegreen.cli.commands.get import _history_rows
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.progress import changes
 from bluegreen.cli.output.render import tree
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.next_steps import say_how_to_continue
+from bluegreen.cli.release.next_steps import print_how_to_continue
 from bluegreen.codec import dump_record, load_record
 from bluegreen.core.json_values import encoded
 from bluegreen.core.record import Entry, GateMemory, PauseReason, Reason
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun, Measurement, MetricResult, ResultKind
 from bluegreen.core.spec import RevisionId
 from bluegreen.views.analysis import run_data
+from bluegreen.views.history import history_rows
 from bluegreen.views.rollout import RolloutView, summary
 from tests.views.test_rollout_view import BOTH, NEW, NOW, OLD, view
 
@@ -81,7 +81,7 @@ def drawn(shown: RolloutView) -> str:
 
 def test_the_tree_shows_each_metric_its_counts_and_why_it_stands_so() -> None:
     text = drawn(view(waiting(asked(TWO))))
-    assert f"gate {GATE}  not answered yet" in text
+    assert f"gate {GATE}  pending" in text
     assert "success-rate  Running  2 measured: 1 successful, 1 failed" in text
     assert "1  Successful  0.997 (result >= 0.99)" in text
     assert "2  Failed  0.962 (result >= 0.99)" in text
@@ -101,7 +101,7 @@ def test_the_tree_shows_the_last_measurements_only_and_json_all_that_are_kept() 
 
 def test_what_gates_said_is_shown_with_why() -> None:
     text = drawn(view(waiting(asked(name="beforePreview/migrate", answer="yes", why="done: 3 tables"), asked(TWO))))
-    assert "gate beforePreview/migrate  yes  done: 3 tables" in text
+    assert "hook beforePreview/migrate  passed  done: 3 tables" in text
     assert text.index("migrate") < text.index("success-rate")
 
 
@@ -130,7 +130,7 @@ def test_a_line_for_each_new_measurement_and_each_answer() -> None:
     assert changes(after, after) == []
     assert not [line for line in changes(None, after) if "success-rate" in line], "what was there is no news"
     done = view(waiting(asked(TWO, answer="yes", why="1 of 2 successful")))
-    assert changes(after, done) == [f"gate {GATE} said yes: 1 of 2 successful"]
+    assert changes(after, done) == [f"Gate {GATE} passed: 1 of 2 successful"]
     second = run(metric(measurement(0)), number=1)
     assert len(changes(after, view(waiting(asked(second))))) == 1, "a second run begins to count anew"
 
@@ -149,42 +149,42 @@ def test_what_a_promotion_waits_for_is_said() -> None:
     shown = promoting(PauseReason.INCONCLUSIVE)
     assert "Promoting (InconclusiveAnalysisRun)" in drawn(shown)
     assert "Promoting (InconclusiveAnalysisRun)" in summary(shown)
-    assert (shown.gate, shown.waits_for_a_person) == ("postPromotionAnalysis", True)
+    assert (shown.gate, shown.waits_for_operator) == ("postPromotionAnalysis", True)
     timed = promoting(PauseReason.GATE, until=NOW + timedelta(seconds=30))
-    assert "goes on in 30 s" in drawn(timed)
-    assert not timed.waits_for_a_person
+    assert "continues in 30s" in drawn(timed)
+    assert not timed.waits_for_operator
     moving = promoting(None, "")
-    assert (moving.reason, moving.waits_for_a_person) == ("", False)
+    assert (moving.reason, moving.waits_for_operator) == ("", False)
     assert "None" not in drawn(moving) + summary(moving)
 
 
 def ways(shown: RolloutView, capsys: pytest.CaptureFixture[str]) -> list[str]:
     """The commands that are printed, by what they do."""
-    say_how_to_continue(CommonOptions(None, OutputFormat.TEXT, debug=False), Screen(), "shop", shown)
+    print_how_to_continue(CommonOptions(None, OutputFormat.TEXT, debug=False), Screen(), "shop", shown)
     return capsys.readouterr().out.splitlines()
 
 
 def test_an_analysis_without_a_verdict_has_three_ways_on(capsys: pytest.CaptureFixture[str]) -> None:
     assert ways(promoting(PauseReason.INCONCLUSIVE), capsys) == [
-        "to measure once more: bluegreen promote shop --revision bbb",
-        "to go on: bluegreen approve shop --gate postPromotionAnalysis --revision bbb",
-        "to give up: bluegreen abort shop --revision bbb",
+        "To measure again: bluegreen promote shop --revision bbb",
+        "To continue: bluegreen approve shop --gate postPromotionAnalysis --revision bbb",
+        "To abort: bluegreen abort shop --revision bbb",
     ]
 
 
 def test_a_gate_that_a_person_opens_has_two(capsys: pytest.CaptureFixture[str]) -> None:
     held = Paused(NEW, NOW, PauseReason.GATE, "held", gate="beforePromotion/tell")
     assert ways(view(waiting(phase=held)), capsys) == [
-        "to go on: bluegreen approve shop --gate beforePromotion/tell --revision bbb",
-        "to give up: bluegreen abort shop --revision bbb",
+        "To continue: bluegreen approve shop --gate beforePromotion/tell --revision bbb",
+        "To abort: bluegreen abort shop --revision bbb",
     ]
     spec = Paused(NEW, NOW, PauseReason.SPEC, "paused")
-    assert ways(view(waiting(phase=spec)), capsys) == ["to go on: bluegreen resume shop"]
+    assert ways(view(waiting(phase=spec)), capsys) == ["To continue: bluegreen resume shop"]
 
 
 def test_a_way_on_names_the_directories_it_needs(capsys: pytest.CaptureFixture[str], tmp_path: Any) -> None:
     common = CommonOptions(tmp_path / "state", OutputFormat.TEXT, debug=False, secrets=tmp_path / "my secrets")
-    say_how_to_continue(common, Screen(), "shop", promoting(PauseReason.PERSON, "sign-off"))
+    print_how_to_continue(common, Screen(), "shop", promoting(PauseReason.PERSON, "sign-off"))
     assert f"--state-dir {tmp_path}/state --secrets '{tmp_path}/my secrets'" in capsys.readouterr().out
 
 
@@ -196,7 +196,7 @@ def test_history_has_the_runs_of_all_attempts_among_what_happened() -> None:
     failed = Degraded(NEW, NOW, Reason.GATE_FAILED, "said no")
     entries = (Entry(NOW - timedelta(1), "Began", NEW), Entry(NOW + timedelta(1), "Aborted", NEW, by="ann"))
     record = evolve(waiting(asked(TWO), phase=failed), runs=(early,), history=entries)
-    rows = _history_rows(record)
+    rows = history_rows(record)
     assert [row["what"] for row in rows] == [
         "Began",
         f"Analysis {GATE}: Failed",

@@ -68,8 +68,8 @@ def drawn(shown: RolloutView, now: datetime = NOW) -> str:
 def test_the_tree_says_who_has_the_traffic_and_what_is_waited_for() -> None:
     text = drawn(view())
     assert "shop  Paused (BlueGreenPause)  waits" in text
-    assert "driven by process 42" in text
-    assert "layer edge  live traffic on revision 1 (aaa)" in text
+    assert "Supervised by process 42" in text
+    assert "router edge  live traffic on revision 1 (aaa)" in text
     assert "revision 2 (bbb)  shop:v2  current  2 of 2 available" in text
     assert "revision 1 (aaa)  shop:v1  stable, live  2 of 2 available" in text
     assert "replica at 127.0.0.1:1" in text
@@ -83,11 +83,11 @@ def test_nothing_of_a_template_is_shown_but_its_images() -> None:
 
 def test_countdowns_run() -> None:
     clock = evolve(PAUSED, phase=Paused(NEW, NOW, PauseReason.CLOCK, "waits", until=NOW + timedelta(seconds=90)))
-    assert "goes on in 1 min 30 s" in drawn(view(clock))
-    assert "goes on in 30 s" in drawn(view(clock), NOW + timedelta(seconds=60))
+    assert "continues in 1m 30s" in drawn(view(clock))
+    assert "continues in 30s" in drawn(view(clock), NOW + timedelta(seconds=60))
     kept = Record(Healthy(NEW, NOW), stable=NEW, current=NEW, previous=OLD, retained=(Retained(OLD, 20, NOW),))
-    assert "retires in 20 s" in drawn(view(kept))
-    assert countdown(NOW, NOW) == "any moment"
+    assert "scales down in 20s" in drawn(view(kept))
+    assert countdown(NOW, NOW) == "any moment now"
     assert countdown(None, NOW) == ""
 
 
@@ -95,21 +95,22 @@ def test_what_cannot_be_seen_is_said_and_never_shown_as_nothing() -> None:
     unseen = Unobserved(NOW, "connection refused")
     blind = Snapshot(unseen, (LayerSeen("edge", unseen),), NOW)
     text = drawn(view(snapshot=blind))
-    assert "cannot look at the workloads: connection refused" in text
-    assert "layer edge  cannot look at it: connection refused" in text
+    assert "Cannot observe the workloads: connection refused" in text
+    assert "router edge  cannot be observed: connection refused" in text
     assert "nothing" not in text
-    assert "live traffic on nothing seen" in summary(view(snapshot=blind))
+    assert "No active revision" not in text
+    assert "live traffic unknown" in summary(view(snapshot=blind))
 
 
 def test_a_slot_that_shows_no_revision_of_ours_is_put_in_words() -> None:
     assert "live traffic on every revision at once" in drawn(view(snapshot=look(EVERYTHING)))
-    assert "live traffic on something foreign: 10.0.0.9" in drawn(view(snapshot=look(Foreign("10.0.0.9"))))
+    assert "live traffic on an unmanaged target: 10.0.0.9" in drawn(view(snapshot=look(Foreign("10.0.0.9"))))
 
 
 def test_nobody_drives_and_not_begun_are_said() -> None:
     text = drawn(view(evolve(PAUSED, current=OLD), driver=None))
-    assert "nobody drives it" in text
-    assert "revision 2 (bbb) is declared, and its release has not begun" in text
+    assert "No supervisor is running: crashed replicas will not be restarted. Start one with bluegreen serve" in text
+    assert "The release of revision 2 (bbb) has not started yet" in text
     assert "nothing is recorded yet" in drawn(view(None))
 
 
@@ -119,19 +120,19 @@ def test_a_line_for_each_change_and_none_for_what_stays() -> None:
     moved = view(evolve(PAUSED, phase=Healthy(NEW, NOW)), look(NEW, state(OLD, 1, replicas=0), state(NEW, 2)))
     assert changes(before, moved) == [
         "Healthy",
-        "layer edge: live traffic on revision 2 (bbb)",
-        "revision 1 (aaa): scaled down",
+        "Router edge: live traffic on revision 2 (bbb)",
+        "Revision 1 (aaa): scaled down",
     ]
     assert changes(before, view(snapshot=look(OLD, state(OLD, 1), state(NEW, 2, available=1)))) == [
-        "revision 2 (bbb): 1 of 2 available"
+        "Revision 2 (bbb): 1 of 2 available"
     ]
 
 
 def test_what_the_world_refuses_is_told_once() -> None:
     refused = evolve(BOTH, troubles=(ActionFailure("point active of layer edge", "423 locked", NOW),))
-    assert changes(view(), view(snapshot=refused)) == ["refused: point active of layer edge: 423 locked"]
+    assert changes(view(), view(snapshot=refused)) == ["error: point active of layer edge: 423 locked"]
     assert changes(view(snapshot=refused), view(snapshot=refused)) == []
-    assert "refused: point active of layer edge: 423 locked" in drawn(view(snapshot=refused))
+    assert "error: point active of layer edge: 423 locked" in drawn(view(snapshot=refused))
 
 
 def test_why_replicas_are_not_ready_is_told_once_it_lasts() -> None:
@@ -142,13 +143,13 @@ def test_why_replicas_are_not_ready_is_told_once_it_lasts() -> None:
         shown = view(snapshot=look(OLD, state(OLD, 1), state(NEW, 2, available=0, reasons=why)))
         return evolve(shown, at=NOW + timedelta(seconds=seconds))
 
-    assert reasons.lasting(after(0)) == []
-    assert reasons.lasting(after(2)) == []
-    assert reasons.lasting(after(4)) == ["revision 2 (bbb): crash loop: next start in 56 s"]
-    assert reasons.lasting(after(5)) == [], "a countdown is no news"
-    assert reasons.lasting(evolve(view(), at=NOW + timedelta(seconds=6))) == []
-    assert reasons.lasting(after(7)) == [], "it has to last again"
-    assert len(reasons.lasting(after(11))) == 1
+    assert reasons.due(after(0)) == []
+    assert reasons.due(after(2)) == []
+    assert reasons.due(after(4)) == ["Revision 2 (bbb): crash loop: next start in 56 s"]
+    assert reasons.due(after(5)) == [], "a countdown is no news"
+    assert reasons.due(evolve(view(), at=NOW + timedelta(seconds=6))) == []
+    assert reasons.due(after(7)) == [], "it has to last again"
+    assert len(reasons.due(after(11))) == 1
 
 
 def test_one_line_says_the_phase_the_traffic_and_why() -> None:
@@ -162,8 +163,8 @@ def test_where_a_value_of_the_policy_comes_from_is_said_once_a_default_counts() 
     shown = [view_of(evolve(ROLLOUT, policy=one), PAUSED, BOTH, NOW, 42) for one in (own, near)]
     assert "policy" not in drawn(shown[0])
     text = drawn(shown[1])
-    assert "its own policy: settleSeconds 9\n" in text.replace("  ", "")
-    assert "the default for its namespace: drain.minSeconds 7.5" in text
+    assert "rollout policy: settleSeconds 9\n" in text.replace("  ", "")
+    assert "namespace default: drain.minSeconds 7.5" in text
     assert "built in: drain.maxSeconds none, layerDeadlineSeconds 120, onFailure rollback" in text
     policy = json.loads(json.dumps(shown[1].data()))["policy"]
     assert policy["drain.minSeconds"] == {"value": 7.5, "source": "namespace"}

@@ -1,4 +1,4 @@
-"""Commands for a cluster: run the controller, print its manifests, print the RBAC of rollouts without a controller."""
+"""The Kubernetes commands: `controller`, `install`, and `rbac` for releases that run without a controller."""
 
 from __future__ import annotations
 
@@ -17,28 +17,32 @@ from bluegreen.manifests import read
 
 IMAGE = f"bluegreen:{version('bluegreen')}"
 GC_THRESHOLDS = 10_000, 2, 2
-"""With Python's 700, 10, 10 the objects of each call in flight are searched for garbage again and again, for a
-twentieth of the controller's time. Old garbage is to be found about as soon as with those."""
+"""The garbage collector's thresholds in the controller.
+
+With Python's defaults (700, 10, 10), the objects of API calls in flight are scanned repeatedly, which takes 5% of the
+controller's time. These values collect old garbage about as soon as the defaults do.
+"""
+_INSTANCE_HELP = "Reconcile only rollouts that are labeled with this instance ID."
 
 
 @click.command("controller")
 @click.option("--kubeconfig", metavar="FILE", help="Default: KUBECONFIG, ~/.kube/config, or the pod's ServiceAccount.")
-@click.option("--context", metavar="NAME", help="Context in the kubeconfig; default: the current one.")
-@click.option("-n", "--namespace", default="", metavar="NAME", help="Reconcile rollouts of this namespace only.")
-@click.option("--instance-id", "instance", default="", metavar="ID", help="Reconcile rollouts with this label only.")
-@click.option("--qps", default=0.0, help="Maximum requests to the API server a second; default: no limit.")
-@click.option("--burst", type=int, help="Maximum requests at once; default: twice --qps.")
+@click.option("--context", metavar="NAME", help="Kubeconfig context. Default: the current context.")
+@click.option("-n", "--namespace", default="", metavar="NAME", help="Reconcile only rollouts in this namespace.")
+@click.option("--instance-id", "instance", default="", metavar="ID", help=_INSTANCE_HELP)
+@click.option("--qps", default=0.0, help="Maximum API server requests per second. Default: no limit.")
+@click.option("--burst", type=int, help="Maximum burst of API server requests. Default: twice --qps.")
 @click.option("--workers", default=32, show_default=True, help="Maximum concurrent reconciles.")
-@click.option("--metrics-port", default=8090, show_default=True, help="Port of /metrics, /healthz and /readyz.")
-@click.option("--leader-elect/--no-leader-elect", default=True, help="Stand by while another replica leads.")
-@click.option("--log-format", "form", type=click.Choice(["text", "json"]), default="text", help="Format of the log.")
-@click.option("--dry-run", is_flag=True, help="Log decisions, and write nothing to the cluster.")
+@click.option("--metrics-port", default=8090, show_default=True, help="Port for /metrics, /healthz and /readyz.")
+@click.option("--leader-elect/--no-leader-elect", default=True, help="Stand by while another replica is the leader.")
+@click.option("--log-format", type=click.Choice(["text", "json"]), default="text", help="Log format.")
+@click.option("--dry-run", is_flag=True, help="Log decisions without writing to the cluster.")
 @click.option("--debug", is_flag=True, help="Print tracebacks of internal errors.")
-def controller(form: str, debug: bool, **options: Any) -> None:
-    """Run the controller for Rollout objects, in place of Argo Rollouts' controller.
+def controller(log_format: str, debug: bool, **options: Any) -> None:
+    """Run the Kubernetes controller that replaces the Argo Rollouts controller.
 
-    It runs until it is stopped. `bluegreen install` prints the manifests that the cluster needs. While a controller of
-    Argo Rollouts is running it does nothing; --dry-run shows what it would do.
+    It reconciles Rollout objects. `bluegreen install` prints the manifests that the cluster needs. The controller stays
+    idle while an Argo Rollouts controller is running. Use --dry-run to see what it would do.
 
     Example: bluegreen controller --context staging --dry-run
     """
@@ -54,35 +58,37 @@ def controller(form: str, debug: bool, **options: Any) -> None:
                 running.cancel()
                 await asyncio.wait([running])
 
-    start_logging(form)
+    start_logging(log_format)
     gc.freeze()
     gc.set_threshold(*GC_THRESHOLDS)
     raise SystemExit(run_to_exit_code(main, debug=debug))
 
 
 @click.command("install")
-@click.option("-n", "--namespace", default="bluegreen", show_default=True, metavar="NAME", help="Where it runs.")
-@click.option("--image", default=IMAGE, show_default=True, help="Image built from the Containerfile.")
-@click.option("--namespaced", is_flag=True, help="Only for rollouts of that namespace, with a Role for it alone.")
-@click.option("--instance-id", "instance", default="", metavar="ID", help="Reconcile rollouts with this label only.")
-@click.option("--with", "more", multiple=True, metavar="FEATURE", help="Add the rights for this: gatewayApi, ...")
-@click.option("--without", "less", multiple=True, metavar="FEATURE", help="Leave out those for this: istio, ...")
-@click.option("--no-flow-schema", is_flag=True, help="Leave out the FlowSchema, for Kubernetes before 1.29.")
-@click.option("--argo-kinds", is_flag=True, help="Print only Argo's CRDs, for a cluster that has none of them.")
+@click.option(
+    "-n", "--namespace", default="bluegreen", show_default=True, metavar="NAME", help="Namespace of the controller."
+)
+@click.option("--image", default=IMAGE, show_default=True, help="Controller image, built from the Containerfile.")
+@click.option("--namespaced", is_flag=True, help="Manage only rollouts in that namespace, using a namespaced Role.")
+@click.option("--instance-id", "instance", default="", metavar="ID", help=_INSTANCE_HELP)
+@click.option("--with", "added", multiple=True, metavar="FEATURE", help="Add RBAC for a feature, such as gatewayApi.")
+@click.option("--without", "omitted", multiple=True, metavar="FEATURE", help="Omit RBAC for a feature, such as istio.")
+@click.option("--no-flow-schema", is_flag=True, help="Omit the FlowSchema, for Kubernetes before 1.29.")
+@click.option("--argo-kinds", is_flag=True, help="Print only the Argo Rollouts CRDs, for a cluster that lacks them.")
 def install(
     namespace: str,
     image: str,
     namespaced: bool,
     instance: str,
-    more: tuple[str, ...],
-    less: tuple[str, ...],
+    added: tuple[str, ...],
+    omitted: tuple[str, ...],
     no_flow_schema: bool,
     argo_kinds: bool,
 ) -> None:
     """Print the controller's manifests, for kubectl apply -f -.
 
-    Argo's CRDs (Rollout, AnalysisTemplate and others) are not included, since a cluster with Argo Rollouts has them.
-    Where they are missing, create them first: kubectl create leaves existing ones alone.
+    The Argo Rollouts CRDs (Rollout, AnalysisTemplate and others) are not included, because a cluster that runs Argo
+    Rollouts already has them. If they are missing, create them first. kubectl create does not change existing CRDs.
 
     Example: bluegreen install --argo-kinds | kubectl create -f -
     """
@@ -90,9 +96,9 @@ def install(
     from bluegreen.controller.install import argo_crds, installation
     from bluegreen.controller.install.rbac import FEATURES, USUAL
 
-    if unknown := sorted({*more, *less} - FEATURES.keys()):
-        raise click.UsageError(f"{unknown[0]!r} is none of the features {', '.join(FEATURES)}")
-    features = {*USUAL, *more} - set(less)
+    if unknown := sorted({*added, *omitted} - FEATURES.keys()):
+        raise click.UsageError(f"unknown feature {unknown[0]!r}; choose from: {', '.join(FEATURES)}")
+    features = {*USUAL, *added} - set(omitted)
     objects = installation(
         image, namespace, instance=instance, namespaced=namespaced, features=features, flow_schema=not no_flow_schema
     )
@@ -104,18 +110,22 @@ def install(
 @click.option("--account", default="bluegreen", show_default=True, help="Name of the ServiceAccount.")
 @checking_command
 async def rbac(common: CommonOptions, screen: Screen, files: tuple[str, ...], account: str) -> Exit:
-    """Print the ServiceAccount, Role and RoleBinding that releasing a manifest needs.
+    """Print the ServiceAccount, Role and RoleBinding needed to release a manifest.
 
-    They allow just what these rollouts need in their namespace. Pipe them into kubectl apply -f -.
+    They grant only the permissions that these rollouts need in their namespace. Pipe them into kubectl apply -f -.
 
     Example: bluegreen rbac -f shop.yaml
     """
     from bluegreen.backends.kubernetes.rbac_manifest import manifest
 
     rollouts = read(*files, elsewhere=("Service",)).rollouts
-    namespaces = dict.fromkeys(common.namespace or one.namespace for one in rollouts)
+    namespaces = dict.fromkeys(common.namespace or rollout.namespace for rollout in rollouts)
     documents = [
-        manifest([one for one in rollouts if (common.namespace or one.namespace) == namespace], namespace, account)
+        manifest(
+            [rollout for rollout in rollouts if (common.namespace or rollout.namespace) == namespace],
+            namespace,
+            account,
+        )
         for namespace in namespaces
     ]
     click.echo("---\n".join(documents), nl=False)

@@ -13,7 +13,7 @@ from rich.tree import Tree
 
 from bluegreen.backends import memory
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.options import CommonOptions, driving_command, manifest_option
+from bluegreen.cli.options import CommonOptions, manifest_option, reconciling_command
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.render import add_measurements
 from bluegreen.cli.output.screen import Screen
@@ -29,7 +29,7 @@ from bluegreen.metrics import Context, Providers
 from bluegreen.ports import Backend
 from bluegreen.views.analysis import new_measurements, run_data
 
-NONE = RevisionId("")
+NO_REVISION = RevisionId("")
 _CODES = {
     AnalysisPhase.SUCCESSFUL: Exit.OK,
     AnalysisPhase.FAILED: Exit.DEGRADED,
@@ -40,26 +40,26 @@ _CODES = {
 
 @click.group("create")
 def create() -> None:
-    """Run something outside a release."""
+    """Run an analysis without a release."""
 
 
 @create.command("analysisrun")
 @manifest_option
-@click.option("--arg", "args", metavar="NAME=VALUE", multiple=True, help="Argument of the template.")
-@click.option("--timeout", "timeout_s", type=click.FloatRange(min=0), metavar="SECONDS", help="End after so long.")
-@driving_command
+@click.option("--arg", "args", metavar="NAME=VALUE", multiple=True, help="Template argument. Can be repeated.")
+@click.option("--timeout", "timeout_s", type=click.FloatRange(min=0), metavar="SECONDS", help="Maximum time to wait.")
+@reconciling_command
 async def analysisrun(
     common: CommonOptions, screen: Screen, files: tuple[str, ...], args: tuple[str, ...], timeout_s: float | None
 ) -> Exit:
-    """Run the analysis of an AnalysisTemplate now, without a release.
+    """Run an AnalysisTemplate now, without a release.
 
-    Ends with 0 when it is Successful, 3 when it Failed or ended in Error, 4 when it is Inconclusive.
+    The exit code is 0 if the result is Successful, 3 if it is Failed or Error, and 4 if it is Inconclusive.
 
     Example: bluegreen create analysisrun -f template.yaml --arg app=shop
     """
     from bluegreen.manifests import read_analysis
 
-    declared = read_analysis(files[0], _arguments(args), *files[1:])
+    declared = read_analysis(files[0], _parse_arguments(args), *files[1:])
     name = "-".join(declared.templates) or Path(files[0]).stem
     await check_secrets((arg.secret for arg in declared.args), common.secrets, name)
     with StopSignal(timeout_s) as stop:
@@ -74,35 +74,35 @@ async def analysisrun(
 async def run_analysis(
     declared: Analysis, name: str, common: CommonOptions, screen: Screen, stop: StopSignal
 ) -> AnalysisRun:
-    """Measures until there is a verdict, or until the stop signal, which ends the run without one.
+    """Take measurements until the analysis has a verdict. A stop signal ends the run without a verdict.
 
-    Raises `CommandError` for what only a release can measure.
+    Raises `CommandError` if the analysis needs data that only a release provides.
     """
     _check_needs_no_release(declared)
     providers = Providers(Context(rollout=name))
-    came = asyncio.Event()
+    outcome_ready = asyncio.Event()
     clock = Clock()
     backend = _backend(name, providers, common)
-    run = AnalysisRun(name, NONE, 0, clock.now(), definition=analysis.definition_of(declared))
+    run = AnalysisRun(name, NO_REVISION, 0, clock.now(), definition=analysis.definition_of(declared))
     try:
-        async with Tasks(backend, clock, lambda _outcome: came.set()) as tasks:
+        async with Tasks(backend, clock, lambda _outcome: outcome_ready.set()) as tasks:
             while True:
-                came.clear()
+                outcome_ready.clear()
                 outcomes = tasks.outcomes()
                 before = run
-                progress = analysis.advance(declared, run, outcomes, analysis.RunContext(NONE), clock.now())
+                progress = analysis.advance(declared, run, outcomes, analysis.RunContext(NO_REVISION), clock.now())
                 tasks.acknowledge(outcomes)
                 run = progress.run
                 for line in new_measurements(before, run):
-                    screen.say(f"{datetime.now().astimezone():%H:%M:%S} {line}")
+                    screen.echo(f"{datetime.now().astimezone():%H:%M:%S} {line}")
                 if run.phase.is_terminal:
                     return run
                 if stop.received is not None:
-                    return run.ended(clock.now(), "it was stopped")
+                    return run.ended(clock.now(), "the command was stopped")
                 for task in progress.tasks:
                     tasks.start(task)
                 due_s = (progress.when - clock.now()).total_seconds() if progress.when else None
-                waiting = asyncio.ensure_future(came.wait())
+                waiting = asyncio.ensure_future(outcome_ready.wait())
                 try:
                     await stop.or_(waiting, max(due_s, 0) if due_s is not None else None)
                 finally:
@@ -112,7 +112,7 @@ async def run_analysis(
 
 
 def _backend(name: str, providers: Providers, common: CommonOptions) -> Backend:
-    """Providers and secrets for measuring. The rest is in memory, since nothing is released."""
+    """Return a backend with real metric providers and secrets. The rest is in memory, because nothing is released."""
     world = memory.World(Rollout(name, BlueGreen(name)))
     return memory.backend_for(world, metrics=providers, secrets=secrets_in(common.secrets))
 
@@ -120,25 +120,25 @@ def _backend(name: str, providers: Providers, common: CommonOptions) -> Backend:
 def _check_needs_no_release(declared: Analysis) -> None:
     for arg in declared.args:
         if arg.pod_template_hash or arg.field:
-            raise CommandError(f"the argument {arg.name} is a release's own: give it with --arg {arg.name}=VALUE")
+            raise CommandError(f"argument {arg.name} takes its value from a release: pass --arg {arg.name}=VALUE")
     for metric in declared.metrics:
         if metric.both:
-            raise CommandError(f"the metric {metric.name} measures two revisions, and only a release has both")
+            raise CommandError(f"metric {metric.name} measures two revisions, so it can run only during a release")
 
 
-def _arguments(words: tuple[str, ...]) -> dict[str, str]:
-    found: dict[str, str] = {}
-    for word in words:
-        name, equals, value = word.partition("=")
+def _parse_arguments(pairs: tuple[str, ...]) -> dict[str, str]:
+    arguments: dict[str, str] = {}
+    for pair in pairs:
+        name, equals, value = pair.partition("=")
         if not name or not equals:
-            raise click.UsageError(f"--arg {word}: expected NAME=VALUE")
-        if name in found:
+            raise click.UsageError(f"--arg {pair}: expected NAME=VALUE")
+        if name in arguments:
             raise click.UsageError(f"--arg {name} is given twice")
-        found[name] = value
-    return found
+        arguments[name] = value
+    return arguments
 
 
 def _render_run(run: AnalysisRun) -> RenderableType:
-    """The run as a tree of its metrics and their last measurements."""
+    """Render an analysis run as a tree of its metrics and their latest measurements."""
     title = Text(f"analysis {run.name}  ", style="bold").append(str(run.phase))
     return add_measurements(Tree(title.append(f"  {run.message}" if run.message else "", style="not bold")), run)

@@ -1,4 +1,4 @@
-"""Commands that declare another revision: undo and set image; and delete, after which nothing is declared."""
+"""Commands that change which revision is declared: `undo`, `set image` and `delete`."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ from bluegreen.engine import Engine
 from bluegreen.errors import CommandError, IllegalCommand
 
 NUMBER_LENGTH_MAX = 18
-"""No revision has a longer number; Python refuses to read a very long one."""
+"""The maximum number of digits in a revision number. Python refuses to parse very long integers."""
 
-named = click.argument("name", required=False)
+name_argument = click.argument("name", required=False)
 
 
 @click.command("undo")
-@named
-@click.option("--to-revision", metavar="N", help="Number or ID of a revision; default: the previous one.")
+@name_argument
+@click.option("--to-revision", metavar="N", help="Revision number or ID. Default: the previous revision.")
 @release_command
 async def undo(
     common: CommonOptions,
@@ -39,7 +39,8 @@ async def undo(
 ) -> Exit:
     """Release an earlier revision again.
 
-    A revision that was stable before and still runs goes live at once; any other passes the gates of a release.
+    A revision that was stable before and is still running goes live immediately. Any other revision must pass the
+    gates, as in a normal release.
 
     Example: bluegreen undo shop --to-revision 3
     """
@@ -53,16 +54,16 @@ async def undo(
         state = await backend.workloads.observe(rollout)
     record = stored.record
     if record is None:
-        raise IllegalCommand(f"nothing of {handle.name} has been released yet: there is nothing to go back to")
+        raise IllegalCommand(f"cannot undo: {handle.name} has not been released yet")
 
     chosen = commands.choose_undo(record, state, to)
     to = chosen.revision.id
 
     def save(engine: Engine) -> Awaitable[RevisionId]:
-        screen.say(f"undo: back to revision {chosen.revision.ordinal} ({chosen.revision.id}), since {chosen.why}")
+        screen.echo(f"Rolling back to revision {chosen.revision.ordinal} ({chosen.revision.id}): {chosen.why}")
         return engine.change(lambda now: commands.undo(now, record, state, to_revision=to), by=user())
 
-    return await save_and_follow(common, screen, handle, save, "undo", Goal(Until(until)), timeout_s)
+    return await save_and_follow(common, screen, handle, save, "Undo requested", Goal(Until(until)), timeout_s)
 
 
 @click.group("set")
@@ -71,52 +72,52 @@ def set_() -> None:
 
 
 @set_.command("image")
-@click.argument("words", metavar="[NAME] [CONTAINER=]IMAGE", nargs=-1, required=True)
+@click.argument("arguments", metavar="[NAME] [CONTAINER=]IMAGE", nargs=-1, required=True)
 @release_command
 async def set_image(
-    common: CommonOptions, screen: Screen, words: tuple[str, ...], until: str, timeout_s: float | None
+    common: CommonOptions, screen: Screen, arguments: tuple[str, ...], until: str, timeout_s: float | None
 ) -> Exit:
-    """Release another image.
+    """Release a different image.
 
     Example: bluegreen set image shop shop:v2
     """
-    if len(words) not in (1, 2):
+    if len(arguments) not in (1, 2):
         raise click.UsageError("expected [NAME] [CONTAINER=]IMAGE")
-    if len(words) == 1:
-        await _refuse_a_name(common, words[0])
-    handle = await find(common, words[0] if len(words) == 2 else None)
-    container, equals, image = words[-1].rpartition("=")
+    if len(arguments) == 1:
+        await _reject_rollout_name(common, arguments[0])
+    handle = await find(common, arguments[0] if len(arguments) == 2 else None)
+    container, equals, image = arguments[-1].rpartition("=")
 
     def save(engine: Engine) -> Awaitable[RevisionId]:
         return engine.change(lambda now: commands.set_image(now, image, container if equals else None), by=user())
 
-    return await save_and_follow(common, screen, handle, save, "set image", Goal(Until(until)), timeout_s)
+    return await save_and_follow(common, screen, handle, save, "Image updated", Goal(Until(until)), timeout_s)
 
 
-async def _refuse_a_name(common: CommonOptions, word: str) -> None:
-    """Raises `CommandError` when the only word names a rollout: its image was forgotten."""
-    if word in {name for one in await store_of(common).all() for name in (one.name, one.plain)}:
-        message = f"{word} is the name of a rollout, and no image was given"
-        raise CommandError(f"{message}: bluegreen set image {shlex.quote(word)} IMAGE{common.flags}")
+async def _reject_rollout_name(common: CommonOptions, argument: str) -> None:
+    """Raise `CommandError` if the only argument is a rollout's name, which means that the image was left out."""
+    if argument in {name for handle in await store_of(common).all() for name in (handle.name, handle.plain)}:
+        message = f"{argument} is the name of a rollout, and no image was given"
+        raise CommandError(f"{message}: use bluegreen set image {shlex.quote(argument)} IMAGE{common.flags}")
 
 
 @click.command("delete")
-@named
+@name_argument
 @click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 @command
 async def delete(common: CommonOptions, screen: Screen, name: str | None, yes: bool) -> Exit:
-    """Delete a rollout: stop its replicas and live traffic, and forget its history.
+    """Delete a rollout: stop its replicas and live traffic, and remove its history.
 
-    Whoever drives it lets go first.
+    A running supervisor must stop reconciling the rollout first. On one machine, it does so automatically.
 
     Example: bluegreen delete shop
     """
     handle = await find(common, name)
     if not yes and not sys.stdin.isatty():
-        raise CommandError(f"nobody is there to be asked whether {handle.name} may be deleted: say so with --yes")
-    if not yes and not click.confirm(f"Stop {handle.name}, live traffic included, and forget it?", err=True):
-        screen.say("nothing was changed")
+        raise CommandError(f"cannot confirm the deletion of {handle.name} without a terminal: pass --yes")
+    if not yes and not click.confirm(f"Delete {handle.name} and stop its live traffic?", err=True):
+        screen.echo("Nothing was changed")
         return Exit.BAD_INPUT
     await handle.delete()
-    screen.say(f"{handle.name} is deleted")
+    screen.echo(f"Deleted {handle.name}")
     return Exit.OK

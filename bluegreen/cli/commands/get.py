@@ -1,61 +1,67 @@
-"""Commands that only read: `get`, `list`, `status`, `history`.
+"""The read-only commands: `get`, `list`, `status` and `history`.
 
-Scripts call them again and again, so `render`, and rich with it, is imported only where something is drawn.
+Scripts call these commands repeatedly, so they import `render`, and with it rich, only to draw a tree or a table.
 """
 
 from __future__ import annotations
 
 import asyncio
-from datetime import datetime
-from typing import Any
 
 import click
 from attrs import evolve
 
 from bluegreen.cli.end_condition import Goal
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.options import CommonOptions, command
+from bluegreen.cli.options import LOCAL, CommonOptions, command
 from bluegreen.cli.output.formats import OutputFormat
+from bluegreen.cli.output.progress import no_supervisor_notice
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.next_steps import say_how_to_continue
-from bluegreen.cli.release.observe import RolloutReader, look_at
+from bluegreen.cli.release.next_steps import print_how_to_continue
+from bluegreen.cli.release.observe import RolloutReader, read_state
 from bluegreen.cli.signals import StopSignal
 from bluegreen.cli.stores.base import RolloutHandle
 from bluegreen.cli.stores.lookup import find, store_of
-from bluegreen.core.record import Record
 from bluegreen.errors import BluegreenError
-from bluegreen.views.analysis import run_data, runs_in
+from bluegreen.views.history import history_rows, history_table
 from bluegreen.views.rollout import RolloutView
 
-named = click.argument("name", required=False)
+name_argument = click.argument("name", required=False)
 WATCH_S = 0.5
-ALONE_S = 1.0
-"""Where nobody drives, `status` looks again `settleSeconds` and so much longer after its first look, and gives up."""
+UNSUPERVISED_S = 1.0
+"""Without a supervisor, `status` gives up `settleSeconds` plus this many seconds after its first observation."""
+_ROLLOUT_KINDS = ("rollout", "rollouts", "ro")
+"""The words that Argo Rollouts' kubectl plugin accepts between `get` and the name."""
 
 
 @click.command("get")
-@named
-@click.option("-w", "--watch", is_flag=True, help="Show changes until Ctrl-C.")
+@click.argument("arguments", metavar="[rollout] [NAME]", nargs=-1)
+@click.option("-w", "--watch", is_flag=True, help="Show changes until you press Ctrl-C.")
 @command
-async def get(common: CommonOptions, screen: Screen, name: str | None, watch: bool) -> Exit:
-    """Show a rollout: phase, traffic, revisions, replicas.
+async def get(common: CommonOptions, screen: Screen, arguments: tuple[str, ...], watch: bool) -> Exit:
+    """Show a rollout's phase, traffic, revisions and replicas.
 
-    With -w the tree is live on a terminal; in a pipe each change is a line, with -o json a JSON value. On a cluster it
-    also shows the Rollout object of this name, which a controller drives.
+    With -w, a terminal shows a live tree. In a pipe, each change is printed as a line, or as a JSON value with -o json.
+
+    On a cluster, NAME can also be a Rollout object that a controller manages. `get rollout NAME` works too, as in
+    Argo Rollouts.
 
     Example: bluegreen get shop -w
     """
+    if len(arguments) > 2 or (len(arguments) == 2 and arguments[0] not in _ROLLOUT_KINDS):
+        raise click.UsageError("expected NAME or rollout NAME")
+    name = arguments[-1] if arguments else None
+    screen.no_supervisor = no_supervisor_notice(common.flags, local=common.backend == LOCAL)
     controlled = await store_of(common).controlled(name) if name else None
     handle = controlled or await find(common, name)
     if watch:
         return await _watch(handle, screen)
-    view = (await look_at(handle)).view()
+    view = (await read_state(handle)).view()
     if screen.output is not OutputFormat.TEXT:
         screen.result(view)
         return Exit.OK
     from bluegreen.cli.output.render import tree
 
-    screen.draw(tree(view, view.at))
+    screen.draw(tree(view, view.at, screen.no_supervisor))
     return Exit.OK
 
 
@@ -64,9 +70,9 @@ async def _watch(handle: RolloutHandle, screen: Screen) -> Exit:
     shown: RolloutView | None = None
     with StopSignal() as stop, screen:
         async with handle.connect(rollout) as backend:
-            onlooker = RolloutReader(handle, rollout, backend)
+            reader = RolloutReader(handle, rollout, backend)
             while stop.received is None:
-                view = (await onlooker.look()).view()
+                view = (await reader.read()).view()
                 if screen.output is OutputFormat.TEXT:
                     screen.show(view)
                 elif shown is None or evolve(view, at=shown.at) != shown:
@@ -83,27 +89,28 @@ async def list_(common: CommonOptions, screen: Screen) -> Exit:
 
     Example: bluegreen list
     """
-    found = [await _row(handle) for handle in await store_of(common).all()]
+    rows = [await _row(handle) for handle in await store_of(common).all()]
     if screen.output is not OutputFormat.TEXT:
-        screen.data(found)
-    elif not found:
-        screen.say(f"no rollout is kept in {store_of(common).where}: begin with bluegreen run -f FILE")
+        screen.data(rows)
+    elif not rows:
+        screen.echo(f"No rollouts in {store_of(common).where}. Start with bluegreen run -f FILE")
     else:
         from bluegreen.cli.output.render import table
 
-        columns = ("NAME", "PHASE", "CURRENT", "STABLE", "IMAGE", "DRIVER")
-        screen.draw(table(columns, [[str(row[key.lower()] or "-") for key in columns] for row in found]))
+        columns = ("NAME", "PHASE", "CURRENT", "STABLE", "IMAGE", "SUPERVISOR")
+        keys = ("name", "phase", "current", "stable", "image", "driver")
+        screen.draw(table(columns, [[str(row[key] or "-") for key in keys] for row in rows]))
     return Exit.OK
 
 
 async def _row(handle: RolloutHandle) -> dict[str, str | int | None]:
-    """One row of the list, also for a rollout that cannot be read."""
+    """Return the `list` row for a rollout. If the rollout cannot be read, its phase is `Unknown`."""
     row: dict[str, str | int | None] = {"name": handle.name, "driver": await handle.driver()}
     try:
-        view = (await look_at(handle)).view()
+        view = (await read_state(handle)).view()
     except BluegreenError as error:
         return {**row, "phase": "Unknown", "current": None, "stable": None, "image": None, "message": str(error)}
-    images = next((" ".join(one.images) for one in view.revisions if one.id == view.current), None)
+    images = next((" ".join(revision.images) for revision in view.revisions if revision.id == view.current), None)
     return {
         **row,
         "phase": view.phase,
@@ -115,20 +122,20 @@ async def _row(handle: RolloutHandle) -> dict[str, str | int | None]:
 
 
 @click.command("status")
-@named
+@name_argument
 @click.option(
     "--timeout",
     "timeout_s",
     type=click.FloatRange(min=0),
     metavar="SECONDS",
-    help="Wait at most so long.",
+    help="Maximum time to wait.",
 )
 @command
 async def status(common: CommonOptions, screen: Screen, name: str | None, timeout_s: float | None) -> Exit:
-    """Wait for the result of a release; the exit code says which.
+    """Wait for the result of a release and report it in the exit code.
 
-    The result is Healthy, Degraded, or Paused for a person. It drives nothing, so it ends soon when no other process
-    drives the rollout. --timeout 0 prints the present state.
+    The result is Healthy, Degraded, or Paused and waiting for an operator. This command only observes, so it exits soon
+    if no supervisor is running. Use --timeout 0 to print the current state without waiting.
 
     Example: bluegreen status shop --timeout 300
     """
@@ -137,63 +144,59 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
     quiet = Screen(common.output)
     with StopSignal(timeout_s) as stop:
         async with handle.connect(rollout) as backend:
-            onlooker = RolloutReader(handle, rollout, backend)
+            reader = RolloutReader(handle, rollout, backend)
             clock = asyncio.get_running_loop().time
-            alone_s: float | None = None
+            unsupervised_since_s: float | None = None
             while True:
                 began_s = clock()
-                sight = await onlooker.look()
-                ending = sight.ending(Goal())
-                driver = sight.driver
-                if driver is not None or alone_s is None:
-                    alone_s = clock()
-                alone = began_s - alone_s > sight.look.rollout.policy.settle_seconds + ALONE_S
-                if ending.code is not None or alone or stop.received is not None:
+                state = await reader.read()
+                ending = state.ending(Goal())
+                driver = state.driver
+                if driver is not None or unsupervised_since_s is None:
+                    unsupervised_since_s = clock()
+                limit_s = state.observation.rollout.policy.settle_seconds + UNSUPERVISED_S
+                if ending.code is not None or began_s - unsupervised_since_s > limit_s or stop.received is not None:
                     break
                 await stop.sleep(WATCH_S)
-    view = sight.view(ending)
+    view = state.view(ending)
     code = ending.code if ending.code is not None else stop.received or Exit.TIMED_OUT
     quiet.summary(view)
     if code is Exit.PAUSED:
-        say_how_to_continue(common, screen, handle.name, view)
+        print_how_to_continue(common, screen, handle.name, view)
     if code is Exit.TIMED_OUT and driver is None:
-        screen.say(f"nobody drives it, so nothing will happen; to go on: bluegreen serve {handle.name}{common.flags}")
+        serve = f"bluegreen serve {handle.name}{common.flags}"
+        screen.echo(f"No supervisor is running, so the rollout cannot make progress. Start one with {serve}")
     return code
 
 
 @click.command("history")
-@named
+@name_argument
 @command
 async def history(common: CommonOptions, screen: Screen, name: str | None) -> Exit:
-    """Show a rollout's events and analysis runs: when, what, by whom, why.
+    """Show a rollout's events and analysis runs.
+
+    Each row has the time, the event, the revision, the user and the reason.
 
     Example: bluegreen history shop
     """
-    record = (await (await find(common, name)).stored()).record
-    rows = _history_rows(record) if record else []
+    handle = await find(common, name)
+    record = (await handle.stored()).record
     if screen.output is not OutputFormat.TEXT:
-        screen.data(rows)
+        screen.data(history_rows(record) if record else [])
         return Exit.OK
     from bluegreen.cli.output.render import table
 
-    shown = [(_local(one["at"]), one["what"], one["revision"] or "-", one["by"] or "-", one["why"]) for one in rows]
-    screen.draw(table(("WHEN", "WHAT", "REVISION", "BY", "WHY"), shown))
+    rows = history_table(record, await _revision_numbers(handle)) if record else []
+    screen.draw(table(("TIME", "EVENT", "REVISION", "BY", "REASON"), rows))
     return Exit.OK
 
 
-def _local(at: str) -> str:
-    return f"{datetime.fromisoformat(at).astimezone():%Y-%m-%d %H:%M:%S}"
-
-
-def _history_rows(record: Record) -> list[dict[str, Any]]:
-    """Events and analysis runs by time; a run has the time at which it ended, or began while it is running."""
-    rows: list[dict[str, Any]] = [
-        {"at": one.at.isoformat(), "what": one.what, "revision": one.revision, "by": one.by, "why": one.why}
-        for one in record.history
-    ]
-    for run in runs_in(record):
-        at = (run.finished_at or run.started_at).isoformat()
-        what = f"Analysis {run.id}: {run.phase}"
-        row = {"at": at, "what": what, "revision": run.revision, "by": "", "why": run.message}
-        rows.append({**row, "analysis": run_data(run)})
-    return sorted(rows, key=lambda row: datetime.fromisoformat(row["at"]))
+async def _revision_numbers(handle: RolloutHandle) -> dict[str, int]:
+    """Return the revision numbers by ID, or none if the workloads cannot be read. The history is useful either way."""
+    try:
+        rollout = await handle.declared()
+        async with handle.connect(rollout) as backend:
+            workloads = await backend.workloads.observe(rollout)
+    except BluegreenError:
+        return {}
+    return {revision.id: revision.ordinal for revision in workloads.revisions}

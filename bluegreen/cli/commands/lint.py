@@ -8,7 +8,7 @@ import click
 
 from bluegreen.cli.commands.preflight import read_for_lint
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.options import CommonOptions, checking_command, manifest_option
+from bluegreen.cli.options import CommonOptions, checking_command, error_text, manifest_option
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
 from bluegreen.core.spec import JSON, PolicyValue, Rollout, policy_values
@@ -17,6 +17,7 @@ from bluegreen.manifests import Loaded, ManifestError, ManifestProblem
 from bluegreen.manifests.syntax.problems import KEPT_MAX
 from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE
 from bluegreen.views.policy import policy_data, policy_lines
+from bluegreen.views.text import plural
 
 PARTS = ("RolloutPolicy", "Service", "AnalysisTemplate", "ClusterAnalysisTemplate")
 
@@ -26,15 +27,15 @@ PARTS = ("RolloutPolicy", "Service", "AnalysisTemplate", "ClusterAnalysisTemplat
 @click.option("--strict", is_flag=True, help="Treat warnings as errors.")
 @checking_command
 async def lint(common: CommonOptions, screen: Screen, files: tuple[str, ...], strict: bool) -> Exit:
-    """Check a manifest, without starting anything.
+    """Check a manifest without starting anything.
 
-    Prints all errors at once, each with its line and what to write instead. A manifest is checked for a cluster, unless
-    its policy has `local`; --backend says otherwise. It need not be whole: a template, for instance, is checked by
-    itself.
+    All errors are printed together, each with its line and a suggested fix. The manifest is checked for Kubernetes
+    unless its policy has `local`. Use --backend to override that. You can also check part of a rollout, such as a
+    single AnalysisTemplate.
 
-    Where a RolloutPolicy among the files is the default for its rollouts, it says where each value comes from.
+    If the files include a default RolloutPolicy, the output shows where each policy value comes from.
 
-    A warning has a name, by which it can be allowed with a reason: the manual's page on lint says how.
+    Each warning has a name that you can use to allow it, with a reason. See docs/lint.md.
 
     Example: bluegreen lint -f shop.yaml
     """
@@ -45,38 +46,38 @@ async def lint(common: CommonOptions, screen: Screen, files: tuple[str, ...], st
         warnings = loaded.warnings
         notes = loaded.notes
         text = f"{', '.join(files)}: {_result(loaded)}"
-        policies = {_name(one): policy_values(one) for one in loaded.rollouts}
+        policies = {_name(rollout): policy_values(rollout) for rollout in loaded.rollouts}
     except ManifestError as error:
         problems = error.problems
         warnings = error.warnings
         notes = error.notes
-        text = str(error)
+        text = error_text(error)
     if screen.output is OutputFormat.TEXT:
-        for kind, found in (("note", notes), ("warning", warnings)):
-            for one in found:
-                click.echo(f"{kind}: {one}", err=True)
+        for kind, findings in (("note", notes), ("warning", warnings)):
+            for finding in findings:
+                click.echo(f"{kind}: {finding}", err=True)
         click.echo(text)
         for name, values in policies.items():
             for line in policy_lines(values):
                 click.echo(f"{name}: {line}")
     else:
         kinds = {"problems": problems, "warnings": warnings, "notes": notes}
-        data: dict[str, JSON] = {kind: [_data(one) for one in found] for kind, found in kinds.items()}
+        data: dict[str, JSON] = {kind: [_data(finding) for finding in findings] for kind, findings in kinds.items()}
         screen.data({**data, "policies": {name: policy_data(values) for name, values in policies.items()}})
     return Exit.BAD_INPUT if problems or (strict and warnings) else Exit.OK
 
 
 def _result(loaded: Loaded) -> str:
-    """What was checked (the rollouts, or else the parts of one), and what came of it."""
-    named = [(one["kind"], name_of(Part(one))) for one in loaded.objects]
-    parts = [f"{kind} {name}" for kind, name in named if kind in PARTS and name]
-    names = [one.name for one in loaded.rollouts] or parts
+    """Return the summary line: the rollouts or other objects that were checked, and the result."""
+    objects = [(document["kind"], name_of(Part(document))) for document in loaded.objects]
+    parts = [f"{kind} {name}" for kind, name in objects if kind in PARTS and name]
+    names = [rollout.name for rollout in loaded.rollouts] or parts
     count = len(loaded.warnings)
     if not names:
-        return "nothing was checked: no part of a rollout is in it"
+        return "nothing was checked: no Rollout or related object was found"
     more = " or more" * (count >= KEPT_MAX)
-    said = f"no errors, {count} warning{'s' * (count > 1)}{more}" if count else "nothing is wrong"
-    return f"{', '.join(names)}: {said}"
+    result = f"no errors, {plural(count, 'warning')}{more}" if count else "no problems found"
+    return f"{', '.join(names)}: {result}"
 
 
 def _name(rollout: Rollout) -> str:

@@ -1,4 +1,4 @@
-"""`logs`: print the replicas' logs."""
+"""`logs`: print the logs of replicas or hooks."""
 
 from __future__ import annotations
 
@@ -8,31 +8,38 @@ from datetime import UTC, datetime, timedelta
 
 import click
 
+from bluegreen.cli.commands.hook_logs import ALL_HOOKS, print_hook_logs
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.observe import look_at
+from bluegreen.cli.release.observe import read_state
 from bluegreen.cli.signals import StopSignal
 from bluegreen.cli.stores.base import PrintedLine, RolloutHandle
-from bluegreen.cli.stores.lookup import find
+from bluegreen.cli.stores.lookup import find, store_of
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import CommandError
 from bluegreen.manifests import UnitError, duration_s
 from bluegreen.views.rollout import RolloutView
+from bluegreen.views.text import format_time
 
 TAIL = 10
-LOOK_S = 1.0
-"""Whether another revision has become a current one is looked up so often."""
+REFRESH_S = 1.0
+"""The minimum interval, in seconds, between checks of whether a revision is new or has become current."""
 
 
 @click.command("logs")
 @click.argument("name", required=False)
-@click.option("--revision", metavar="N", help="Number or ID of a revision; default: those that are current.")
-@click.option("--all", "every", is_flag=True, help="Old revisions too.")
-@click.option("--since", metavar="DURATION", help="Nothing older, as in 30s, 10m or 2h.")
-@click.option("-f", "--follow", is_flag=True, help="Print new lines too, until Ctrl-C.")
+@click.option("--revision", metavar="N", help="Revision number or ID. Default: the current revisions.")
+@click.option("--all", "every", is_flag=True, help="Include old revisions.")
+@click.option("--since", metavar="DURATION", help="Print only lines newer than this, such as 30s, 10m or 2h.")
+@click.option("-f", "--follow", is_flag=True, help="Keep printing new lines until you press Ctrl-C.")
+@click.option("--tail", type=click.IntRange(min=0), help=f"Lines per replica. Default: {TAIL}, or all with --since.")
 @click.option(
-    "--tail", type=click.IntRange(min=0), help=f"Last lines of each replica; default: {TAIL}, with --since all."
+    "--hook",
+    is_flag=False,
+    flag_value=ALL_HOOKS,
+    metavar="[HOOK]",
+    help="Print the output of this hook instead, or of all hooks if HOOK is omitted.",
 )
 @command
 async def logs(
@@ -44,22 +51,33 @@ async def logs(
     since: str | None,
     follow: bool,
     tail: int | None,
+    hook: str | None,
 ) -> Exit:
-    """Print the replicas' logs by time, each line with its revision and replica.
+    """Print the logs of a rollout's replicas or hooks.
 
-    Shown are the revisions that have live traffic or are being released.
+    Lines are sorted by time, and each starts with its revision and replica. By default, only revisions that have live
+    traffic or are being released are included.
+
+    --hook prints the last output lines of the hooks in the latest release attempt, with secrets masked. It also shows
+    where to find the full output. Put the rollout's NAME before --hook.
 
     Example: bluegreen logs shop -f --since 10m
     """
     if revision and every:
-        raise click.UsageError("--revision names one revision, and --all wants all of them: leave one out")
+        raise click.UsageError("--revision and --all cannot be used together")
+    if hook is not None:
+        if revision or every or since or follow or tail is not None:
+            raise click.UsageError("--hook cannot be used with --revision, --all, --since, --follow or --tail")
+        controlled = await store_of(common).controlled(name) if name else None
+        await print_hook_logs(controlled or await find(common, name), hook)
+        return Exit.OK
     handle = await find(common, name)
-    start = _start(since)
+    start = _start_time(since)
     lines = tail if tail is not None or since else TAIL
 
     async def print_lines() -> None:
-        async for one in _lines(handle, revision, lines, start, every=every, follow=follow):
-            click.echo(f"{one.replica}  {_moment(one.at)}  {one.text}")
+        async for label, line in _lines(handle, revision, lines, start, every=every, follow=follow):
+            click.echo(f"revision {label}  {line.replica}  {format_time(line.at, datetime.now(UTC))}  {line.text}")
 
     if not follow:
         await print_lines()
@@ -80,45 +98,47 @@ async def _lines(
     *,
     every: bool,
     follow: bool,
-) -> AsyncIterator[PrintedLine]:
-    """The lines that are wanted. Who follows the current revisions is shown those that become it, too."""
-    view = (await look_at(handle)).view()
-    current = {_revision(handle, view, revision)} if revision else _current(view)
-    joins = follow and not every and revision is None
-    wanted = None if every or joins else current
+) -> AsyncIterator[tuple[int | str, PrintedLine]]:
+    """Yield each selected log line with its revision's number, or its revision's ID if the number is unknown.
+
+    When following the current revisions, include revisions that become current later.
+    """
+    view = (await read_state(handle)).view()
+    numbers = view.revision_numbers
+    current = {_find_revision(handle, view, revision)} if revision else _current_revisions(view)
+    tracks_current = follow and not every and revision is None
+    selected = None if every or tracks_current else current
     clock = asyncio.get_running_loop().time
-    looked_s = {one.id: clock() for one in view.revisions}
-    async for one in handle.logs(wanted, lines, since, follow=follow):
-        if joins and one.revision not in current and clock() - looked_s.get(one.revision, 0) > LOOK_S:
-            looked_s[one.revision] = clock()
-            current |= _current((await look_at(handle)).view())
-        if not joins or one.revision in current:
-            yield one
+    checked_s = {known.id: clock() for known in view.revisions}
+    async for line in handle.logs(selected, lines, since, follow=follow):
+        unknown = follow and line.revision not in (current if tracks_current else numbers)
+        if unknown and clock() - checked_s.get(line.revision, 0) > REFRESH_S:
+            checked_s[line.revision] = clock()
+            view = (await read_state(handle)).view()
+            numbers |= view.revision_numbers
+            current |= _current_revisions(view)
+        if not tracks_current or line.revision in current:
+            yield numbers.get(line.revision, line.revision), line
 
 
-def _current(view: RolloutView) -> set[RevisionId]:
-    """The revisions that have live traffic or are being released."""
-    return {RevisionId(one.id) for one in view.revisions if one.live_on or one.id in (view.current, view.declared)}
+def _current_revisions(view: RolloutView) -> set[RevisionId]:
+    """Return the revisions that have live traffic or are being released."""
+    releasing = (view.current, view.declared)
+    return {RevisionId(revision.id) for revision in view.revisions if revision.live_on or revision.id in releasing}
 
 
-def _revision(handle: RolloutHandle, view: RolloutView, wanted: str) -> RevisionId:
-    found = [one.id for one in view.revisions if wanted in (one.id, str(one.ordinal))]
-    if not found:
-        there = ", ".join(f"{one.ordinal} ({one.id})" for one in view.revisions) or "none"
-        raise CommandError(f"no revision {wanted} of {handle.name} is known; there are: {there}")
-    return RevisionId(found[0])
+def _find_revision(handle: RolloutHandle, view: RolloutView, number_or_id: str) -> RevisionId:
+    matches = [revision.id for revision in view.revisions if number_or_id in (revision.id, str(revision.ordinal))]
+    if not matches:
+        known = ", ".join(f"{revision.ordinal} ({revision.id})" for revision in view.revisions) or "none"
+        raise CommandError(f"{handle.name} has no revision {number_or_id}; known revisions: {known}")
+    return RevisionId(matches[0])
 
 
-def _start(since: str | None) -> datetime | None:
+def _start_time(since: str | None) -> datetime | None:
     if since is None:
         return None
     try:
         return datetime.now(UTC) - timedelta(seconds=duration_s(since))
     except (UnitError, OverflowError) as error:
         raise click.UsageError(f"--since: {error}") from error
-
-
-def _moment(at: datetime) -> str:
-    """The time of day here; with the day where that is not today."""
-    local = at.astimezone()
-    return f"{local:%H:%M:%S}" if local.date() == datetime.now().astimezone().date() else f"{local:%Y-%m-%d %H:%M:%S}"

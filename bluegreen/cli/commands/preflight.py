@@ -1,4 +1,4 @@
-"""Reads manifests for commands that start nothing: each rollout is held to the backend that it says it is for."""
+"""Reads manifests for commands that start nothing, and checks each rollout against the backend it is written for."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ ANY_KIND = ("Rollout", "Service", "AnalysisTemplate")
 
 
 def check_of(common: CommonOptions) -> Check:
-    """The check of the backend that --backend names, or else of the one that the manifest says it is for."""
+    """Return the manifest check of the backend named by --backend, or of the backend inferred from each rollout."""
     if common.backend_given:
         return store_of(common).check
     return lambda rollout: _check_of(LOCAL if is_local(rollout) else KUBERNETES, common)(rollout)
 
 
 def check_around_of(common: CommonOptions) -> CheckAround:
-    """As `check_of`, for the objects around a rollout."""
+    """Return the check for a rollout's related objects, such as Services. The backend is chosen as in `check_of`."""
     return lambda rollout, objects: _store_for(rollout, common).check_around(rollout, objects)
 
 
@@ -37,59 +37,63 @@ def _store_for(rollout: Rollout, common: CommonOptions) -> RolloutStore:
 
 
 def is_local(rollout: Rollout) -> bool:
-    """Whether a manifest is for one machine: its policy has `local`, a hook is a program of the machine that drives, or
-    a container has a command and no image."""
+    """Return True if the rollout is written for the local backend.
+
+    That is the case if its policy has `local`, if it has a command hook, or if a container has a command but no image.
+    """
     policy = rollout.policy
     spec = rollout.template.get("spec") or {}
     if evolve(policy.local, folder="") != LocalSpec() or any(hook.kind == "command" for hook in policy.hooks):
         return True
-    return any(one.get("command") and not one.get("image") for one in spec.get("containers") or ())
+    return any(container.get("command") and not container.get("image") for container in spec.get("containers") or ())
 
 
 def read_for_simulation(common: CommonOptions, files: Sequence[str]) -> tuple[Rollout, ...]:
-    """The rollouts that files declare. What their backend would refuse is only warned of: it can be simulated."""
+    """Read the rollouts in `files`. Errors from the backend's check become warnings, because simulation still works."""
     check = check_of(common)
 
     def warn(rollout: Rollout) -> tuple[Sequence[Problem], Sequence[Problem]]:
         return (), check(rollout)[0]
 
     loaded = read(*files, check=warn, namespace=common.namespace or DEFAULT_NAMESPACE, elsewhere=("Service",))
-    for one in loaded.warnings:
-        click.echo(f"warning: {one}", err=True)
+    for warning in loaded.warnings:
+        click.echo(f"warning: {warning}", err=True)
     return loaded.rollouts
 
 
 def read_for_lint(common: CommonOptions, files: Sequence[str]) -> Loaded:
-    """What files declare, which need not be all of a rollout. Raises `ManifestError`."""
+    """Read `files`, which may contain only part of a rollout. Raises `ManifestError`."""
     check = check_of(common)
 
-    def check_what_is_here(rollout: Rollout) -> tuple[Sequence[Problem], Sequence[Problem]]:
-        """Without the ports of Services that are in other files, which was warned of."""
+    def check_partial(rollout: Rollout) -> tuple[Sequence[Problem], Sequence[Problem]]:
+        """Run the check, but ignore listen-port errors if a Service is in another file. That has its own warning."""
         errors, warnings = check(rollout)
-        wanted = {rollout.strategy.active_service, rollout.strategy.preview_service} - {""}
-        whole = wanted <= {one.name for one in rollout.services}
-        return [one for one in errors if whole or one.path != _LISTEN], warnings
+        required = {rollout.strategy.active_service, rollout.strategy.preview_service} - {""}
+        complete = required <= {service.name for service in rollout.services}
+        return [error for error in errors if complete or error.path != _LISTEN], warnings
 
     loaded = read(
         *files,
-        check=check_what_is_here,
+        check=check_partial,
         check_around=check_around_of(common),
         namespace=common.namespace or DEFAULT_NAMESPACE,
         elsewhere=ANY_KIND,
     )
-    return evolve(loaded, notes=(*loaded.notes, *_one_machine(common, loaded.rollouts, files)))
+    return evolve(loaded, notes=(*loaded.notes, *_local_backend_notes(common, loaded.rollouts, files)))
 
 
-def _one_machine(common: CommonOptions, rollouts: Sequence[Rollout], files: Sequence[str]) -> list[ManifestProblem]:
-    """A note on what was taken for a cluster's, and is refused by `run` without --backend."""
+def _local_backend_notes(
+    common: CommonOptions, rollouts: Sequence[Rollout], files: Sequence[str]
+) -> list[ManifestProblem]:
+    """Return a note about rollouts that were checked for Kubernetes but that `run` rejects without --backend."""
     if common.backend_given:
         return []
     check = _check_of(LOCAL, common)
-    names = [one.name for one in rollouts if not is_local(one) and check(one)[0]]
+    names = [rollout.name for rollout in rollouts if not is_local(rollout) and check(rollout)[0]]
     if not names:
         return []
-    message = f"checked for a cluster: one machine cannot run {', '.join(names)} as written"
-    return [ManifestProblem((), message, "bluegreen lint --backend local says why", file=", ".join(files))]
+    message = f"checked for Kubernetes: the local backend cannot run {', '.join(names)} as written"
+    return [ManifestProblem((), message, "run bluegreen lint --backend local for details", file=", ".join(files))]
 
 
 def _check_of(backend: str, common: CommonOptions) -> Check:

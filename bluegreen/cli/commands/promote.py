@@ -1,4 +1,4 @@
-"""Commands about the release in progress: promote, approve, abort, retry, pause, resume."""
+"""Commands for the release in progress: `promote`, `approve`, `abort`, `retry`, `pause` and `resume`."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ import click
 
 from bluegreen.cli.end_condition import Goal, Until
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.options import CommonOptions, driving_command
+from bluegreen.cli.options import CommonOptions, reconciling_command
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.observe import look_at
+from bluegreen.cli.release.observe import read_state
 from bluegreen.cli.release.release_command import (
     current_revision,
     release_command,
@@ -25,14 +25,14 @@ from bluegreen.core.spec import RevisionId
 from bluegreen.engine import Engine
 from bluegreen.views.rollout import summary
 
-named = click.argument("name", required=False)
-for_revision = click.option("--revision", metavar="ID", help="Revision to act on; default: the one in progress.")
+name_argument = click.argument("name", required=False)
+revision_option = click.option("--revision", metavar="ID", help="ID of the revision. Default: the one in progress.")
 
 
 @click.command("promote")
-@named
-@for_revision
-@click.option("--full", is_flag=True, help="Skip every gate of this attempt; recorded with your name.")
+@name_argument
+@revision_option
+@click.option("--full", is_flag=True, help="Skip all gates of this attempt. The history records your user name.")
 @release_command
 async def promote(
     common: CommonOptions,
@@ -45,21 +45,21 @@ async def promote(
 ) -> Exit:
     """Promote a paused release to live traffic.
 
-    It ends the pause before promotion, for this attempt only. With --full it skips every gate; traffic still moves
-    only to available replicas.
+    This ends the pause before promotion, for the current attempt only. With --full, all gates are skipped, but traffic
+    still moves only to available replicas.
 
     Example: bluegreen promote shop
     """
 
-    def ask(engine: Engine, current: RevisionId) -> Awaitable[None]:
+    def request(engine: Engine, current: RevisionId) -> Awaitable[None]:
         return (engine.promote_full if full else engine.promote)(current, by=user())
 
-    return await _act(common, screen, name, revision, ask, "promote", Goal(Until(until)), timeout_s)
+    return await _act(common, screen, name, revision, request, "Promotion requested", Goal(Until(until)), timeout_s)
 
 
 @click.command("approve")
-@named
-@for_revision
+@name_argument
+@revision_option
 @click.option("--gate", required=True, help="Name of the gate.")
 @release_command
 async def approve(
@@ -71,87 +71,87 @@ async def approve(
     until: str,
     timeout_s: float | None,
 ) -> Exit:
-    """Approve one gate, for this attempt of the release.
+    """Approve one gate for the current attempt.
 
     Example: bluegreen approve shop --gate qa
     """
 
-    def ask(engine: Engine, current: RevisionId) -> Awaitable[None]:
+    def request(engine: Engine, current: RevisionId) -> Awaitable[None]:
         return engine.approve(current, gate=gate, by=user())
 
-    return await _act(common, screen, name, revision, ask, f"approve {gate}", Goal(Until(until)), timeout_s)
+    return await _act(common, screen, name, revision, request, f"Gate {gate} approved", Goal(Until(until)), timeout_s)
 
 
 @click.command("abort")
-@named
-@for_revision
-@click.option("--why", default="", help="Reason, for the history.")
+@name_argument
+@revision_option
+@click.option("--why", default="", help="Reason to record in the history.")
 @timeout_option
-@driving_command
+@reconciling_command
 async def abort(
     common: CommonOptions, screen: Screen, name: str | None, revision: str | None, why: str, timeout_s: float | None
 ) -> Exit:
-    """Roll back: live traffic returns to the stable revision at once.
+    """Roll back: return live traffic to the stable revision immediately.
 
-    After a finished release it returns to the previous revision, as long as that one is retained.
+    After a release has finished, traffic returns to the previous revision, if that revision is still retained.
 
     Example: bluegreen abort shop --why "errors at the checkout"
     """
 
-    def ask(engine: Engine, current: RevisionId) -> Awaitable[None]:
+    def request(engine: Engine, current: RevisionId) -> Awaitable[None]:
         return engine.abort(current, by=user(), why=why)
 
-    return await _act(common, screen, name, revision, ask, "abort", Goal(back=True), timeout_s)
+    return await _act(common, screen, name, revision, request, "Abort requested", Goal(rollback=True), timeout_s)
 
 
 @click.command("retry")
-@named
-@for_revision
+@name_argument
+@revision_option
 @release_command
 async def retry(
     common: CommonOptions, screen: Screen, name: str | None, revision: str | None, until: str, timeout_s: float | None
 ) -> Exit:
-    """Retry an aborted release, with all its gates.
+    """Retry an aborted release, including all its gates.
 
     Example: bluegreen retry shop
     """
 
-    def ask(engine: Engine, current: RevisionId) -> Awaitable[None]:
+    def request(engine: Engine, current: RevisionId) -> Awaitable[None]:
         return engine.retry(current, by=user())
 
-    return await _act(common, screen, name, revision, ask, "retry", Goal(Until(until)), timeout_s)
+    return await _act(common, screen, name, revision, request, "Retry requested", Goal(Until(until)), timeout_s)
 
 
 @click.command("pause")
-@named
-@driving_command
+@name_argument
+@reconciling_command
 async def pause(common: CommonOptions, screen: Screen, name: str | None) -> Exit:
-    """Hold back promotions until you resume them.
+    """Block promotions until you resume them.
 
-    Scaling, restarts of crashed replicas and aborts go on. It lasts until `bluegreen resume`, whatever is released
-    meanwhile. A promotion that has begun is completed.
+    Scaling, restarts of crashed replicas and aborts continue. The pause lasts until `bluegreen resume`, even if new
+    revisions are released. A promotion that has already started is completed.
 
     Example: bluegreen pause shop
     """
     handle = await find(common, name)
     rollout = await handle.declared()
-    screen.say(backend_line(common))
+    screen.echo(backend_line(common))
     async with handle.connect(rollout) as backend:
         await Engine(rollout, backend).change(commands.pause, by=user())
-    # Whoever decides to promote saves that first, over what it has read: since this is saved, nobody can any more.
-    screen.say("pause: saved; no promotion starts from now on")
-    view = (await look_at(handle)).view()
-    screen.say(summary(view))
-    screen.say(f"to allow them again: bluegreen resume {shlex.quote(handle.name)}{common.flags}")
+    # A supervisor saves its decision to promote by compare-and-swap, so no promotion can start after this save.
+    screen.echo("Paused. No new promotion will start.")
+    view = (await read_state(handle)).view()
+    screen.echo(summary(view))
+    screen.echo(f"To allow promotions again: bluegreen resume {shlex.quote(handle.name)}{common.flags}")
     screen.result(view)
     return Exit.OK
 
 
 @click.command("resume")
-@named
+@name_argument
 @release_command
 async def resume(common: CommonOptions, screen: Screen, name: str | None, until: str, timeout_s: float | None) -> Exit:
-    """Allow promotions again, and follow the release that waited.
+    """Allow promotions again and follow the waiting release.
 
     Example: bluegreen resume shop
     """
@@ -161,7 +161,7 @@ async def resume(common: CommonOptions, screen: Screen, name: str | None, until:
     def save(engine: Engine) -> Awaitable[RevisionId]:
         return engine.change(commands.resume, by=user())
 
-    return await save_and_follow(common, screen, handle, save, "resume", goal, timeout_s)
+    return await save_and_follow(common, screen, handle, save, "Resumed", goal, timeout_s)
 
 
 async def _act(
@@ -169,17 +169,17 @@ async def _act(
     screen: Screen,
     name: str | None,
     revision: str | None,
-    ask: Callable[[Engine, RevisionId], Awaitable[None]],
-    what: str,
+    request: Callable[[Engine, RevisionId], Awaitable[None]],
+    confirmation: str,
     goal: Goal,
     timeout_s: float | None,
 ) -> Exit:
-    """A command about one revision: the one in progress, or the one that is named."""
+    """Save a command for the given revision, or for the revision in progress, and follow the release."""
     handle = await find(common, name)
 
     async def save(engine: Engine) -> RevisionId:
-        about = RevisionId(revision) if revision else await current_revision(handle, engine)
-        await ask(engine, about)
-        return about
+        target = RevisionId(revision) if revision else await current_revision(handle, engine)
+        await request(engine, target)
+        return target
 
-    return await save_and_follow(common, screen, handle, save, what, goal, timeout_s)
+    return await save_and_follow(common, screen, handle, save, confirmation, goal, timeout_s)

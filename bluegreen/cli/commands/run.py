@@ -1,4 +1,4 @@
-"""`run` releases what a manifest declares; `serve` drives the rollouts that are declared until it is stopped."""
+"""`run` releases a manifest. `serve` supervises the declared rollouts until it is stopped."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ import click
 
 from bluegreen.cli.end_condition import Until
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.options import KUBERNETES, CommonOptions, driving_command, error_text, manifest_option
+from bluegreen.cli.options import KUBERNETES, CommonOptions, error_text, manifest_option, reconciling_command
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.follow import drive_or_follow
+from bluegreen.cli.release.follow import run_or_follow
 from bluegreen.cli.release.release_command import timeout_option, until_option
 from bluegreen.cli.release.start import release
 from bluegreen.cli.signals import StopSignal
@@ -24,8 +24,9 @@ from bluegreen.manifests import read
 from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE
 
 RETRY_S = 1.0
+"""The interval, in seconds, at which `serve` looks for rollouts to supervise."""
 RETRY_MAX_S = 15.0
-"""How often `serve` looks for rollouts that nobody drives; after a failure the pause doubles, up to the second."""
+"""The maximum delay, in seconds, before `serve` retries a rollout. The delay doubles after each failure."""
 
 
 @click.command("run")
@@ -33,78 +34,81 @@ RETRY_MAX_S = 15.0
 @manifest_option
 @until_option(Until.RETIRED)
 @timeout_option
-@driving_command
+@reconciling_command
 async def run(
     common: CommonOptions, screen: Screen, files: tuple[str, ...], name: str | None, until: str, timeout_s: float | None
 ) -> Exit:
-    """Release what a manifest declares, and follow the release to its end.
+    """Release a manifest and follow the release until it ends.
 
-    Drives the rollout, or follows the process that drives it already. It ends when the new revision has the traffic
-    and the old one is scaled down. When the release waits for a person, it ends at once and prints the command that
-    continues it.
+    The command exits when the new revision has the live traffic and the old revision is scaled down. If the release
+    needs an operator, it exits immediately and prints the command that continues the release. If a supervisor is
+    already running, the command follows that supervisor.
 
-    Several rollouts in a folder are released side by side; NAME picks one.
+    With an earlier --until, the old revision keeps running until a supervisor scales it down. Use that only if
+    `bluegreen serve` is running.
 
-    Example, in a CI job: bluegreen run -f shop.yaml --until healthy --timeout 600
+    Several rollouts in a directory are released concurrently. Pass NAME to release only one.
+
+    Example, in a CI job: bluegreen run -f shop.yaml --timeout 600
     """
-    elsewhere = ("Service",) if common.backend == KUBERNETES else ()  # a cluster has what it was given before
+    elsewhere = ("Service",) if common.backend == KUBERNETES else ()  # The Services may already exist in the cluster.
     namespace = common.namespace or DEFAULT_NAMESPACE
     store = store_of(common)
     loaded = read(*files, check=store.check, check_around=store.check_around, namespace=namespace, elsewhere=elsewhere)
-    rollouts = _chosen(files, loaded.rollouts, name)
-    screen.say(backend_line(common))
+    rollouts = _select_rollouts(files, loaded.rollouts, name)
+    screen.echo(backend_line(common))
     for note in loaded.notes:
-        screen.say(f"note: {note}")
+        screen.echo(f"note: {note}")
     for warning in loaded.warnings:
-        screen.say(f"warning: {warning}")
+        screen.echo(f"warning: {warning}")
     with StopSignal(timeout_s) as stop:
         return await release(common, screen, rollouts, loaded.objects, Until(until), stop)
 
 
 @click.command("serve")
 @click.argument("names", metavar="[NAME]...", nargs=-1)
-@driving_command
+@reconciling_command
 async def serve(common: CommonOptions, screen: Screen, names: tuple[str, ...]) -> Exit:
-    """Drive rollouts in the foreground until stopped: releases, restarts of crashed replicas, scale-down.
+    """Supervise rollouts: run releases, restart crashed replicas, scale down old revisions.
 
-    Without names it drives every rollout of the backend, later ones too. Commands from other terminals take effect
-    within a second. SIGTERM or Ctrl-C ends it; the replicas keep running.
+    The command runs in the foreground until you stop it with SIGTERM or Ctrl-C. Replicas keep running after that.
+
+    Without NAME, it supervises all rollouts of the backend, including those created later. Commands from other
+    terminals take effect within a second.
 
     Example: bluegreen serve shop
     """
-    screen.say(backend_line(common))
+    screen.echo(backend_line(common))
     with StopSignal() as stop:
         served: dict[str, asyncio.Task[None]] = {}
         async with asyncio.TaskGroup() as group:
             while stop.received is None:
                 known = await store_of(common).all()
-                found = [one for one in known if not names or {one.name, one.plain} & set(names)]
-                for handle in found:
+                selected = [handle for handle in known if not names or {handle.name, handle.plain} & set(names)]
+                for handle in selected:
                     if handle.name not in served or served[handle.name].done():
                         served[handle.name] = group.create_task(_serve(common, handle, stop))
-                there = {name for handle in found for name in (handle.name, handle.plain)}
-                if missing := [name for name in names if name not in there] or ([] if found else ["any rollout"]):
-                    screen.failure(
-                        f"nothing is declared of {', '.join(missing)} yet: waiting for bluegreen run -f FILE"
-                    )
+                existing = {name for handle in selected for name in (handle.name, handle.plain)}
+                if missing := [name for name in names if name not in existing] or ([] if selected else ["a rollout"]):
+                    screen.failure(f"Waiting for {', '.join(missing)} to be declared with bluegreen run -f FILE")
                 await stop.sleep(RETRY_S)
-    screen.say("stopped; replicas keep running, but are not restarted until you run bluegreen serve")
+    screen.echo("Stopped. Replicas keep running, but are not supervised until you run bluegreen serve again.")
     return Exit.OK
 
 
-def _chosen(files: Sequence[str], rollouts: Sequence[Rollout], name: str | None) -> Sequence[Rollout]:
-    """Those that are to be released: all, or the one of this name."""
-    found = [one for one in rollouts if name in (None, one.name, f"{one.namespace}/{one.name}")]
-    if not found:
+def _select_rollouts(files: Sequence[str], rollouts: Sequence[Rollout], name: str | None) -> Sequence[Rollout]:
+    """Return the rollouts to release: the one named `name`, or all of them if `name` is None."""
+    selected = [rollout for rollout in rollouts if name in (None, rollout.name, f"{rollout.namespace}/{rollout.name}")]
+    if not selected:
         if name and os.path.exists(name):
-            raise CommandError(f"{name} is a file, and no rollout: write -f before each file")
-        there = ", ".join(one.name for one in rollouts)
-        raise CommandError(f"{', '.join(files)} declares no rollout named {name}; there are: {there}")
-    return found
+            raise CommandError(f"{name} is a file, not a rollout name: put -f before each file")
+        declared = ", ".join(rollout.name for rollout in rollouts)
+        raise CommandError(f"no rollout named {name} in {', '.join(files)}; choose from: {declared}")
+    return selected
 
 
 async def _serve(common: CommonOptions, handle: RolloutHandle, stop: StopSignal) -> None:
-    """Drives one rollout until the stop signal. A failure is logged, and tried again."""
+    """Supervise one rollout until the stop signal. Failures are printed and retried."""
     screen = Screen(common.output)
     wait_s = RETRY_S
     while stop.received is None and await handle.exists():
@@ -113,12 +117,12 @@ async def _serve(common: CommonOptions, handle: RolloutHandle, stop: StopSignal)
             if rollout is not None:
                 try:
                     await handle.check_secrets(rollout)
-                except PermanentBackendError as error:  # replicas need a driver all the same, and so does an abort
-                    screen.failure(f"{handle.name}: {error}")
-                ending = await drive_or_follow(handle, rollout, screen, stop, None)
+                except PermanentBackendError as error:  # Replicas and aborts still need a supervisor.
+                    screen.failure(f"{handle.name}: {error_text(error)}")
+                ending = await run_or_follow(handle, rollout, screen, stop, None)
                 if ending.code is Exit.DEGRADED:
-                    screen.say(ending.why)
-        except Exception as error:  # one rollout's fault must not leave the others undriven
+                    screen.echo(ending.reason)
+        except Exception as error:  # A failure in one rollout must not stop the supervision of the others.
             screen.failure(f"{handle.name}: {error_text(error)}")
             wait_s = min(wait_s * 2, RETRY_MAX_S)
         await stop.sleep(wait_s)

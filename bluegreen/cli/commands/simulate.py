@@ -1,4 +1,4 @@
-"""`simulate`: play a release in virtual time."""
+"""`simulate`: simulate a release in virtual time."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import CommandError
 
-if TYPE_CHECKING:  # the simulator is imported when it is needed: the other verbs begin sooner without it
+if TYPE_CHECKING:  # The simulator is imported on demand, so that other commands start faster.
     from bluegreen.testing.simulator import SimulatedWorld
     from bluegreen.testing.trace import Trace
 
@@ -31,10 +31,10 @@ LIST = "list"
     "--scenario",
     default="good",
     show_default=True,
-    help=f"What goes wrong: bad-after-2m, never-ready+crash, random ... ({LIST}: print all).",
+    help=f"Failure to simulate, such as bad-after-2m, never-ready+crash or random. Use {LIST} to print all scenarios.",
 )
-@click.option("--seed", type=int, default=0, show_default=True, help="Seed for what the scenario leaves open.")
-@click.option("--begins", metavar="TIME", help="What clocks show in the beginning: 2026-12-24T23:30 (UTC).")
+@click.option("--seed", type=int, default=0, show_default=True, help="Seed for the scenario's random choices.")
+@click.option("--begins", metavar="TIME", help="Simulated start time, such as 2026-12-24T23:30 (UTC).")
 @checking_command
 async def simulate(
     common: CommonOptions,
@@ -45,22 +45,23 @@ async def simulate(
     seed: int,
     begins: str | None,
 ) -> Exit:
-    """Simulate one release, and print a time line of phases, traffic and replicas.
+    """Simulate one release and print a timeline of phases, traffic and replicas.
 
-    Nothing is started: builds, layers, metrics and people are simulated, in virtual time. The manifest's own template
-    is live at the beginning, as `stable`; then `next` is released. The same seed gives the same output.
+    Nothing is started. Builds, routers, metrics and operators are simulated in virtual time. At the start, the
+    manifest's template is live under the name `stable`. A revision named `next` is then released. The same seed gives
+    the same output.
 
     Example: bluegreen simulate -f shop.yaml --scenario bad-after-2m --seed 7
     """
     from bluegreen.testing import invariants
     from bluegreen.testing.simulator import NotHealthy, scenarios
-    from bluegreen.testing.simulator import simulate as played
+    from bluegreen.testing.simulator import simulate as run_simulation
     from bluegreen.testing.trace.timeline import timeline_lines, timeline_rows
     from bluegreen.testing.verification.assumptions import moment
 
     if scenario == LIST:
-        for one, (words, _) in scenarios.SCENARIOS.items():
-            screen.say(f"{one:24} {words}")
+        for scenario_name, (description, _) in scenarios.SCENARIOS.items():
+            screen.echo(f"{scenario_name:24} {description}")
         return Exit.OK
     rollout = _rollout(common, files, name)
     world, faults = scenarios.scenario(scenario, rollout, seed)
@@ -69,7 +70,7 @@ async def simulate(
     except ValueError as error:
         raise CommandError(f"--begins: {error}") from error
     try:
-        trace = await asyncio.to_thread(played, rollout, world, faults)  # it has a loop of its own
+        trace = await asyncio.to_thread(run_simulation, rollout, world, faults)  # It runs its own event loop.
     except NotHealthy as error:
         raise CommandError(str(error)) from error
     violations = list(invariants.violations(trace))
@@ -78,49 +79,49 @@ async def simulate(
         for line in (*lines, "", *_result_lines(trace, world), *violations):
             click.echo(line)
     else:
-        asked: dict[str, JSON] = {"rollout": rollout.name, "scenario": scenario, "seed": seed}
-        rows = [one.data() for one in timeline_rows(trace.since_release, trace.names)]
-        screen.data({**asked, **_result(trace, world), "violations": violations, "rows": rows})
+        inputs: dict[str, JSON] = {"rollout": rollout.name, "scenario": scenario, "seed": seed}
+        rows = [row.data() for row in timeline_rows(trace.since_release, trace.names)]
+        screen.data({**inputs, **_result(trace, world), "violations": violations, "rows": rows})
     return Exit.INTERNAL if violations else Exit.OK
 
 
 def _rollout(common: CommonOptions, files: Sequence[str], name: str | None) -> Rollout:
-    """The rollout of this name in the files, or the only one. Raises `CommandError`, and what loading raises."""
+    """Return the rollout named `name`, or the only rollout in the files. Raises `CommandError` or `ManifestError`."""
     rollouts = read_for_simulation(common, files)
-    found = [one for one in rollouts if name in (None, one.name)]
-    if len(found) == 1:
-        return found[0]
-    there = ", ".join(one.name for one in rollouts)
-    raise CommandError(f"which rollout? {', '.join(files)} declares {there}: name one of them with --name")
+    matches = [rollout for rollout in rollouts if name in (None, rollout.name)]
+    if len(matches) == 1:
+        return matches[0]
+    declared = ", ".join(rollout.name for rollout in rollouts)
+    raise CommandError(f"select one rollout in {', '.join(files)} with --name; choose from: {declared}")
 
 
 def _result(trace: Trace, world: SimulatedWorld) -> dict[str, JSON]:
-    """The result, with times in seconds."""
+    """Return the result of the simulation as JSON values, with durations in seconds."""
     from bluegreen.testing.trace.timeline import with_names
 
     released = world.revision(world.releases[0].build)
-    back = trace.rollback_time
+    rollback_time = trace.rollback_time
     return {
         "phase": type(trace.phase).__name__,
         "message": with_names(trace.phase.message if trace.phase else "", trace.names),
-        "promoted": [trace.names.get(one.revision, one.revision) for one in trace.promotions],
+        "promoted": [trace.names.get(promotion.revision, promotion.revision) for promotion in trace.promotions],
         "live_s": trace.live(released).total_seconds(),
         "bad_live_s": trace.bad_live.total_seconds(),
         "dark_s": trace.downtime.total_seconds(),
-        "rollback_s": back.total_seconds() if back is not None else None,
+        "rollback_s": rollback_time.total_seconds() if rollback_time is not None else None,
     }
 
 
 def _result_lines(trace: Trace, world: SimulatedWorld) -> Iterator[str]:
-    """The same as text."""
+    """Yield the result of the simulation as lines of text."""
     from bluegreen.testing.trace.timeline import format_clock
 
     facts = _result(trace, world)
-    yield f"in the end: {facts['phase']}" + (f": {facts['message']}" if facts["message"] else "")
-    live = f"next had live traffic for {format_clock(facts['live_s'])}"
-    back_s = facts["rollback_s"]
-    yield live + (f"; taking it back took {format_clock(back_s)}" if back_s is not None else "")
+    yield f"Result: {facts['phase']}" + (f": {facts['message']}" if facts["message"] else "")
+    live = f"Revision next had live traffic for {format_clock(facts['live_s'])}"
+    rollback_s = facts["rollback_s"]
+    yield live + (f"; the rollback took {format_clock(rollback_s)}" if rollback_s is not None else "")
     if facts["bad_live_s"]:
-        yield f"a bad build was live for {format_clock(facts['bad_live_s'])}"
+        yield f"A bad build was live for {format_clock(facts['bad_live_s'])}"
     if facts["dark_s"]:
-        yield f"live traffic had nothing behind it for {format_clock(facts['dark_s'])}"
+        yield f"Downtime: no replica served live traffic for {format_clock(facts['dark_s'])}"

@@ -1,4 +1,4 @@
-"""Progress as lines, where there is no terminal: what changed between two views of a rollout."""
+"""Line-by-line progress for output that is not a terminal. Each line is a change between two views of a rollout."""
 
 from __future__ import annotations
 
@@ -6,14 +6,21 @@ from collections.abc import Iterator
 from datetime import datetime, timedelta
 
 from bluegreen.views.analysis import new_measurements
-from bluegreen.views.rollout import RevisionView, RolloutView
+from bluegreen.views.rollout import NO_TARGET, RevisionView, RolloutView
 
-LASTING = timedelta(seconds=3)
-"""Why replicas are not ready is shown after so long: every replica takes a moment to start."""
+UNREADY_DELAY = timedelta(seconds=3)
+"""How long a replica must be unready before the reason is shown. Every replica is unready briefly at startup."""
+PAUSED_NOTICE = "spec.paused is set: promotions are blocked"
+
+
+def no_supervisor_notice(flags: str = "", *, local: bool = True) -> str:
+    """Return the warning for a rollout that has no supervisor. `flags` are appended to the suggested command."""
+    effect = "crashed replicas will not be restarted" if local else "releases and scale-downs will not continue"
+    return f"No supervisor is running: {effect}. Start one with bluegreen serve{flags}"
 
 
 def changes(before: RolloutView | None, after: RolloutView) -> list[str]:
-    """What changed since `before` (None: there was no view), one line each."""
+    """Return one line for each change between two views. `before` is None for the first view."""
     return [
         *_gate_changes(before, after),
         *_phase_changes(before, after),
@@ -24,52 +31,57 @@ def changes(before: RolloutView | None, after: RolloutView) -> list[str]:
 
 
 class UnreadyReasons:
-    """Why replicas are not ready: each reason is shown once, when it has lasted."""
+    """Tracks why replicas are not ready, and reports each reason once after it has lasted for `UNREADY_DELAY`."""
 
     def __init__(self) -> None:
         self._since: dict[str, datetime] = {}
         self._shown: set[str] = set()
 
-    def lasting(self, view: RolloutView) -> list[str]:
-        """The reasons that have lasted by now and were not shown yet, one line each."""
-        found = {f"revision {one.ordinal} ({one.id}): {reason}" for one in view.revisions for reason in one.reasons}
-        lines = {_without_numbers(line): line for line in sorted(found)}
+    def due(self, view: RolloutView) -> list[str]:
+        """Return one line for each reason that has lasted long enough and has not been reported yet."""
+        reasons = {f"{_label(revision)}: {reason}" for revision in view.revisions for reason in revision.reasons}
+        lines = {_without_numbers(line): line for line in sorted(reasons)}
         self._since = {key: self._since.get(key, view.at) for key in lines}
         self._shown &= lines.keys()
-        due = [key for key, since in self._since.items() if view.at - since >= LASTING and key not in self._shown]
+        due = [key for key, since in self._since.items() if view.at - since >= UNREADY_DELAY and key not in self._shown]
         self._shown.update(due)
         return [lines[key] for key in due]
 
 
+def _label(revision: RevisionView) -> str:
+    return f"Revision {revision.ordinal} ({revision.id})"
+
+
 def _without_numbers(reason: str) -> str:
-    """A reason without its numbers, since a countdown in it is no new reason."""
+    """Remove the digits from a reason, so that a changing countdown does not count as a new reason."""
     return "".join(letter for letter in reason if not letter.isdigit())
 
 
 def _phase_changes(before: RolloutView | None, after: RolloutView) -> Iterator[str]:
     def key(view: RolloutView) -> tuple[object, ...]:
-        return (view.phase, view.reason, view.message, view.current)
+        return (view.activity,) if view.activity else (view.phase, view.reason, view.message, view.current)
 
     if before is None or key(before) != key(after):
+        new_cause = before is None or before.cause != after.cause
         reason = f" ({after.reason})" if after.reason else ""
-        message = f": {after.message}" if after.message else ""
-        yield f"{after.phase}{reason}{message}"
+        message = f": {after.message_text(with_log=new_cause or not after.cause)}" if after.message else ""
+        yield after.numbered(after.activity) or f"{after.phase}{reason}{message}"
     if after.paused and (before is None or not before.paused):
-        yield "spec.paused is set: no promotion starts"
+        yield PAUSED_NOTICE
     if before is not None and before.paused and not after.paused:
         yield "spec.paused is cleared"
 
 
 def _gate_changes(before: RolloutView | None, after: RolloutView) -> Iterator[str]:
-    """New measurements and answers of gates; none at the first view."""
+    """Yield a line for each new measurement and each new gate result. Yield nothing for the first view."""
     if before is None:
         return
-    known = {one.name: one for one in before.gates} if before.attempt == after.attempt else {}
-    for one in after.gates:
-        old = known.get(one.name)
-        yield from (f"{one.name}: {line}" for line in new_measurements(old.run if old else None, one.run))
-        if one.answer and (old is None or old.answer != one.answer):
-            yield f"gate {one.name} said {one.answer}: {one.why}"
+    known = {gate.name: gate for gate in before.gates} if before.attempt == after.attempt else {}
+    for gate in after.gates:
+        old = known.get(gate.name)
+        yield from (f"{gate.name}: {line}" for line in new_measurements(old.run if old else None, gate.run))
+        if gate.answer and (old is None or old.answer != gate.answer):
+            yield gate.result_line(with_reason=not after.repeats_reason_of(gate))
 
 
 def _layer_changes(before: RolloutView | None, after: RolloutView) -> Iterator[str]:
@@ -78,32 +90,37 @@ def _layer_changes(before: RolloutView | None, after: RolloutView) -> Iterator[s
         old = known.get(layer.name)
         if layer.error:
             if old is None or old.error != layer.error:
-                yield f"layer {layer.name}: cannot look at it: {layer.error}"
+                yield f"Cannot observe router {layer.name}: {layer.error}"
         elif old is None or old.active != layer.active or old.error:
-            yield f"layer {layer.name}: live traffic on {after.describe(layer.active)}"
+            if layer.active == NO_TARGET:
+                yield f"{after.no_traffic_text} (router {layer.name})"
+            else:
+                yield f"Router {layer.name}: live traffic on {after.describe(layer.active)}"
         elif layer.converged and not old.converged:
-            how = "probe confirms" if layer.probed else "in force:"
-            yield f"layer {layer.name}: {how} {after.describe(layer.active)}"
+            result = "Routing verified" if layer.probed else "Routing propagated"
+            yield f"{result}: router {layer.name} routes to {after.describe(layer.active)}"
 
 
 def _changes_of_revisions(before: RolloutView | None, after: RolloutView) -> Iterator[str]:
-    known = {one.id: one for one in before.revisions} if before else {}
-    for one in reversed(after.revisions):
-        yield from _revision_changes(known.get(one.id), one, first=before is None)
+    known = {revision.id: revision for revision in before.revisions} if before else {}
+    for revision in reversed(after.revisions):
+        yield from _revision_changes(known.get(revision.id), revision, first=before is None)
 
 
-def _revision_changes(old: RevisionView | None, one: RevisionView, *, first: bool) -> Iterator[str]:
-    name = f"revision {one.ordinal} ({one.id})"
-    images = " ".join(one.images)
-    if (old is None and (one.replicas or not first)) or (old and one.replicas and not old.replicas):
-        yield f"{name}: {images + ', ' if images else ''}{one.available} of {one.replicas} available"
-    elif old and old.replicas and not one.replicas:
+def _revision_changes(old: RevisionView | None, new: RevisionView, *, first: bool) -> Iterator[str]:
+    name = _label(new)
+    images = " ".join(new.images)
+    if (old is None and (new.replicas or not first)) or (old and new.replicas and not old.replicas):
+        yield f"{name}: {images + ', ' if images else ''}{new.available} of {new.replicas} available"
+    elif old and old.replicas and not new.replicas:
         yield f"{name}: scaled down"
-    elif old and (one.available, one.replicas) != (old.available, old.replicas) and one.replicas:
-        yield f"{name}: {one.available} of {one.replicas} available"
+    elif old and (new.available, new.replicas) != (old.available, old.replicas) and new.replicas:
+        yield f"{name}: {new.available} of {new.replicas} available"
 
 
 def _error_changes(before: RolloutView | None, after: RolloutView) -> Iterator[str]:
     if after.workloads_error and (before is None or before.workloads_error != after.workloads_error):
-        yield f"cannot look at the workloads: {after.workloads_error}"
-    yield from (f"refused: {one}" for one in after.troubles if before is None or one not in before.troubles)
+        yield f"Cannot observe the workloads: {after.workloads_error}"
+    for failure in after.troubles:
+        if before is None or failure not in before.troubles:
+            yield f"error: {after.numbered(failure)}"

@@ -1,4 +1,4 @@
-"""Renders a rollout as a tree and lists as tables. Plain ASCII but for the lines of the tree."""
+"""Renders a rollout as a tree, and lists as tables. The output is ASCII, except for the tree's guide lines."""
 
 from __future__ import annotations
 
@@ -9,33 +9,39 @@ from rich.console import Group, RenderableType
 from rich.text import Text
 from rich.tree import Tree
 
+from bluegreen.cli.output.progress import PAUSED_NOTICE, no_supervisor_notice
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.errors import driver_words
-from bluegreen.views.analysis import LAST, GateView, as_it_ended, counts
+from bluegreen.views.analysis import MEASUREMENTS_SHOWN, GateView, measurement_counts, with_final_phases
+from bluegreen.views.hooks import hook_name
 from bluegreen.views.policy import policy_lines
-from bluegreen.views.rollout import LayerView, RevisionView, RolloutView
+from bluegreen.views.rollout import NO_TARGET, LayerView, RevisionView, RolloutView
+from bluegreen.views.text import format_duration
 
-_STYLES = {"Healthy": "bold green", "Degraded": "bold red", "Paused": "bold yellow"}
-_SAID = {"yes": "green", "no": "red"}
-_CAME = {AnalysisPhase.SUCCESSFUL: "green", AnalysisPhase.FAILED: "red", AnalysisPhase.ERROR: "red"}
-_SHOWN_MAX = 10
-"""Beyond so many revisions, those without replicas, role and traffic are left out."""
+_PHASE_STYLES = {"Healthy": "bold green", "Degraded": "bold red", "Paused": "bold yellow"}
+_GATE_RESULTS = {"yes": ("passed", "green"), "no": ("failed", "red")}
+_ANALYSIS_STYLES = {AnalysisPhase.SUCCESSFUL: "green", AnalysisPhase.FAILED: "red", AnalysisPhase.ERROR: "red"}
+_REVISIONS_MAX = 10
+"""The number of revisions above which the tree omits those that have no replicas, no role and no traffic."""
 
 
-def tree(view: RolloutView, now: datetime) -> RenderableType:
-    """The rollout's phase, layers, gates, revisions and replicas, with countdowns from `now`."""
+def tree(view: RolloutView, now: datetime, no_supervisor: str = "") -> RenderableType:
+    """Render the rollout's phase, routers, gates, revisions and replicas. Countdowns are relative to `now`.
+
+    `no_supervisor` replaces the default warning that is shown if the rollout has no supervisor.
+    """
     root = Tree(_title(view, now), guide_style="dim")
-    for notice in _notices(view):
+    for notice in _notices(view, no_supervisor or no_supervisor_notice()):
         root.add(notice)
     for layer in view.layers:
         root.add(_layer(view, layer))
     for gate in view.gates:
-        add_measurements(root.add(_gate(gate)), gate.run)
+        add_measurements(root.add(_gate(view, gate)), gate.run)
     if lines := policy_lines(view.policy):
         policy = root.add(Text("policy", style="bold"))
         for line in lines:
             policy.add(line)
-    for revision in _worth_showing(view):
+    for revision in _revisions_to_show(view):
         branch = root.add(_revision(revision, view, now))
         for address in revision.addresses:
             branch.add(Text(f"replica at {address}  available"))
@@ -45,81 +51,85 @@ def tree(view: RolloutView, now: datetime) -> RenderableType:
 
 
 def add_measurements(branch: Tree, run: AnalysisRun | None) -> Tree:
-    """Adds an analysis to a branch: each metric, its phase, and its last measurements with their reasons."""
-    for metric in as_it_ended(run).metrics if run else ():
-        words = f"{metric.name}{' (dry run)' if metric.dry_run else ''}"
-        line = Text(f"{words}  ").append(str(metric.phase), style=_CAME.get(metric.phase, "yellow"))
-        twig = branch.add(line.append(f"  {counts(metric)}", style="dim"))
-        for one in metric.measurements[-LAST:]:
-            skipped = " (skipped)" if one.skipped else ""
-            shown = Text(f"{one.number + 1}  ").append(f"{one.phase}{skipped}", style=_CAME.get(one.phase, "yellow"))
-            twig.add(shown.append(f"  {one.why}"))
+    """Add each metric of an analysis run to a tree branch, with its phase and its latest measurements."""
+    for metric in with_final_phases(run).metrics if run else ():
+        name = f"{metric.name}{' (dry run)' if metric.dry_run else ''}"
+        line = Text(f"{name}  ").append(str(metric.phase), style=_ANALYSIS_STYLES.get(metric.phase, "yellow"))
+        node = branch.add(line.append(f"  {measurement_counts(metric)}", style="dim"))
+        for measurement in metric.measurements[-MEASUREMENTS_SHOWN:]:
+            skipped = " (skipped)" if measurement.skipped else ""
+            style = _ANALYSIS_STYLES.get(measurement.phase, "yellow")
+            label = Text(f"{measurement.number + 1}  ").append(f"{measurement.phase}{skipped}", style=style)
+            node.add(label.append(f"  {measurement.why}"))
     return branch
 
 
 def table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> RenderableType:
-    """A table in aligned columns, without lines."""
-    from rich.table import Table  # a tree does without it
+    """Render a table with aligned columns and no borders."""
+    from rich.table import Table  # Imported late, because the tree does not need it.
 
-    drawn = Table(box=None, pad_edge=False, header_style="bold")
+    result = Table(box=None, pad_edge=False, header_style="bold")
     for column in columns:
-        drawn.add_column(column, overflow="fold")
+        result.add_column(column, overflow="fold")
     for row in rows:
-        drawn.add_row(*(Text(cell) for cell in row))
-    return drawn
+        result.add_row(*(Text(cell) for cell in row))
+    return result
 
 
 def countdown(until: datetime | None, now: datetime) -> str:
-    """How long until then: `in 12 s`, `in 4 min 5 s`, `any moment`; empty for never."""
+    """Return the time left until `until`: `in 12s`, `in 1d 3h` or `any moment now`. Return "" if `until` is None."""
     if until is None:
         return ""
     seconds = round((until - now).total_seconds())
-    if seconds <= 0:
-        return "any moment"
-    minutes, rest = divmod(seconds, 60)
-    return f"in {minutes} min {rest} s" if minutes else f"in {rest} s"
+    return f"in {format_duration(seconds)}" if seconds > 0 else "any moment now"
 
 
 def _title(view: RolloutView, now: datetime) -> Text:
-    title = Text(view.name, style="bold").append("  ").append(view.phase, style=_STYLES.get(view.phase, "bold cyan"))
-    if view.reason:
-        title.append(f" ({view.reason})")
-    if view.message:
-        title.append(f"  {view.message}", style="not bold")
-    if left := countdown(view.until, now):
-        title.append(f"  {'deadline' if view.phase == 'Progressing' else 'goes on'} {left}", style="not bold dim")
+    title = Text(view.name, style="bold").append("  ")
+    if view.activity:
+        title.append(view.numbered(view.activity), style="bold cyan")
+    else:
+        title.append(view.phase, style=_PHASE_STYLES.get(view.phase, "bold cyan"))
+        if view.reason:
+            title.append(f" ({view.reason})")
+        if view.message:
+            title.append(f"  {view.message_text()}", style="not bold")
+    if remaining := countdown(view.until, now):
+        title.append(
+            f"  {'deadline' if view.phase == 'Progressing' else 'continues'} {remaining}", style="not bold dim"
+        )
     return title
 
 
-def _notices(view: RolloutView) -> list[Text]:
-    driver = (
-        f"driven by {driver_words(view.driver)}"
-        if view.driver
-        else "nobody drives it: what is shown may be out of date"
-    )
-    said = [Text(driver, style="dim" if view.driver else "yellow")]
+def _notices(view: RolloutView, no_supervisor: str) -> list[Text]:
+    supervisor = f"Supervised by {driver_words(view.driver)}" if view.driver else no_supervisor
+    notices = [Text(supervisor, style="dim" if view.driver else "yellow")]
     if view.paused and view.reason != "ManuallyPaused":
-        said.append(Text("spec.paused is set: no promotion starts", style="yellow"))
+        notices.append(Text(PAUSED_NOTICE, style="yellow"))
     if view.declared and view.declared != view.current:
-        said.append(Text(f"{view.describe(view.declared)} is declared, and its release has not begun", style="yellow"))
+        notices.append(Text(f"The release of {view.describe(view.declared)} has not started yet", style="yellow"))
     if view.workloads_error:
-        said.append(Text(f"cannot look at the workloads: {view.workloads_error}", style="red"))
-    return said + [Text(f"refused: {trouble}", style="red") for trouble in view.troubles]
+        notices.append(Text(f"Cannot observe the workloads: {view.workloads_error}", style="red"))
+    return notices + [Text(f"error: {view.numbered(failure)}", style="red") for failure in view.troubles]
 
 
-def _gate(gate: GateView) -> Text:
-    line = Text(f"gate {gate.name}", style="bold")
-    line.append(f"  {gate.answer or 'not answered yet'}", style=f"not bold {_SAID.get(gate.answer, 'yellow')}")
-    return line.append(f"  {gate.why}", style="not bold") if gate.why else line
+def _gate(view: RolloutView, gate: GateView) -> Text:
+    line = Text(f"{'hook' if hook_name(gate.name) else 'gate'} {gate.name}", style="bold")
+    if gate.answer == "yes" and gate.hook_succeeded:
+        return line.append("  succeeded", style="not bold green")
+    result, color = _GATE_RESULTS.get(gate.answer, ("pending", "yellow"))
+    line.append(f"  {result}", style=f"not bold {color}")
+    return line.append(f"  {gate.why}", style="not bold") if gate.why and not view.repeats_reason_of(gate) else line
 
 
 def _layer(view: RolloutView, layer: LayerView) -> Text:
-    line = Text(f"layer {layer.name}", style="bold")
+    line = Text(f"router {layer.name}", style="bold")
     if layer.error:
-        return line.append(f"  cannot look at it: {layer.error}", style="not bold red")
-    line.append(f"  live traffic on {view.describe(layer.active)}", style="not bold")
+        return line.append(f"  cannot be observed: {layer.error}", style="not bold red")
+    traffic = view.no_traffic_text if layer.active == NO_TARGET else f"live traffic on {view.describe(layer.active)}"
+    line.append(f"  {traffic}", style="not bold")
     if not layer.converged:
-        line.append("  not yet in force", style="not bold yellow")
+        line.append("  not propagated yet", style="not bold yellow")
     elif not layer.drained:
         line.append("  requests to another revision are still in flight", style="not bold dim")
     if layer.preview is not None:
@@ -127,24 +137,28 @@ def _layer(view: RolloutView, layer: LayerView) -> Text:
     return line.append(f"  {layer.note}", style="not bold dim") if layer.note else line
 
 
-def _worth_showing(view: RolloutView) -> list[RevisionView]:
-    shown = [one for one in view.revisions if one.replicas or one.available or one.roles or one.live_on]
-    return [*shown, *[one for one in view.revisions if one not in shown][: max(_SHOWN_MAX - len(shown), 0)]]
+def _revisions_to_show(view: RolloutView) -> list[RevisionView]:
+    in_use = [rev for rev in view.revisions if rev.replicas or rev.available or rev.roles or rev.live_on]
+    unused = [revision for revision in view.revisions if revision not in in_use]
+    return [*in_use, *unused[: max(_REVISIONS_MAX - len(in_use), 0)]]
 
 
-def _revision(one: RevisionView, view: RolloutView, now: datetime) -> Text:
-    line = Text(f"revision {one.ordinal}", style="bold").append(
-        f" ({one.id})  {' '.join(one.images)}", style="not bold"
+def _revision(revision: RevisionView, view: RolloutView, now: datetime) -> Text:
+    line = Text(f"revision {revision.ordinal}", style="bold").append(
+        f" ({revision.id})  {' '.join(revision.images)}", style="not bold"
     )
-    roles = [*one.roles, *(["live"] if one.live_on else []), *(["preview"] if one.preview_on else [])]
+    roles = [*revision.roles, *(["live"] if revision.live_on else []), *(["preview"] if revision.preview_on else [])]
     if roles:
-        line.append(f"  {', '.join(roles)}", style="not bold green" if one.live_on else "not bold")
-    if not one.replicas and not one.available:
+        line.append(f"  {', '.join(roles)}", style="not bold green" if revision.live_on else "not bold")
+    if not revision.replicas and not revision.available:
         return line.append("  scaled down", style="not bold dim")
-    whole = one.available >= view.wanted
-    line.append(f"  {one.available} of {one.replicas} available", style="not bold" if whole else "not bold yellow")
-    if one.retires_at:
-        line.append(f"  retires {countdown(one.retires_at, now)}", style="not bold dim")
-    elif one.retained:
+    fully_available = revision.available >= view.wanted
+    line.append(
+        f"  {revision.available} of {revision.replicas} available",
+        style="not bold" if fully_available else "not bold yellow",
+    )
+    if revision.retires_at:
+        line.append(f"  scales down {countdown(revision.retires_at, now)}", style="not bold dim")
+    elif revision.retained:
         line.append("  retained for a rollback", style="not bold dim")
     return line

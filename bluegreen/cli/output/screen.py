@@ -1,4 +1,4 @@
-"""Output of the commands: a live tree on a terminal, lines in a pipe, or data with `-o json` and `-o yaml`."""
+"""Prints command output: a live tree on a terminal, lines in a pipe, or data with `-o json` and `-o yaml`."""
 
 from __future__ import annotations
 
@@ -10,33 +10,35 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Self
 
 import click
-import rich  # noqa: F401  # where it is missing, a command ends before it has changed anything
+import rich  # noqa: F401  # If rich is missing, fail before the command changes anything.
 
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.progress import UnreadyReasons, changes
 from bluegreen.core.spec import JSON
 from bluegreen.views.rollout import RolloutView, summary
 
-if TYPE_CHECKING:  # rich's parts are imported by what draws: data and a summary are printed without them
+if TYPE_CHECKING:  # rich's modules are imported on demand. Data and summaries are printed without them.
     from rich.console import Console, RenderableType
     from rich.live import Live
 
 PIPE_WIDTH = 500
-"""Columns where there is no terminal: enough that no line is broken."""
+"""The line width, in columns, for output that is not a terminal. It is wide enough to avoid wrapping."""
 
 
 class Screen:
     """Prints progress and results.
 
-    With text, progress goes to standard output; with data, standard output has the data alone and progress goes to
-    standard error. As a context manager it shows the live tree, where there is a terminal for it.
+    With text output, progress goes to standard output. With JSON or YAML, standard output contains only the data and
+    progress goes to standard error. Used as a context manager, it shows the live tree if the output is a terminal.
     """
 
     def __init__(self, output: OutputFormat = OutputFormat.TEXT, *, about: str = "") -> None:
         self.output = output
         self.last: RolloutView | None = None
         self.attempt: int | None = None
-        """The number of the release's attempt before the command; None where that is not known."""
+        """The release's attempt number before the command ran, or None if unknown."""
+        self.no_supervisor = ""
+        """The warning that the live tree shows if no supervisor is running. Empty selects the default."""
         self._prefix = f"{about}: " if about else ""
         self._live: Live | None = None
         self._failure = ""
@@ -44,7 +46,7 @@ class Screen:
 
     @cached_property
     def console(self) -> Console:
-        """Where progress and drawings go."""
+        """The rich console that prints progress, trees and tables."""
         from rich.console import Console
 
         console = Console(stderr=self.output is not OutputFormat.TEXT, highlight=False, markup=False, emoji=False)
@@ -52,23 +54,23 @@ class Screen:
             console.width = PIPE_WIDTH
         return console
 
-    def say(self, line: str) -> None:
-        """One line of progress; a message in it may have several."""
+    def echo(self, line: str) -> None:
+        """Print a progress message, which may have several lines."""
         from rich.text import Text
 
         lines = line.splitlines() if self._prefix else [line]
-        self.draw(Text("\n".join(one if one.startswith(self._prefix) else self._prefix + one for one in lines)))
+        self.draw(Text("\n".join(text if text.startswith(self._prefix) else self._prefix + text for text in lines)))
 
     def draw(self, drawing: RenderableType) -> None:
-        """Something to render. In a pipe its lines are never wrapped."""
+        """Print a rich renderable. Lines are not wrapped if the output is not a terminal."""
         if self.console.is_terminal:
             self.console.print(drawing)
         else:
             self.console.print(drawing, soft_wrap=True)
 
     def show(self, view: RolloutView) -> None:
-        """The rollout as it is now: in the live tree, or a line for each change since the last view."""
-        lines = [*changes(self.last, view), *self._reasons.lasting(view)]
+        """Update the live tree with a new view. Without a live tree, print a line for each change."""
+        lines = [*changes(self.last, view), *self._reasons.due(view)]
         self.last = view
         if self._live is not None:
             self._live.refresh()
@@ -77,16 +79,16 @@ class Screen:
                 self.note(line)
 
     def note(self, line: str) -> None:
-        """A line about the rollout that is shown, with the time of the last view."""
+        """Print a message about the current rollout, prefixed with the time of the latest view."""
         if self.last is not None:
             name = "" if self._prefix else f"{self.last.name}: "
-            self.say(f"{self.last.at.astimezone():%H:%M:%S} {name}{line}")
+            self.echo(f"{self.last.at.astimezone():%H:%M:%S} {name}{line}")
 
     def failure(self, line: str) -> None:
-        """A failure that is retried, printed once as long as it stays the same."""
+        """Print a failure that will be retried, unless it is the same as the previous failure."""
         if line != self._failure:
             self._failure = line
-            self.say(f"{datetime.now().astimezone():%H:%M:%S} {line}")
+            self.echo(f"{datetime.now().astimezone():%H:%M:%S} {line}")
 
     def __enter__(self) -> Self:
         if self.output is OutputFormat.TEXT and not self._prefix and self.console.is_terminal:
@@ -109,10 +111,10 @@ class Screen:
 
         from bluegreen.cli.output.render import tree
 
-        return tree(self.last, datetime.now(UTC)) if self.last else Text("looking ...")
+        return tree(self.last, datetime.now(UTC), self.no_supervisor) if self.last else Text("Loading...")
 
     def data(self, value: JSON) -> None:
-        """The command's result as data on standard output, in one document."""
+        """Print the command's result to standard output as one JSON or YAML document."""
         if self.output is OutputFormat.YAML:
             import yaml
 
@@ -121,7 +123,7 @@ class Screen:
             click.echo(json.dumps(value, indent=2))
 
     def data_line(self, value: JSON) -> None:
-        """One of several results: a line of JSON, or a YAML document of its own."""
+        """Print one result of a stream, as a line of JSON or as a separate YAML document."""
         if self.output is OutputFormat.YAML:
             click.echo("---")
             self.data(value)
@@ -130,16 +132,16 @@ class Screen:
             sys.stdout.flush()
 
     def result(self, view: RolloutView | None, printed: RenderableType | None = None) -> None:
-        """The result of a command: the view as data, or, with text, what is `printed`, if anything."""
+        """Print the view as JSON or YAML. With text output, print `printed` instead, if it is given."""
         if self.output is not OutputFormat.TEXT:
             self.data(view.data() if view else None)
         elif printed is not None:
             self.draw(printed)
 
     def summary(self, view: RolloutView) -> None:
-        """The result of a command: the view as data, or, with text, in one line."""
+        """Print the view as JSON or YAML. With text output, print its summary instead."""
         line = summary(view)
-        if self.output is OutputFormat.TEXT and line.isprintable():  # else rich removes control characters
+        if self.output is OutputFormat.TEXT and line.isprintable():  # Otherwise, let rich remove control characters.
             click.echo(line)
         else:
             self.result(view, line)

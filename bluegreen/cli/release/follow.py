@@ -1,4 +1,4 @@
-"""Driving a rollout, or following the process that drives it, until what a command was asked for is true."""
+"""Reconciles a rollout, or follows its supervisor, until a command's goal is reached."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import TypeAlias
 
 from attrs import define
 
-from bluegreen.cli.end_condition import GOES_ON, Ending, Goal, ending_of, refused
+from bluegreen.cli.end_condition import NOT_DONE, Ending, Goal, ending_of, release_failed
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.observe import RolloutReader, RolloutState
@@ -26,39 +26,41 @@ from bluegreen.ports import Backend
 from bluegreen.views.rollout import view_of
 
 FOLLOW_S = 0.5
-"""How often a follower looks at the rollout, and a driver whether time alone ends the command."""
+"""The interval, in seconds, at which a follower observes the rollout and a supervisor rechecks time-based goals."""
 
-Ask: TypeAlias = Callable[[Engine], Awaitable[Goal]]
-"""Saves what a command asks for, and says when that is reached."""
+SaveCommand: TypeAlias = Callable[[Engine], Awaitable[Goal]]
+"""A function that saves a command and returns the goal to wait for."""
 
 
 class ProgressObserver:
-    """Shows a rollout's progress, and tells when the command may end. An engine that drives is observed with it.
+    """An engine observer that prints a rollout's progress and detects when the command can exit.
 
-    `ended` is done then; with None when the backend has to be connected again, since its settings changed. `ending` is
-    how the command would end by the last look, and `refused` whether the release had failed by then. With `goal` None
-    it never ends by itself.
+    - `ended` resolves to the exit code, or to None if the backend's settings changed and it must be reconnected.
+    - `ending` is how the command would exit according to the latest observation.
+    - `failed` is True if the release had failed at the latest observation.
+
+    If `goal` is None, the observer never produces an exit code.
     """
 
     def __init__(self, screen: Screen, goal: Goal | None, connected: Rollout) -> None:
         self.ended: asyncio.Future[Exit | None] = asyncio.get_running_loop().create_future()
-        self.ending = GOES_ON
-        self.refused = False
+        self.ending = NOT_DONE
+        self.failed = False
         self.last: tuple[Record, Rollout] | None = None
         self._goal = goal
         self._screen = screen
         self._connected = connected
-        self._look: SnapshotTaken | None = None
+        self._observation: SnapshotTaken | None = None
         self._decision: Decision | None = None
-        self._resting = False
+        self._idle = False
         self._waits_for = ""
 
     def __call__(self, event: Event) -> None:
-        """Takes one event of the engine."""
-        self._resting = isinstance(event, Resting)
+        """Handle one engine event."""
+        self._idle = isinstance(event, Resting)
         match event:
             case SnapshotTaken():
-                self._look = event
+                self._observation = event
                 self._decision = None
             case Decided(decision):
                 self._decision = decision
@@ -68,53 +70,55 @@ class ProgressObserver:
                 self._decision = None
             case Resting():
                 self._show()
-                self.judge(self._look.at if self._look else None)
-            case Failed(what, error, action=None):
-                self._failed(what, error)
-            case _:  # an action that failed is in the next look, as trouble
+                self.check_goal(self._observation.at if self._observation else None)
+            case Failed(operation, error, action=None):
+                self._report_failure(operation, error)
+            case _:  # A failed action appears in the next snapshot's `troubles`.
                 pass
 
-    def _failed(self, what: str, error: Exception) -> None:
+    def _report_failure(self, operation: str, error: Exception) -> None:
         if isinstance(error, RecordDamaged | RecordFromTheFuture) and not self.ended.done():
             self.ended.set_exception(error)
-        self._screen.failure(f"{what}: {str(error) or type(error).__name__}")
+        self._screen.failure(f"error: {operation}: {str(error) or type(error).__name__}")
 
     def _show(self, now: datetime | None = None) -> None:
-        look = self._look
+        observation = self._observation
         decision = self._decision
-        if look is None or decision is None:
+        if observation is None or decision is None:
             return
-        self.last = (decision.record, look.rollout)
-        self._screen.show(view_of(look.rollout, decision.record, look.snapshot, now or look.at, os.getpid()))
+        self.last = (decision.record, observation.rollout)
+        self._screen.show(
+            view_of(observation.rollout, decision.record, observation.snapshot, now or observation.at, os.getpid())
+        )
 
-    def judge(self, now: datetime | None) -> None:
-        """Whether the command may end by the last look, now that it is so late. Only while the engine rests."""
-        look = self._look
+    def check_goal(self, now: datetime | None) -> None:
+        """Check whether the latest observation ends the command at time `now`. Do nothing unless the engine is idle."""
+        observation = self._observation
         decision = self._decision
-        if look is None or decision is None or now is None or not self._resting:
+        if observation is None or decision is None or now is None or not self._idle:
             return
-        if _settings(look.rollout) != _settings(self._connected):
+        if _settings(observation.rollout) != _settings(self._connected):
             self._end(None)
         elif self._goal is not None:
-            ending = ending_of(self._goal, look.rollout, decision, look.snapshot, now)
+            ending = ending_of(self._goal, observation.rollout, decision, observation.snapshot, now)
             if ending.code is not None:
                 self._show(now)
-            self._conclude(ending, refused(decision.record, look.snapshot))
+            self._conclude(ending, release_failed(decision.record, observation.snapshot))
 
-    def saw(self, sight: RolloutState) -> None:
-        """Takes a look at a rollout that another process drives."""
-        ending = sight.ending(self._goal) if self._goal is not None else GOES_ON
-        self._screen.show(sight.view(ending))
-        if sight.decision is not None:
-            self._conclude(ending, refused(sight.decision.record, sight.look.snapshot))
+    def on_state(self, state: RolloutState) -> None:
+        """Handle an observation of a rollout that another process supervises."""
+        ending = state.ending(self._goal) if self._goal is not None else NOT_DONE
+        self._screen.show(state.view(ending))
+        if state.decision is not None:
+            self._conclude(ending, release_failed(state.decision.record, state.observation.snapshot))
 
-    def _conclude(self, ending: Ending, refused: bool) -> None:
+    def _conclude(self, ending: Ending, failed: bool) -> None:
         shown = self._screen.last.message if self._screen.last else ""
-        if ending.code is None and ending.why not in ("", self._waits_for, shown):
-            self._waits_for = ending.why
-            self._screen.note(f"waiting: {ending.why}")
+        if ending.code is None and ending.reason not in ("", self._waits_for, shown):
+            self._waits_for = ending.reason
+            self._screen.note(f"Waiting: {ending.reason}")
         self.ending = ending
-        self.refused = refused
+        self.failed = failed
         if ending.code is not None:
             self._end(ending.code)
 
@@ -124,92 +128,96 @@ class ProgressObserver:
 
 
 def _settings(rollout: Rollout) -> object:
-    """What a backend is connected with and cannot change afterwards."""
+    """Return the settings that are fixed when the backend connects. A change to them requires a new connection."""
     strategy = rollout.strategy
     return (rollout.policy, rollout.services, strategy.active_service, strategy.preview_service)
 
 
-async def drive_or_follow(
+async def run_or_follow(
     handle: RolloutHandle,
     rollout: Rollout,
     screen: Screen,
     stop: StopSignal,
     goal: Goal | None,
     *,
-    ask: Ask | None = None,
+    save: SaveCommand | None = None,
 ) -> Ending:
-    """Drives the rollout, or follows the process that does, and takes over when that one ends.
+    """Reconcile the rollout. If another supervisor is running, follow it and take over when it exits.
 
-    `ask` saves a command first, once, and names the goal. Returns how it ended by `end_condition`, or the exit code of
-    the signal that ended it. Raises what connecting raises, but for `DriverBusy`.
+    `save` is called once, first, to save a command and get the goal. Returns the ending that `end_condition` decides,
+    or the exit code of the signal that stopped the command. Connection errors other than `DriverBusy` propagate.
     """
-    pursuit = Pursuit(handle, screen, stop, goal, ask)
-    while pursuit.ask is not None or await handle.exists():
+    session = CommandSession(handle, screen, stop, goal, save)
+    while session.save is not None or await handle.exists():
         try:
-            watch = await pursuit.drive(rollout)
+            watch = await session.reconcile(rollout)
         except DriverBusy as busy:
-            if pursuit.ask is not None and await handle.is_doomed():
+            if session.save is not None and await handle.is_being_deleted():
                 raise
-            watch = await pursuit.follow(rollout, busy.driver)
-        if await handle.is_doomed():
+            watch = await session.follow(rollout, busy.driver)
+        if await handle.is_being_deleted():
             continue
         stored = await handle.stored()
         rollout = stored.rollout or rollout
+        # A command saved after the last observation must be handled before exiting, or nothing would act on it.
         unseen = watch.last is not None and (stored.record, stored.rollout) != watch.last
-        if watch.ending.code is not None and not unseen:  # what was saved after the last look would wait in vain
+        if watch.ending.code is not None and not unseen:
             return watch.ending
         if stop.received is not None:
-            late = stop.received is Exit.TIMED_OUT
-            return Ending(Exit.DEGRADED if late and watch.refused else stop.received, watch.ending.why)
-    return Ending(Exit.DEGRADED, f"{handle.name} was deleted meanwhile")
+            timed_out = stop.received is Exit.TIMED_OUT
+            return Ending(Exit.DEGRADED if timed_out and watch.failed else stop.received, watch.ending.reason)
+    return Ending(Exit.DEGRADED, f"{handle.name} was deleted while this command was running")
 
 
 @define
-class Pursuit:
-    """A command on its way to its goal, now as the driver, now behind another one."""
+class CommandSession:
+    """The state of one command while it waits for its goal, either as the supervisor or as a follower."""
 
     handle: RolloutHandle
     screen: Screen
     stop: StopSignal
     goal: Goal | None
-    ask: Ask | None
+    save: SaveCommand | None
     followed: int | str | None = None
 
-    async def drive(self, rollout: Rollout) -> ProgressObserver:
-        """Until the command may end, or has to, or the rollout is being deleted. Raises `DriverBusy`."""
+    async def reconcile(self, rollout: Rollout) -> ProgressObserver:
+        """Run the engine until the command is done or stopped, or the rollout is being deleted.
+
+        Raises `DriverBusy` if another supervisor is running.
+        """
         async with self.handle.connect_as_driver(rollout) as backend:
             if self.followed is not None:
-                gone = f"{driver_words(self.followed)} drives {self.handle.name} no more"
-                self.screen.say(f"{gone}; it is driven from here")
+                previous = driver_words(self.followed)
+                self.screen.echo(f"The supervisor of {self.handle.name} ({previous}) stopped. This command takes over.")
                 self.followed = None
             watch = await self._begin(rollout, backend)
             async with Engine(rollout, backend, observers=[watch]) as engine:
-                while not (watch.ended.done() or self.stop.received or await self.handle.is_doomed()):
+                while not (watch.ended.done() or self.stop.received or await self.handle.is_being_deleted()):
                     await self.stop.or_(watch.ended, FOLLOW_S)
-                    watch.judge(engine.clock.now())
+                    watch.check_goal(engine.clock.now())
         if watch.ended.done():
-            watch.ended.result()  # raises where the record cannot be used
+            watch.ended.result()  # Raises if the record is unusable.
         return watch
 
     async def follow(self, rollout: Rollout, driver: int | str | None) -> ProgressObserver:
-        """The same behind this driver, or until nobody drives any more."""
+        """Follow another supervisor until it exits, the command is done or stopped, or the rollout is being deleted."""
         if driver != self.followed:
-            self.screen.say(f"{driver_words(driver)} drives {self.handle.name}; following it")
+            self.screen.echo(f"Following the supervisor of {self.handle.name} ({driver_words(driver)})")
             self.followed = driver
         async with self.handle.connect(rollout) as backend:
             watch = await self._begin(rollout, backend)
-            onlooker = RolloutReader(self.handle, rollout, backend)
-            while not (self.stop.received or await self.handle.is_doomed()):
-                sight = await onlooker.look()
-                watch.saw(sight)
-                if watch.ended.done() or sight.driver is None:
+            reader = RolloutReader(self.handle, rollout, backend)
+            while not (self.stop.received or await self.handle.is_being_deleted()):
+                state = await reader.read()
+                watch.on_state(state)
+                if watch.ended.done() or state.driver is None:
                     break
                 await self.stop.sleep(FOLLOW_S)
         return watch
 
     async def _begin(self, rollout: Rollout, backend: Backend) -> ProgressObserver:
-        """Saves what was asked for, if that has not been done yet."""
-        if self.ask is not None:
-            self.goal = await self.ask(Engine(rollout, backend))
-            self.ask = None
+        """Save the command if it has not been saved yet, and return a new observer for its goal."""
+        if self.save is not None:
+            self.goal = await self.save(Engine(rollout, backend))
+            self.save = None
         return ProgressObserver(self.screen, self.goal, rollout)

@@ -1,4 +1,4 @@
-"""Looking at a rollout without driving it: what is there, and what whoever drives would do next."""
+"""Observes a rollout without reconciling it, and computes the decision that a supervisor would make."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from datetime import datetime
 
 from attrs import field, frozen
 
-from bluegreen.cli.end_condition import GOES_ON, Ending, Goal, ending_of
+from bluegreen.cli.end_condition import NOT_DONE, Ending, Goal, ending_of
 from bluegreen.cli.stores.base import RolloutHandle
 from bluegreen.core.decide import Decision, decide
 from bluegreen.core.record import Record
@@ -20,33 +20,34 @@ from bluegreen.views.rollout import RolloutView, view_of
 
 @frozen
 class RolloutState:
-    """One look at a rollout. `decision` is what a driver would make of it; None: nothing is recorded."""
+    """One observation of a rollout. `decision` is what a supervisor would decide, or None if there is no record."""
 
-    look: Observation
+    observation: Observation
     at: datetime
     driver: int | str | None
     decision: Decision | None = field(init=False)
 
     @decision.default
     def _decide(self) -> Decision | None:
-        record = self.look.stored.record
-        return decide(self.look.rollout, record, self.look.snapshot, self.at) if record is not None else None
+        observation = self.observation
+        record = observation.stored.record
+        return decide(observation.rollout, record, observation.snapshot, self.at) if record is not None else None
 
-    def view(self, ending: Ending = GOES_ON) -> RolloutView:
-        """The view of it, with what is recorded; where a command ends, with the record on which it ends."""
+    def view(self, ending: Ending = NOT_DONE) -> RolloutView:
+        """Return the view of the stored record. If `ending` has an exit code, use the decision's record instead."""
         decided = self.decision is not None and ending.code is not None
-        record = self.decision.record if self.decision and decided else self.look.stored.record
-        return view_of(self.look.rollout, record, self.look.snapshot, self.at, self.driver)
+        record = self.decision.record if self.decision and decided else self.observation.stored.record
+        return view_of(self.observation.rollout, record, self.observation.snapshot, self.at, self.driver)
 
     def ending(self, goal: Goal) -> Ending:
-        """How a command with this goal ends on this look."""
-        if self.decision is None or (self.driver is not None and not self._noticed(self.decision.record)):
-            return GOES_ON
-        return ending_of(goal, self.look.rollout, self.decision, self.look.snapshot, self.at)
+        """Return whether and how a command with this goal exits, given this observation."""
+        if self.decision is None or (self.driver is not None and not self._is_saved(self.decision.record)):
+            return NOT_DONE
+        return ending_of(goal, self.observation.rollout, self.decision, self.observation.snapshot, self.at)
 
-    def _noticed(self, decided: Record) -> bool:
-        """Whoever drives has come as far, so that the next command finds what this one ends with."""
-        stored = self.look.stored.record
+    def _is_saved(self, decided: Record) -> bool:
+        """Return True if the supervisor has saved the decided state, so the next command will see the same state."""
+        stored = self.observation.stored.record
 
         def state(record: Record) -> tuple[object, ...]:
             return (type(record.phase), record.current, record.stable, record.attempt, record.request)
@@ -55,22 +56,22 @@ class RolloutState:
 
 
 class RolloutReader:
-    """Looks at one rollout as often as it is asked."""
+    """Observes one rollout repeatedly over an open backend connection."""
 
     def __init__(self, handle: RolloutHandle, rollout: Rollout, backend: Backend) -> None:
         self._handle = handle
         self._clock = Clock()
-        self._looker = WorldReader(rollout, backend, self._clock, Tasks(backend, self._clock, lambda _outcome: None))
+        self._world = WorldReader(rollout, backend, self._clock, Tasks(backend, self._clock, lambda _outcome: None))
 
-    async def look(self) -> RolloutState:
-        """One look. Raises what loading the record raises."""
-        look = await self._looker.look()
+    async def read(self) -> RolloutState:
+        """Observe the rollout once. Errors from loading the record propagate."""
+        observation = await self._world.look()
         driver = await self._handle.driver()
-        return RolloutState(look, self._clock.now(), driver)
+        return RolloutState(observation, self._clock.now(), driver)
 
 
-async def look_at(handle: RolloutHandle) -> RolloutState:
-    """One look at a rollout."""
+async def read_state(handle: RolloutHandle) -> RolloutState:
+    """Connect to the rollout's backend and observe the rollout once."""
     rollout = await handle.declared()
     async with handle.connect(rollout) as backend:
-        return await RolloutReader(handle, rollout, backend).look()
+        return await RolloutReader(handle, rollout, backend).read()

@@ -1,4 +1,4 @@
-"""Releasing what a manifest declares: one rollout, or several side by side."""
+"""Releases the rollouts of a manifest, concurrently if there are several."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from bluegreen.cli.exit_codes import Exit, code_of, worst
 from bluegreen.cli.options import CommonOptions, error_text
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.follow import drive_or_follow
-from bluegreen.cli.release.next_steps import say_next_steps
+from bluegreen.cli.release.follow import run_or_follow
+from bluegreen.cli.release.next_steps import print_next_steps
 from bluegreen.cli.release.release_command import user
 from bluegreen.cli.signals import StopSignal
 from bluegreen.cli.stores.base import ManifestObject
@@ -30,28 +30,28 @@ async def release(
     until: Until,
     stop: StopSignal,
 ) -> Exit:
-    """Releases the rollouts, and returns the worst exit code. One that fails stops no other."""
+    """Release the rollouts and return the most severe exit code. A failure in one rollout does not stop the others."""
     if len(rollouts) == 1:
         code = await ManifestRelease(common, screen, objects, until, stop).run(rollouts[0])
         screen.result(screen.last)
         return code
 
-    async def guarded(rollout: Rollout, own: Screen) -> Exit:
+    async def guarded(rollout: Rollout, output: Screen) -> Exit:
         try:
-            return await ManifestRelease(common, own, objects, until, stop, several=True).run(rollout)
+            return await ManifestRelease(common, output, objects, until, stop, several=True).run(rollout)
         except Exception as error:
-            own.say(error_text(error))
+            output.echo(error_text(error))
             return code_of(error) if isinstance(error, BluegreenError) else Exit.INTERNAL
 
-    screens = [Screen(common.output, about=one.name) for one in rollouts]
-    codes = await asyncio.gather(*(guarded(one, own) for one, own in zip(rollouts, screens, strict=True)))
+    screens = [Screen(common.output, about=rollout.name) for rollout in rollouts]
+    codes = await asyncio.gather(*(guarded(*pair) for pair in zip(rollouts, screens, strict=True)))
     if common.output is not OutputFormat.TEXT:
-        screen.data([own.last.data() if own.last else None for own in screens])
+        screen.data([output.last.data() if output.last else None for output in screens])
     return worst(codes)
 
 
 class ManifestRelease:
-    """The release of one rollout of a manifest, whose `objects` are those that it declares beside it."""
+    """The release of one rollout from a manifest. `objects` are all objects that the manifest declares."""
 
     def __init__(
         self,
@@ -72,7 +72,7 @@ class ManifestRelease:
         self._unchanged = False
 
     async def run(self, declared: Rollout) -> Exit:
-        """Declares it, and follows it as far as was asked."""
+        """Declare the rollout, follow its release up to `until`, and return the exit code."""
         store = store_of(self._common)
         screen = self._screen
         stop = self._stop
@@ -80,21 +80,21 @@ class ManifestRelease:
         handle = store.handle_for(rollout)
         await handle.finish_deletion()
         await handle.check_secrets(rollout)
-        await store.create_missing(self._objects, rollout, screen.say)
+        await store.create_missing(self._objects, rollout, screen.echo)
         code = await store.hand_over(self._objects, rollout, screen, stop, self._until)
         if code is not None:
             return code
         with screen:
-            ending = await drive_or_follow(
-                handle, rollout, screen, stop, None, ask=lambda engine: self._declare(engine, rollout)
+            ending = await run_or_follow(
+                handle, rollout, screen, stop, None, save=lambda engine: self._declare(engine, rollout)
             )
         if self._unchanged and ending.code is Exit.OK:
-            screen.say("up to date")
-        await say_next_steps(self._common, handle, screen, ending)
+            screen.echo("Up to date")
+        await print_next_steps(self._common, handle, screen, ending)
         return ending.code or Exit.OK
 
     async def _declare(self, engine: Engine, rollout: Rollout) -> Goal:
-        """Stores the declaration. Where it differs, a revision that has failed is tried again."""
+        """Store the declaration and return the goal. If the declaration changed, retry a revision that had failed."""
         before = await engine.backend.records.load()
         self._screen.attempt = before.record.attempt if before.record else 0
         revision = await engine.apply(rollout, by=user())
@@ -102,7 +102,7 @@ class ManifestRelease:
         same = before.rollout == after.rollout
         if not same and before.rollout is not None and _has_failed(after.record, revision):
             await engine.retry(revision, by=user())
-            self._screen.say(f"revision {revision} failed before; it is tried again, since the manifest has changed")
+            self._screen.echo(f"Retrying the failed revision {revision}, because the manifest has changed")
         healthy = after.record is not None and isinstance(after.record.phase, Healthy)
         self._unchanged = same and healthy and after.record is not None and after.record.current == revision
         return Goal(Until.HEALTHY if self._unchanged and self._several else self._until, revision)

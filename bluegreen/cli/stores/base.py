@@ -1,4 +1,4 @@
-"""Where rollouts are kept (this machine or a cluster), and a handle to each: to read it, to command it, to drive it."""
+"""The interfaces for a store of rollouts (this machine or a cluster) and for a handle to one rollout in it."""
 
 from __future__ import annotations
 
@@ -13,20 +13,21 @@ from bluegreen.cli.end_condition import Until
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.signals import StopSignal
+from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.errors import CommandError
 from bluegreen.ports import Backend, Stored
 
-if TYPE_CHECKING:  # most commands read no manifest
+if TYPE_CHECKING:  # Most commands do not read manifests.
     from bluegreen.manifests import Check, CheckAround
 
 ManifestObject: TypeAlias = Mapping[str, Any]
-"""One object of a manifest, as it is written."""
+"""One object of a manifest, exactly as written."""
 
 
 @frozen
 class PrintedLine:
-    """A line that a replica printed, and when."""
+    """One log line of a replica, with its time."""
 
     revision: RevisionId
     replica: str
@@ -35,68 +36,83 @@ class PrintedLine:
 
 
 class NoSuchRollout(CommandError):
-    """The request names a rollout that is not kept here, or none where there are several."""
+    """The named rollout does not exist in the store, or no name was given and the store has several rollouts."""
 
 
 class RolloutHandle(Protocol):
-    """One rollout in a store, by its plain name and its namespace."""
+    """Access to one rollout in a store. `plain` is the rollout's name without its namespace."""
 
     plain: str
     namespace: str
 
     @property
     def name(self) -> str:
-        """The rollout's name, as commands take it: with its namespace unless that is `default`."""
+        """The name that commands accept: `NAMESPACE/NAME`, or only `NAME` in the `default` namespace."""
         return self.plain if self.namespace == "default" else f"{self.namespace}/{self.plain}"
 
     async def declared(self) -> Rollout:
-        """Its declaration. Raises `NoSuchRollout` when there is none."""
+        """Return the rollout's declaration. Raises `NoSuchRollout` if there is none."""
         if (rollout := (await self.stored()).rollout) is None:
-            raise NoSuchRollout(f"nothing is declared of {self.name} yet: begin with bluegreen run -f FILE")
+            raise NoSuchRollout(f"rollout {self.name} has not been declared yet: start with bluegreen run -f FILE")
         return rollout
 
     async def driver(self) -> int | str | None:
-        """Who drives it now: a process of this machine by its number, any other by its name."""
+        """Return the rollout's supervisor: a process ID on this machine, a name elsewhere, or None if there is none."""
 
     async def stored(self) -> Stored:
-        """Its record and its declaration. Raises `RecordError` when they cannot be read."""
+        """Return the rollout's record and declaration. Raises `RecordError` if they cannot be read."""
 
     async def check_secrets(self, rollout: Rollout) -> None:
-        """Raises `PermanentBackendError` when a secret that the rollout needs cannot be read, before a release finds
-        out. Not checked while another process drives: that one has secrets of its own."""
+        """Raise `PermanentBackendError` if a required secret cannot be read, so the error precedes the release.
+
+        The check is skipped while another supervisor is running, because that process reads its own secrets.
+        """
 
     def connect(self, rollout: Rollout) -> AbstractAsyncContextManager[Backend]:
-        """The backend, to read and to save commands. Whoever drives is not disturbed."""
+        """Connect to the backend to read state and save commands. This does not affect a running supervisor."""
 
     def connect_as_driver(self, rollout: Rollout) -> AbstractAsyncContextManager[Backend]:
-        """The backend with metric providers and hooks, for the one driver. Raises `DriverBusy` if there is another."""
+        """Connect to the backend as the supervisor, with metric providers and hooks.
+
+        Raises `DriverBusy` if another supervisor is running.
+        """
 
     async def exists(self) -> bool:
-        """Whether the store still has it, and it is not being deleted."""
+        """Return True if the rollout is in the store and is not being deleted."""
 
-    async def is_doomed(self) -> bool:
-        """Whether it is being deleted, or is gone: then whoever drives lets go."""
+    async def is_being_deleted(self) -> bool:
+        """Return True if the rollout is being deleted or is already gone. Its supervisor must then stop."""
         return False
 
     async def delete(self) -> None:
-        """Stops everything of it, live traffic included, and deletes it. Raises `DriverBusy` where somebody drives it
-        and does not let go."""
+        """Stop the rollout, including its live traffic, and delete it.
+
+        Raises `DriverBusy` if a supervisor is running and does not stop.
+        """
 
     async def finish_deletion(self) -> None:
-        """Returns once it is gone, if it is being deleted; so a new rollout of its name may begin."""
+        """Wait for a deletion in progress to finish, so that a new rollout can reuse the name."""
         return
 
     def logs(
         self, revisions: Collection[RevisionId] | None, lines: int | None, since: datetime | None, *, follow: bool
     ) -> AsyncIterator[PrintedLine]:
-        """Its replicas' logs by time, of these revisions (None: of all): at most so many `lines` of each replica, none
-        older than `since`, and with `follow` new ones too."""
+        """Yield the log lines of the given revisions, or of all revisions for None, sorted by time.
+
+        `lines` limits the number of lines per replica. Lines older than `since` are skipped. With `follow`, new lines
+        are yielded as they are written.
+        """
+
+    def hook_log_location(self, key: Key) -> str:
+        """Return the path or the command that gives the full output of a hook run, or "" if there is none."""
+        return ""
 
 
 class RolloutStore(Protocol):
-    """Rollouts of one `backend`. `where` says in words which store it is, `hint` how to name another.
+    """The rollouts of one backend.
 
-    `check` is the backend's check of a manifest, `check_around` that of the objects around a rollout.
+    `where` describes the store in messages, and `hint` explains how to select a different store. `check` validates a
+    rollout for this backend, and `check_around` validates its related objects, such as Services.
     """
 
     backend: str
@@ -106,27 +122,27 @@ class RolloutStore(Protocol):
     check_around: CheckAround
 
     async def all(self) -> list[RolloutHandle]:
-        """Every rollout in the store, by name."""
+        """Return all rollouts in the store, sorted by name."""
 
     async def controlled(self, name: str) -> RolloutHandle | None:
-        """The rollout of this name that a controller drives, to look at; None if there is none."""
+        """Return a read-only handle to the named rollout if a controller manages it, otherwise None."""
         return None
 
     def handle_for(self, rollout: Rollout) -> RolloutHandle:
-        """The handle to this rollout, which need not be in the store yet."""
+        """Return a handle to the rollout, which does not have to be in the store yet."""
 
     async def create_missing(
-        self, objects: Iterable[ManifestObject], rollout: Rollout, say: Callable[[str], None]
+        self, objects: Iterable[ManifestObject], rollout: Rollout, report: Callable[[str], None]
     ) -> None:
-        """Creates what the manifest declares beside the rollout and the backend lacks, and says so."""
+        """Create the manifest's related objects that the backend lacks, and call `report` with a message for each."""
         return
 
     async def hand_over(
         self, objects: Iterable[ManifestObject], rollout: Rollout, screen: Screen, stop: StopSignal, until: Until
     ) -> Exit | None:
-        """Leaves the rollout to its controller and follows that one; None when it has no controller."""
+        """Pass the rollout to its controller and follow the release. Return None if it has no controller."""
         return None
 
     async def with_namespace(self, rollout: Rollout) -> Rollout:
-        """The rollout, in the namespace of the options where its manifest names none."""
+        """Return the rollout with the namespace from the command's options, if its manifest sets none."""
         return rollout

@@ -1,11 +1,12 @@
-"""Rollouts in a cluster, without CRD and controller: the record is a ConfigMap beside the pods.
+"""Rollouts in a cluster, without a CRD or a controller. The record is a ConfigMap in the pods' namespace.
 
-Where the cluster has a Rollout object of the same name, its controller drives, and a command only follows it.
+If the cluster has a Rollout object with the same name, its controller runs the release and commands only follow it.
 """
 
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Collection, Iterable
 from contextlib import asynccontextmanager, suppress
 from datetime import UTC, datetime
@@ -26,6 +27,7 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.signals import StopSignal
 from bluegreen.cli.stores.base import ManifestObject, PrintedLine, RolloutHandle, RolloutStore
 from bluegreen.cli.stores.secrets import check_rollout_secrets, secrets_in
+from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.errors import BackendError, CommandError
 from bluegreen.manifests import Check, CheckAround
@@ -33,13 +35,13 @@ from bluegreen.ports import Backend, Records, Stored
 
 DEFAULT = "default"
 FOLLOW_S = 0.5
-"""How often the status of a Rollout object is read."""
+"""The interval, in seconds, at which the status of a Rollout object is read."""
 ANSWER_S = 30.0
-"""A controller that has not noticed a change after so long is not there."""
+"""How long, in seconds, to wait for a controller to observe a change before assuming that none is running."""
 
 
 class ClusterRolloutStore(RolloutStore):
-    """The rollouts of one namespace. One connection serves the whole command."""
+    """The rollouts in one Kubernetes namespace. The whole command shares one connection."""
 
     backend = "kubernetes"
     check: Check = staticmethod(kubernetes.check)
@@ -52,27 +54,26 @@ class ClusterRolloutStore(RolloutStore):
         self.where = f"{context}, namespace {common.namespace}" if common.namespace else context
 
     async def connection(self) -> Connection:
-        """The command's connection, opened at first use."""
+        """Return the command's cluster connection, and open it on first use."""
         if self._opened is None:
             opening = kubernetes.connection(context=self._common.context)
             self._opened = await self._common.closing.enter_async_context(opening)
         return self._opened
 
     async def namespace(self) -> str:
-        """The namespace of the options, or else of the kubeconfig's context."""
+        """Return the namespace from --namespace, or else from the kubeconfig context."""
         return self._common.namespace or (await self.connection()).api.namespace
 
     async def all(self) -> list[RolloutHandle]:
         namespace = await self.namespace()
-        found = await kubernetes.all_records((await self.connection()).api, namespace)
-        return [ClusterRollout(self, name, namespace, self._common) for name in found]
+        names = await kubernetes.all_records((await self.connection()).api, namespace)
+        return [ClusterRollout(self, name, namespace, self._common) for name in names]
 
     async def controlled(self, name: str) -> RolloutHandle | None:
-
         namespace, _, plain = name.rpartition("/")
         namespace = namespace or await self.namespace()
         for kind in ROLLOUTS:
-            with suppress(NotFound, Forbidden):  # whoever drives without objects need not be allowed to read them
+            with suppress(NotFound, Forbidden):  # Releasing without Rollout objects needs no permission to read them.
                 await (await self.connection()).api.get(kind, namespace, plain)
                 return ControlledRollout(self, kind, plain, namespace, self._common)
         return None
@@ -81,33 +82,35 @@ class ClusterRolloutStore(RolloutStore):
         return ClusterRollout(self, rollout.name, rollout.namespace, self._common)
 
     async def create_missing(
-        self, objects: Iterable[ManifestObject], rollout: Rollout, say: Callable[[str], None]
+        self, objects: Iterable[ManifestObject], rollout: Rollout, report: Callable[[str], None]
     ) -> None:
-        """Creates the Services that are missing, and warns of those that are to be switched, unless the same was warned
-        of in the manifest."""
+        """Create the missing Services, and warn about problems in the cluster's active and preview Services.
+
+        Warnings that the manifest has already caused are not repeated.
+        """
         objects = list(objects)
         api = (await self.connection()).api
-        for one in objects:
-            if one.get("kind") == "Service" and one.get("apiVersion") == "v1":
-                name = one["metadata"]["name"]
+        for document in objects:
+            if document.get("kind") == "Service" and document.get("apiVersion") == "v1":
+                name = document["metadata"]["name"]
                 try:
                     await api.get(SERVICE, rollout.namespace, name)
                 except NotFound:
-                    await api.create(SERVICE, rollout.namespace, _new_service(one, rollout.namespace))
-                    say(f"created Service {name}")
-        declared = next((one for one in objects if _is_declaration(one, rollout)), None)
-        said = {one.problem for one in object_warnings(rollout, declared, objects)}
+                    await api.create(SERVICE, rollout.namespace, _new_service(document, rollout.namespace))
+                    report(f"Created Service {name}")
+        declared = next((document for document in objects if _is_declaration(document, rollout)), None)
+        reported = {warning.problem for warning in object_warnings(rollout, declared, objects)}
         for name in filter(None, (rollout.strategy.active_service, rollout.strategy.preview_service)):
-            with suppress(NotFound):  # the layer tells of it, and goes on when it comes
+            with suppress(NotFound):  # The router reports a missing Service, and continues once it exists.
                 live = {**await api.get(SERVICE, rollout.namespace, name), "kind": SERVICE.name}
-                for odd in object_warnings(rollout, declared, [live]):
-                    if odd.problem not in said:
-                        say(f"warning: {odd.problem}")
+                for warning in object_warnings(rollout, declared, [live]):
+                    if warning.problem not in reported:
+                        report(f"warning: {warning.problem}")
 
     async def hand_over(
         self, objects: Iterable[ManifestObject], rollout: Rollout, screen: Screen, stop: StopSignal, until: Until
     ) -> Exit | None:
-        """Applies the Rollout object and follows its controller; None when the cluster has no object of this name."""
+        """Apply the Rollout object and follow its controller. Return None if the cluster has no such object."""
         client = RolloutClient((await self.connection()).api, rollout)
         if not await client.exists():
             return None
@@ -115,25 +118,25 @@ class ClusterRolloutStore(RolloutStore):
 
     async def with_namespace(self, rollout: Rollout) -> Rollout:
         if self._common.namespace and rollout.namespace not in (DEFAULT, self._common.namespace):
-            message = f"the manifest puts {rollout.name} into namespace {rollout.namespace}"
-            raise CommandError(f"{message}, and --namespace says {self._common.namespace}: leave one of them out")
-        here = evolve(rollout.policy.local, folder="")  # a folder of this machine is of no use to a cluster
-        rollout = evolve(rollout, policy=evolve(rollout.policy, local=here))
+            message = f"the manifest puts {rollout.name} in namespace {rollout.namespace}"
+            raise CommandError(f"{message}, but --namespace is {self._common.namespace}: remove one of them")
+        local = evolve(rollout.policy.local, folder="")  # A local directory has no meaning in a cluster.
+        rollout = evolve(rollout, policy=evolve(rollout.policy, local=local))
         return evolve(rollout, namespace=await self.namespace()) if rollout.namespace == DEFAULT else rollout
 
 
 def _new_service(declared: ManifestObject, namespace: str) -> Object:
-    """A Service as it is declared, without what a cluster wrote into it, where it was taken from one."""
+    """Return the Service to create. If the manifest was exported from a cluster, drop the server-assigned fields."""
     metadata = declared["metadata"]
     spec = declared["spec"]
     if "uid" in metadata and spec.get("clusterIP") != "None":
         spec = {key: value for key, value in spec.items() if key not in ("clusterIP", "clusterIPs")}
-    own = {key: metadata[key] for key in ("name", "labels", "annotations") if key in metadata}
-    return {"apiVersion": "v1", "kind": "Service", "metadata": {**own, "namespace": namespace}, "spec": spec}
+    kept = {key: metadata[key] for key in ("name", "labels", "annotations") if key in metadata}
+    return {"apiVersion": "v1", "kind": "Service", "metadata": {**kept, "namespace": namespace}, "spec": spec}
 
 
 class ClusterRollout(RolloutHandle):
-    """One rollout of a cluster."""
+    """One rollout in a cluster."""
 
     def __init__(self, cluster: ClusterRolloutStore, plain: str, namespace: str, common: CommonOptions) -> None:
         self.plain = plain
@@ -149,7 +152,7 @@ class ClusterRollout(RolloutHandle):
         return await kubernetes.ConfigMapRecords(opened.api, opened.caches, self.plain, self.namespace).load()
 
     async def check_secrets(self, rollout: Rollout) -> None:
-        """Raises unless each can be read from the directory of --secrets; the cluster's own Secrets are not read."""
+        """Check that each secret can be read from the --secrets directory. The cluster's Secrets are not checked."""
         if self._secrets is not None and await self.driver() is None:
             await check_rollout_secrets(rollout, self._secrets)
 
@@ -160,47 +163,54 @@ class ClusterRollout(RolloutHandle):
 
     @asynccontextmanager
     async def connect_as_driver(self, rollout: Rollout) -> AsyncGenerator[Backend]:
-        """The backend with metric providers and hooks, while holding the Lease."""
+        """Acquire the Lease and connect to the backend, with metric providers and hooks."""
         opened = await self._cluster.connection()
         jobs = kubernetes.Jobs(opened.api, opened.caches, rollout)
         job_metric = kubernetes.JobMetric(opened.api, opened.caches, rollout)
         services = await kubernetes.addresses(opened, rollout)
         async with (
             kubernetes.DriverLease(opened.api, self.plain, self.namespace).held(),
-            hooks.with_webhooks("job", jobs) as steps,
-            kubernetes.backend_for(rollout, opened, hooks=steps, secrets=secrets_in(self._secrets)) as backend,
-            kubernetes.backend_for(rollout, opened, drive=False) as looking,
-            metrics.connect(rollout, looking.workloads, services=services, own={"job": job_metric}) as providers,
+            hooks.with_webhooks("job", jobs) as hook_runner,
+            kubernetes.backend_for(rollout, opened, hooks=hook_runner, secrets=secrets_in(self._secrets)) as backend,
+            kubernetes.backend_for(rollout, opened, drive=False) as read_only,
+            metrics.connect(rollout, read_only.workloads, services=services, own={"job": job_metric}) as providers,
         ):
             yield evolve(backend, metrics=providers)
 
     async def logs(
         self, revisions: Collection[RevisionId] | None, lines: int | None, since: datetime | None, *, follow: bool
     ) -> AsyncIterator[PrintedLine]:
-        """Its pods' logs. Raises `CommandError` for `follow`, which kubectl does."""
+        """Yield the pods' log lines. For `follow`, raise `CommandError` with the kubectl command to use."""
         api = (await self._cluster.connection()).api
         if revisions is None:
             rollout = await self.declared()
             async with self.connect(rollout) as backend:
-                revisions = [one.id for one in (await backend.workloads.observe(rollout)).revisions]
+                revisions = [state.id for state in (await backend.workloads.observe(rollout)).revisions]
         labels = f"{HASH_LABEL} in ({','.join(revisions)})"
         if follow:
-            raise CommandError(f"kubectl follows them: kubectl logs -f -n {self.namespace} -l '{labels}'")
-        more = {"timestamps": "true"}
+            command = f"kubectl logs -f -n {self.namespace} -l '{labels}'"
+            raise CommandError(f"--follow is not supported on Kubernetes; use: {command}")
+        query = {"timestamps": "true"}
         if since:
-            more["sinceSeconds"] = str(max(int((datetime.now(UTC) - since).total_seconds()), 1))
-        found: list[PrintedLine] = []
+            query["sinceSeconds"] = str(max(int((datetime.now(UTC) - since).total_seconds()), 1))
+        entries: list[PrintedLine] = []
         for pod in (await api.list(POD, self.namespace, labels=labels))[0] if revisions else ():
             name = pod["metadata"]["name"]
             container = pod["spec"]["containers"][0]["name"]
             revision = RevisionId(pod["metadata"]["labels"][HASH_LABEL])
-            with suppress(BackendError):  # one that has not begun has none
-                text = await api.log(self.namespace, name, container=container, lines=lines, **more)
-                for at, _, line in (one.partition(" ") for one in text.splitlines()):
-                    with suppress(ValueError):  # the last line may be cut within its time
-                        found.append(PrintedLine(revision, name, datetime.fromisoformat(at), line))
-        for one in sorted(found, key=lambda one: one.at):
-            yield one
+            with suppress(BackendError):  # A pod that has not started has no log.
+                text = await api.log(self.namespace, name, container=container, lines=lines, **query)
+                for at, _, line in (raw.partition(" ") for raw in text.splitlines()):
+                    with suppress(ValueError):  # The last line may be truncated within its timestamp.
+                        entries.append(PrintedLine(revision, name, datetime.fromisoformat(at), line))
+        for entry in sorted(entries, key=lambda entry: entry.at):
+            yield entry
+
+    def hook_log_location(self, key: Key) -> str:
+        """Return the kubectl command that prints the logs of the hook's Job pods, as long as they exist."""
+        hook = re.sub(r"[^A-Za-z0-9_.-]+", "-", key.run.rpartition("/")[2])[:63].strip("-_.")  # As in `job_object`.
+        labels = f"bluegreen.dev/revision={key.revision},bluegreen.dev/hook={hook}"
+        return f"kubectl logs -n {self.namespace} --tail=-1 -l {labels}"
 
     async def exists(self) -> bool:
         return (await self.stored()).rollout is not None
@@ -211,30 +221,30 @@ class ClusterRollout(RolloutHandle):
             await kubernetes.delete(connection, self.plain, self.namespace)
 
 
-def _is_declaration(one: ManifestObject, rollout: Rollout) -> bool:
-    return one.get("kind") == "Rollout" and bool(one["metadata"]["name"] == rollout.name)
+def _is_declaration(document: ManifestObject, rollout: Rollout) -> bool:
+    return document.get("kind") == "Rollout" and bool(document["metadata"]["name"] == rollout.name)
 
 
 async def hand_over(
     client: RolloutClient, objects: Iterable[ManifestObject], name: str, screen: Screen, stop: StopSignal, until: Until
 ) -> Exit:
-    """Applies the Rollout object of this name and follows its status as far as `until`."""
-    screen.say(f"there is a Rollout object {name}, so its controller drives; following it")
-    for one in objects:
-        if one.get("kind") == "Rollout" and one["metadata"]["name"] == name:
-            await client.declare(one)
+    """Apply the named Rollout object, and follow its status until the release reaches `until`."""
+    screen.echo(f"Rollout object {name} exists, so its controller runs the release. Following the controller.")
+    for document in objects:
+        if document.get("kind") == "Rollout" and document["metadata"]["name"] == name:
+            await client.declare(document)
     shown = ""
-    patience_s = asyncio.get_running_loop().time() + ANSWER_S
+    deadline_s = asyncio.get_running_loop().time() + ANSWER_S
     while True:
         status = await client.status()
         line = f"{name}: {status.phase}" + (f": {status.message}" if status.message else "")
         if status.seen and line != shown:
             shown = line
-            screen.say(line)
+            screen.echo(line)
         if (code := _exit_code(status, until)) is not None:
             return code
-        if not status.seen and asyncio.get_running_loop().time() > patience_s:
-            screen.say(f"no controller has noticed it: start the one for {name}, or delete the Rollout object")
+        if not status.seen and asyncio.get_running_loop().time() > deadline_s:
+            screen.echo(f"No controller has observed Rollout {name}. Start its controller, or delete the object.")
             return Exit.TIMED_OUT
         if (code := await stop.sleep(FOLLOW_S)) is not None:
             return code
@@ -248,7 +258,7 @@ def _exit_code(status: RolloutStatus, until: Until) -> Exit | None:
 
 
 class ControlledRollout(ClusterRollout):
-    """It can be looked at, with the rights that whoever looks has, and not be driven from here."""
+    """A rollout that a controller manages. Commands can read it with the user's permissions, but not reconcile it."""
 
     def __init__(
         self, cluster: ClusterRolloutStore, kind: Kind, plain: str, namespace: str, common: CommonOptions

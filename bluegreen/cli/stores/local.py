@@ -1,7 +1,8 @@
-"""Rollouts in a state directory of this machine."""
+"""Rollouts in a state directory on this machine."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import AsyncGenerator, AsyncIterator, Collection
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
 from datetime import datetime
@@ -12,18 +13,19 @@ from attrs import evolve
 from bluegreen.backends import local
 from bluegreen.cli.stores.base import PrintedLine, RolloutHandle, RolloutStore
 from bluegreen.cli.stores.secrets import check_rollout_secrets, secrets_in
+from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.errors import DriverBusy
 from bluegreen.ports import Backend, Stored
 
-LET_GO_S = 15.0
-"""So long a driver may take to let go of a rollout that is to be deleted: the write in progress is finished."""
+SUPERVISOR_STOP_S = 15.0
+"""How long, in seconds, a deletion waits for the supervisor to finish its current write and stop."""
 DELETE_S = 120.0
-"""So long a new rollout waits for the deletion of the one that had its name."""
+"""How long, in seconds, a new rollout waits for the deletion of an earlier rollout with the same name."""
 
 
 class LocalRollout(RolloutHandle):
-    """One rollout of the local backend. `secrets` is the directory with the secrets that it needs."""
+    """One rollout of the local backend. `secrets` is the directory that contains its secrets."""
 
     def __init__(self, place: local.Place, secrets: Path | None = None) -> None:
         self.plain = place.name
@@ -42,7 +44,7 @@ class LocalRollout(RolloutHandle):
             records.close()
 
     async def check_secrets(self, rollout: Rollout) -> None:
-        """Raises unless each can be read, or another process drives, which has secrets of its own."""
+        """Check that each secret can be read, unless another supervisor is running and reads its own secrets."""
         if await self.driver() is None:
             await check_rollout_secrets(rollout, self._secrets)
 
@@ -51,24 +53,24 @@ class LocalRollout(RolloutHandle):
 
     @asynccontextmanager
     async def connect_as_driver(self, rollout: Rollout) -> AsyncGenerator[Backend]:
-        """The backend with metric providers and hooks, while holding the lock."""
-        from bluegreen import hooks, metrics  # their HTTP client takes longer to import than most commands take
+        """Acquire the supervisor lock and connect to the backend, with metric providers and hooks."""
+        from bluegreen import hooks, metrics  # Importing their HTTP client takes longer than most commands run.
 
         async with (
             local.connect(rollout, state_dir=self._place.state_dir, drive=True) as backend,
             metrics.connect(rollout, backend.workloads) as providers,
-            hooks.connect(self._place.folder / local.HOOKS) as steps,
+            hooks.connect(self._place.folder / local.HOOKS) as hook_runner,
         ):
-            yield evolve(backend, metrics=providers, hooks=steps, secrets=secrets_in(self._secrets))
+            yield evolve(backend, metrics=providers, hooks=hook_runner, secrets=secrets_in(self._secrets))
 
     async def exists(self) -> bool:
         return self._place.database.exists() and not local.is_doomed(self._place)
 
-    async def is_doomed(self) -> bool:
+    async def is_being_deleted(self) -> bool:
         return not await self.exists()
 
     async def delete(self) -> None:
-        await local.delete(self._place.state_dir, self.plain, self.namespace, patience_s=LET_GO_S)
+        await local.delete(self._place.state_dir, self.plain, self.namespace, patience_s=SUPERVISOR_STOP_S)
 
     async def finish_deletion(self) -> None:
         if local.is_doomed(self._place):
@@ -77,15 +79,21 @@ class LocalRollout(RolloutHandle):
     async def logs(
         self, revisions: Collection[RevisionId] | None, lines: int | None, since: datetime | None, *, follow: bool
     ) -> AsyncIterator[PrintedLine]:
-        async for one in local.read_lines(self._place, revisions, lines=lines, since=since, follow=follow):
-            yield PrintedLine(one.log.revision, f"{one.log.revision}-{one.log.number}", one.at, one.text)
+        async for line in local.read_lines(self._place, revisions, lines=lines, since=since, follow=follow):
+            yield PrintedLine(line.log.revision, f"replica {line.log.number}", line.at, line.text)
+
+    def hook_log_location(self, key: Key) -> str:
+        """Return the path of a command hook's log file, or "" if the hook wrote nothing or the file was removed."""
+        name = re.sub(r"[^A-Za-z0-9]+", "-", key.run)[:60]  # As `CommandHooks` names the directory of a run.
+        pattern = f"{key.attempt}-{name}-{key.number}-{'[0-9a-f]' * 20}/output.log"
+        return " ".join(map(str, sorted((self._place.folder / local.HOOKS).glob(pattern))))
 
 
 class LocalRolloutStore(RolloutStore):
-    """The rollouts of a state directory; None is the default one."""
+    """The rollouts in one state directory. A `state_dir` of None selects the default directory."""
 
     backend = "local"
-    hint = ", or name --state-dir"
+    hint = ", or pass --state-dir"
     check = staticmethod(local.check)
     check_around = staticmethod(local.check_around)
 
@@ -95,13 +103,15 @@ class LocalRolloutStore(RolloutStore):
         self.where = f"state directory {local.place(state_dir, 'any').state_dir}"
 
     async def all(self) -> list[RolloutHandle]:
-        """Those that are there. A deletion that was cut off is finished first."""
+        """Return the existing rollouts, after finishing any deletion that was interrupted."""
         places = local.list_rollouts(self._state_dir)
         for place in filter(local.is_half_deleted, places):
             with suppress(DriverBusy):
                 await LocalRollout(place).finish_deletion()
         return [
-            LocalRollout(one, self._secrets) for one in places if one.database.exists() and not local.is_doomed(one)
+            LocalRollout(place, self._secrets)
+            for place in places
+            if place.database.exists() and not local.is_doomed(place)
         ]
 
     def handle_for(self, rollout: Rollout) -> RolloutHandle:

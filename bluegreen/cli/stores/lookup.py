@@ -11,9 +11,9 @@ from bluegreen.cli.stores.base import NoSuchRollout, RolloutHandle, RolloutStore
 
 @cache
 def store_of(common: CommonOptions) -> RolloutStore:
-    """The store that the options name: a cluster's namespace, or a state directory of this machine."""
+    """Return the store that the options select: a Kubernetes namespace or a local state directory."""
     if common.backend == KUBERNETES:
-        from bluegreen.cli.stores.cluster import ClusterRolloutStore  # its client takes half a second to import
+        from bluegreen.cli.stores.cluster import ClusterRolloutStore  # Its client takes half a second to import.
 
         return ClusterRolloutStore(common)
     from bluegreen.cli.stores.local import LocalRolloutStore
@@ -22,31 +22,32 @@ def store_of(common: CommonOptions) -> RolloutStore:
 
 
 def backend_line(common: CommonOptions) -> str:
-    """The first line of every command that changes something: which backend, and where."""
+    """Return the line that names the backend and its location. Commands that make changes print it first."""
     store = store_of(common)
-    return f"backend {store.backend}, {store.where}"
+    return f"Using backend {store.backend}, {store.where}"
 
 
 async def find(common: CommonOptions, name: str | None) -> RolloutHandle:
-    """The rollout of this name (`NAME`, or `NAMESPACE/NAME`); with no name the only one there is.
+    """Return the rollout named `NAME` or `NAMESPACE/NAME`. If `name` is None, return the only rollout.
 
-    Raises `NoSuchRollout`, which says what there is.
+    Raises `NoSuchRollout` with a message that lists the existing rollouts.
     """
     store = store_of(common)
     known = await store.all()
     if not known:
-        raise NoSuchRollout(f"no rollout is kept in {store.where}: begin with bluegreen run -f FILE{store.hint}")
-    names = ", ".join(one.name for one in known)
+        raise NoSuchRollout(f"no rollouts in {store.where}: start with bluegreen run -f FILE{store.hint}")
+    names = ", ".join(handle.name for handle in known)
     if name is None:
         if len(known) > 1:
-            raise NoSuchRollout(f"several rollouts are kept in {store.where}, so name one of them: {names}")
+            raise NoSuchRollout(f"there are several rollouts in {store.where}; specify one of: {names}")
         return known[0]
-    found = [one for one in known if name in (one.name, one.plain, f"{one.namespace}/{one.plain}")]
-    exact = [one for one in found if name == one.name]
-    if len(found) == 1 or len(exact) == 1:
-        return (exact or found)[0]
-    if found:
-        raise NoSuchRollout(f"several rollouts are named {name}, so say which: {', '.join(one.name for one in found)}")
-    near = get_close_matches(name, [one.name for one in known], 1)
-    hint = f"did you mean {near[0]}?" if near else f"there are: {names}"
-    raise NoSuchRollout(f"no rollout named {name} is kept in {store.where}; {hint}")
+    matches = [handle for handle in known if name in (handle.name, handle.plain, f"{handle.namespace}/{handle.plain}")]
+    exact = [handle for handle in matches if name == handle.name]
+    if len(matches) == 1 or len(exact) == 1:
+        return (exact or matches)[0]
+    if matches:
+        choices = ", ".join(handle.name for handle in matches)
+        raise NoSuchRollout(f"several rollouts are named {name}; specify one of: {choices}")
+    near = get_close_matches(name, [handle.name for handle in known], 1)
+    hint = f"did you mean {near[0]}?" if near else f"choose from: {names}"
+    raise NoSuchRollout(f"no rollout named {name} in {store.where}; {hint}")

@@ -1,4 +1,4 @@
-"""Secrets from the directory of --secrets, and the check that all of them are there before a release begins."""
+"""Reads secrets from the --secrets directory, and checks that all of them exist before a release starts."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from bluegreen.ports import Secrets
 
 
 def secrets_in(directory: Path | None) -> Secrets | None:
-    """The secrets of this directory; None without one."""
+    """Return a reader for the secrets in `directory`, or None if `directory` is None."""
     return local.DirectorySecrets(directory) if directory else None
 
 
 async def check_rollout_secrets(rollout: Rollout, directory: Path | None) -> None:
-    """Raises `PermanentBackendError` when a secret that the rollout needs cannot be read there."""
+    """Raise `PermanentBackendError` if a secret that the rollout needs cannot be read from `directory`."""
     strategy = rollout.strategy
     for analysis in (strategy.pre_promotion_analysis, strategy.post_promotion_analysis):
         await check_secrets((arg.secret for arg in analysis.args) if analysis else (), directory, rollout.name)
@@ -25,10 +25,10 @@ async def check_rollout_secrets(rollout: Rollout, directory: Path | None) -> Non
         await check_secrets(hook.secrets.values(), directory, rollout.name)
 
 
-async def check_secrets(wanted: Iterable[SecretKeyRef | None], directory: Path | None, who: str) -> None:
-    """Raises `PermanentBackendError` when one of these secrets cannot be read, or there is no directory for them."""
-    for ref in filter(None, wanted):
+async def check_secrets(refs: Iterable[SecretKeyRef | None], directory: Path | None, owner: str) -> None:
+    """Raise `PermanentBackendError` if a secret cannot be read, which includes a `directory` of None."""
+    for ref in filter(None, refs):
         if (secrets := secrets_in(directory)) is None:
-            message = f"{who} needs the secret {ref.name}/{ref.key}, and there is nowhere to read it"
-            raise PermanentBackendError(message, remedy="name a directory with --secrets")
+            message = f"{owner} needs the secret {ref.name}/{ref.key}, but no secrets directory is set"
+            raise PermanentBackendError(message, remedy="pass --secrets DIRECTORY")
         await secrets.read(ref.name, ref.key)

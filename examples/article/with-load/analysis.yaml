@@ -1,4 +1,4 @@
-# Success above 99% and a p99 of at most 200 ms, five times in two and a half minutes; one failure is forgiven.
+# Requires 99% success and a p99 of at most 200 ms, measured five times in 2.5 minutes. One failure is allowed.
 apiVersion: argoproj.io/v1alpha1
 kind: AnalysisTemplate
 metadata:
@@ -33,7 +33,7 @@ spec:
             sum(rate(http_request_duration_seconds_bucket{service="{{args.service-name}}"}[2m])) by (le)
           ) * 1000
 ---
-# Load on the preview, which has no traffic of its own: fifty requests a second for as long as the others measure.
+# The preview has no live traffic, so send it 50 requests per second while the other metrics are measured.
 apiVersion: argoproj.io/v1alpha1
 kind: AnalysisTemplate
 metadata:
@@ -56,7 +56,7 @@ spec:
             method: POST
             body: '{"item": 1}'
 ---
-# The same success rate: it waits for the load to begin, and for no data it makes an exception until there is some.
+# The same success rate, but it waits for the load to start and accepts an empty result.
 apiVersion: argoproj.io/v1alpha1
 kind: AnalysisTemplate
 metadata:

@@ -1,4 +1,4 @@
-# What one machine has to know, and the migration, which runs before the new revision has its first replica.
+# Settings for the local backend, and a migration that runs before the new revision's first replica starts.
 apiVersion: bluegreen.dev/v1alpha1
 kind: RolloutPolicy
 metadata:

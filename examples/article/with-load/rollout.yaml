@@ -1,4 +1,4 @@
-# The same rollout, with traffic of our own for the preview, so that there is something to measure.
+# The same rollout, with generated load on the preview so that the analysis has traffic to measure.
 apiVersion: argoproj.io/v1alpha1
 kind: Rollout
 metadata:

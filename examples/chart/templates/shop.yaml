@@ -17,5 +17,5 @@ spec:
 apiVersion: v1
 kind: Service
 metadata: {name: shop}
-spec: # without a selector: the controller writes it, and no other tool has to
+spec: # no selector: the controller sets it, so no other tool has to manage it
   ports: [{name: http, port: 80, targetPort: 8080}]

@@ -188,7 +188,7 @@ def test_a_secret_that_cannot_be_read_is_said_before_anything_is_measured(
     cli: Cli, service: Service, tmp_path: Path
 ) -> None:
     file = secretive(tmp_path, service)
-    assert "name a directory with --secrets" in create(cli, file, code=Exit.BACKEND).stderr
+    assert "pass --secrets DIRECTORY" in create(cli, file, code=Exit.BACKEND).stderr
     empty = create(cli, file, "--secrets", str(tmp_path), code=Exit.BACKEND)
     assert f"write it to {tmp_path}/shop/token" in empty.stderr
     assert service.asked == []
@@ -200,7 +200,7 @@ def test_a_secret_that_cannot_be_read_is_said_before_anything_is_measured(
 @pytest.mark.parametrize(
     ("declared", "words"),
     [
-        (Analysis((Metric("rate", "web", {"url": "http://x/{{revision}}"}),)), "only a release has both"),
+        (Analysis((Metric("rate", "web", {"url": "http://x/{{revision}}"}),)), "can run only during a release"),
         (Analysis((Metric("rate", "web"),), (Arg("hash", PodTemplateHash.LATEST),)), "--arg hash=VALUE"),
         (Analysis((Metric("rate", "web"),), (Arg("app", field="metadata.labels.app"),)), "--arg app=VALUE"),
     ],

@@ -38,7 +38,7 @@ def test_a_rollout_is_deleted_while_somebody_drives_it_and_others(cli: Cli, mani
     assert names(cli) == ["till"]
     assert "refused" in manifest.live()
     said, _ = watching.communicate(timeout=60)
-    assert (watching.returncode, "shop was deleted meanwhile" in said) == (Exit.DEGRADED, True)
+    assert (watching.returncode, "shop was deleted while this command was running" in said) == (Exit.DEGRADED, True)
     assert ask(other) == "shop:v1"
     assert local.DriverLock(places["till"]).holder() == serve.pid
     cli("run", "-f", manifest.write("shop:v3"))

@@ -2,6 +2,7 @@
 
 import importlib
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -25,6 +26,11 @@ def a_machine_with_privileged_ports(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(checking, "first_free_port", lambda: 1024)
 
 
+def with_prefixes(problems: str) -> str:
+    """Return the text of a `ManifestError` as the command line prints it, with `error:` before each problem."""
+    return re.sub(r"(?m)^(?=[\w-]+\.yaml:)", "error: ", problems)
+
+
 def typed(*words: str) -> Result:
     """The program in this very process."""
     return CliRunner().invoke(program, words)
@@ -36,7 +42,7 @@ def test_a_broken_manifest_is_answered_in_these_words_and_starts_nothing(
 ) -> None:
     monkeypatch.chdir(BAD)
     plug(monkeypatch)
-    expected = (BAD / f"{name}.txt").read_text()
+    expected = with_prefixes((BAD / f"{name}.txt").read_text())
     if name not in IN_OTHER_FILES:
         linted = typed("lint", "--backend", "local", "-f", f"{name}.yaml")
         assert (linted.stdout, linted.exit_code) == (expected, Exit.BAD_INPUT)
@@ -52,7 +58,7 @@ def test_there_are_manifests_that_only_one_machine_refuses() -> None:
 
 @pytest.mark.real
 def test_the_real_program_says_the_same(cli: Cli) -> None:
-    expected = (BAD / "misspelt-field.txt").read_text()
+    expected = with_prefixes((BAD / "misspelt-field.txt").read_text())
     assert cli("lint", "-f", "misspelt-field.yaml", cwd=BAD, code=Exit.BAD_INPUT).stdout == expected
     refused = cli("run", "-f", "misspelt-field.yaml", cwd=BAD, code=Exit.BAD_INPUT)
     assert (refused.stdout, refused.stderr) == ("", expected)
@@ -80,7 +86,7 @@ def test_the_manifest_of_the_demo_is_a_good_one(monkeypatch: pytest.MonkeyPatch)
 def test_it_says_where_a_value_comes_from_when_the_default_is_among_the_files() -> None:
     files = [f"-f{ROOT / 'examples' / name}.yaml" for name in ("minimal", "defaults")]
     text, data = typed("lint", *files).stdout, json.loads(typed("lint", *files, "-o", "json").stdout)
-    assert "shop: the default for its namespace: settleSeconds 5, drain.minSeconds 30, drain.maxSeconds 600" in text
+    assert "shop: namespace default: settleSeconds 5, drain.minSeconds 30, drain.maxSeconds 600" in text
     assert data["policies"]["shop"]["onFailure"] == {"value": "freeze", "source": "namespace"}
     alone = typed("lint", files[0])
     assert "settleSeconds" not in alone.stdout

@@ -23,7 +23,7 @@ def phase(cli: Cli) -> str:
 
 def test_a_first_release_says_where_it_works_and_ends_when_nothing_is_due(cli: Cli, manifest: Manifest) -> None:
     said = cli("run", "-f", manifest.write()).stdout
-    assert said.splitlines()[0] == f"backend local, state directory {cli.state_dir}"
+    assert said.splitlines()[0] == f"Using backend local, state directory {cli.state_dir}"
     assert "Healthy" in said.splitlines()[-1]
     assert "\x1b" not in said, "a pipe gets plain lines"
     assert manifest.live() == "shop:v1"
@@ -33,11 +33,11 @@ def test_a_release_that_waits_for_a_person_prints_the_very_command_that_goes_on(
     cli("run", "-f", manifest.write(strategy=MANUAL))
     paused = cli("run", "-f", manifest.write("shop:v2", strategy=MANUAL), code=Exit.PAUSED)
     assert (manifest.live(), ask(manifest.preview_port)) == ("shop:v1", "shop:v2")
-    command = next(line for line in paused.stdout.splitlines() if line.startswith("to go on: "))
-    words = shlex.split(command.removeprefix("to go on: bluegreen "))
+    command = next(line for line in paused.stdout.splitlines() if line.startswith("To continue: "))
+    words = shlex.split(command.removeprefix("To continue: bluegreen "))
     assert words[:2] == ["promote", "shop"]
     promoted = cli(*words, "--until", "retired")
-    assert "nobody drives shop, so it is driven from here" in promoted.stdout
+    assert "Promotion requested. No supervisor is running, so this command runs the rollout." in promoted.stdout
     assert manifest.live() == "shop:v2"
     view = json.loads(cli("get", "-o", "json").stdout)
     assert [one["replicas"] for one in view["revisions"]] == [1, 0], "the old revision is retired"
@@ -48,10 +48,10 @@ def test_until_ends_a_run_early_and_says_what_is_left(cli: Cli, manifest: Manife
     slow = {**MANUAL, "scaleDownDelaySeconds": 600}
     cli("run", "-f", manifest.write(strategy=slow))
     paused = cli("run", "-f", manifest.write("shop:v2", strategy=slow), "--until", "paused")
-    assert "to go on: bluegreen promote shop" in paused.stdout
+    assert "To continue: bluegreen promote shop" in paused.stdout
     automatic = {**slow, "autoPromotionEnabled": True}
     healthy = cli("run", "-f", manifest.write("shop:v2", strategy=automatic), "--until", "healthy").stdout
-    assert f"to scale it down in time: bluegreen serve shop --state-dir {cli.state_dir}" in healthy
+    assert f"To scale it down on time: bluegreen serve shop --state-dir {cli.state_dir}" in healthy
     assert manifest.live() == "shop:v2"
 
 
@@ -88,13 +88,15 @@ def test_a_build_that_never_gets_ready_is_degraded_or_out_of_time(cli: Cli, mani
     cli("run", "-f", manifest.write())
     deaf = ["sh", "-c", "exec sleep 1000"]
     late = cli("run", "-f", manifest.write("shop:v2", command=deaf), "--timeout", "1", code=Exit.TIMED_OUT)
-    assert "not done in time" in late.stdout
+    assert "Timed out" in late.stdout
     slow = manifest.write("shop:v2", command=deaf, progressDeadlineSeconds=4)
     assert "ProgressDeadlineExceeded" in cli("run", "-f", slow, code=Exit.DEGRADED).stdout
     dead = ["sh", "-c", "echo no such table; exit 3"]
     degraded = cli("run", "-f", manifest.write("shop:v2", command=dead), code=Exit.DEGRADED).stdout
     assert "cannot start" in degraded
     assert "no such table" in degraded, "why it cannot"
+    log = [line for line in degraded.splitlines() if line.strip() == "no such table"]
+    assert [line.startswith("  ") for line in log] == [True], "the log is printed once, indented"
     assert "no such table" in cli("logs").stdout
     assert manifest.live() == "shop:v1"
 
@@ -102,7 +104,7 @@ def test_a_build_that_never_gets_ready_is_degraded_or_out_of_time(cli: Cli, mani
 def test_data_is_all_that_a_pipe_gets_and_no_secret_of_the_template_is_in_it(cli: Cli, manifest: Manifest) -> None:
     released = cli("run", "-f", manifest.write(), "-o", "json")
     assert json.loads(released.stdout)["phase"] == "Healthy"
-    assert released.stderr.startswith("backend local, state directory")
+    assert released.stderr.startswith("Using backend local, state directory")
     said = [released.stdout, released.stderr, cli("get").stdout]
     for words in (["get"], ["list"], ["status"], ["history"], ["pause"]):
         done = cli(*words, "-o", "json")
@@ -125,7 +127,7 @@ def test_a_run_that_is_stopped_says_how_to_go_on_and_another_does(cli: Cli, mani
     said, _ = run.communicate(timeout=60)
     assert run.returncode == Exit.TERMINATED
     assert time.monotonic() - asked_at < 5
-    assert f"to go on: bluegreen serve shop --state-dir {cli.state_dir}" in said
+    assert f"To continue: bluegreen serve shop --state-dir {cli.state_dir}" in said
     assert manifest.live() == "shop:v1"
     assert phase(cli) == "Progressing"
     cli("run", "-f", later)
@@ -134,12 +136,12 @@ def test_a_run_that_is_stopped_says_how_to_go_on_and_another_does(cli: Cli, mani
 
 def test_what_is_deleted_is_gone_with_all_its_processes(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write())
-    assert "say so with --yes" in cli("delete", "shop", code=Exit.BAD_INPUT).stderr
+    assert "without a terminal: pass --yes" in cli("delete", "shop", code=Exit.BAD_INPUT).stderr
     assert manifest.live() == "shop:v1"
     cli("delete", "shop", "--yes")
     eventually(lambda: "refused" in manifest.live())
     assert list(cli.state_dir.iterdir()) == []
-    assert "begin with bluegreen run" in cli("get", code=Exit.BAD_INPUT).stderr
+    assert "start with bluegreen run" in cli("get", code=Exit.BAD_INPUT).stderr
 
 
 def test_a_port_that_is_taken_starts_nothing(cli: Cli, manifest: Manifest) -> None:
@@ -147,4 +149,4 @@ def test_a_port_that_is_taken_starts_nothing(cli: Cli, manifest: Manifest) -> No
         refused = cli("run", "-f", manifest.write(), code=Exit.BACKEND)
     assert "cannot listen on" in refused.stderr
     assert "Traceback" not in refused.stderr
-    assert "nothing is declared of shop yet" in cli("get", "shop", code=Exit.BAD_INPUT).stderr
+    assert "rollout shop has not been declared yet" in cli("get", "shop", code=Exit.BAD_INPUT).stderr

@@ -24,9 +24,9 @@ def test_it_prints_a_time_line_and_what_came_of_it() -> None:
     assert done.exit_code == Exit.OK
     first, *_, end, live, bad = done.stdout.splitlines()
     assert first.split() == ["time", "phase", "live", "traffic", "available", "why"]
-    assert end.startswith("in the end: Degraded: gate postPromotionAnalysis said no: success-rate: 0.985 < 0.99")
-    assert live == "next had live traffic for 1:32; taking it back took 0:00"
-    assert bad == "a bad build was live for 0:32"
+    assert end.startswith("Result: Degraded: gate postPromotionAnalysis said no: success-rate: 0.985 < 0.99")
+    assert live == "Revision next had live traffic for 1:32; the rollback took 0:00"
+    assert bad == "A bad build was live for 0:32"
 
 
 def test_the_same_seed_prints_the_same_bytes() -> None:
@@ -51,7 +51,9 @@ def test_every_scenario_is_listed_with_what_it_is() -> None:
 def test_a_mistyped_scenario_is_a_bad_input() -> None:
     done = typed("-f", MINIMAL, "--scenario", "never-redy")
     assert done.exit_code == Exit.BAD_INPUT
-    assert done.stderr == "there is no scenario 'never-redy'; did you mean never-ready? (TIME is 90s, 2m or 1h)\n"
+    assert (
+        done.stderr == "error: there is no scenario 'never-redy'; did you mean never-ready? (TIME is 90s, 2m or 1h)\n"
+    )
 
 
 def test_it_begins_when_it_is_told_to() -> None:
@@ -59,14 +61,16 @@ def test_it_begins_when_it_is_told_to() -> None:
     assert done.stdout.splitlines()[1].startswith("Thu 23:30:")
     wrong = typed("-f", MINIMAL, "--begins", "christmas")
     assert wrong.exit_code == Exit.BAD_INPUT
-    assert wrong.stderr == "--begins: christmas is no date and time that can be simulated; write 2026-12-24T23:30\n"
+    assert (
+        wrong.stderr == "error: --begins: christmas is no date and time that can be simulated; write 2026-12-24T23:30\n"
+    )
 
 
 def test_of_several_rollouts_one_has_to_be_named(tmp_path: Path) -> None:
     text = Path(MINIMAL).read_text()
     both = tmp_path / "both.yaml"
     both.write_text(text + "---\n" + text.replace("shop", "cart"))
-    assert "declares shop, cart: name one of them with --name" in typed("-f", str(both)).stderr
+    assert "with --name; choose from: shop, cart" in typed("-f", str(both)).stderr
     assert typed("-f", str(both), "--name", "cart").exit_code == Exit.OK
 
 

@@ -25,15 +25,15 @@ def test_serve_drives_what_others_declare_and_ask(cli: Cli, manifest: Manifest) 
     serve = cli.start("serve")
     eventually(lambda: driver_of(cli) == serve.pid)
     paused = cli("run", "-f", manifest.write("shop:v2", strategy=MANUAL), code=Exit.PAUSED).stdout
-    assert f"process {serve.pid} drives shop; following it" in paused
-    assert "to go on: bluegreen promote shop --revision" in paused, "as where nobody drives"
+    assert f"Following the supervisor of shop (process {serve.pid})" in paused
+    assert "To continue: bluegreen promote shop --revision" in paused, "as where nobody drives"
     promoted = cli("promote", "--full").stdout
-    assert f"promote: saved; process {serve.pid} drives shop and notices within a second" in promoted
+    assert f"Promotion requested. The supervisor (process {serve.pid}) will act on it within a second" in promoted
     assert manifest.live() == "shop:v2", "it ends once that is so"
     serve.send_signal(signal.SIGTERM)
     said, _ = serve.communicate(timeout=60)
     assert serve.returncode == 0, "being stopped is how it ends"
-    assert "replicas keep running" in said
+    assert "Replicas keep running" in said
     assert manifest.live() == "shop:v2"
 
 
@@ -43,14 +43,14 @@ def test_a_command_right_after_a_declaration_is_for_the_new_revision(cli: Cli, m
     serve = cli.start("serve", "shop")
     eventually(lambda: driver_of(cli) == serve.pid)
     declaring = cli.start("set", "image", "shop:v2")
-    read_until(declaring, "set image: saved")
+    read_until(declaring, "Image updated.")
     cli("approve", "--gate", "promotion")
     assert manifest.live() == "shop:v2"
 
 
 def test_serve_waits_for_what_is_not_declared_yet(cli: Cli, manifest: Manifest) -> None:
     serve = cli.start("serve", "shop")
-    read_until(serve, "nothing is declared of shop yet: waiting for bluegreen run -f FILE")
+    read_until(serve, "Waiting for shop to be declared with bluegreen run -f FILE")
     cli("run", "-f", manifest.write(), "--until", "healthy")
     eventually(lambda: driver_of(cli) == serve.pid)
 
@@ -64,7 +64,7 @@ def test_who_follows_takes_over_when_the_driver_is_killed(cli: Cli, manifest: Ma
     read_until(run, "0 of 1 available")
     serve.kill()
     said, _ = run.communicate(timeout=60)
-    assert f"process {serve.pid} drives shop no more; it is driven from here" in said
+    assert f"The supervisor of shop (process {serve.pid}) stopped. This command takes over." in said
     assert run.returncode == 0
     assert manifest.live() == "shop:v2"
 
@@ -84,7 +84,7 @@ def test_status_does_not_wait_for_what_nobody_drives(cli: Cli, manifest: Manifes
     cli("run", "-f", late, "--timeout", "1", code=Exit.TIMED_OUT)
     alone = cli("status", code=Exit.TIMED_OUT).stdout
     assert alone.startswith("shop: Progressing")
-    assert f"to go on: bluegreen serve shop --state-dir {cli.state_dir}" in alone
+    assert f"Start one with bluegreen serve shop --state-dir {cli.state_dir}" in alone
 
 
 def test_watching_gives_each_change_as_a_line_of_data(cli: Cli, manifest: Manifest) -> None:
@@ -119,7 +119,8 @@ def test_logs_are_followed_until_somebody_stops_it(cli: Cli, manifest: Manifest)
     first = read_until(logs, "shop:v1 listens on port")
     cli("set", "image", "shop:v2")
     second = read_until(logs, "shop:v2 listens on port")
-    assert first.split("-")[0] != second.split("-")[0], "each line names its revision"
+    assert first.splitlines()[-1].startswith("revision 1  replica "), "each line names its revision"
+    assert second.splitlines()[-1].startswith("revision 2  replica ")
     logs.send_signal(signal.SIGINT)
     logs.communicate(timeout=60)
     assert logs.returncode == Exit.INTERRUPTED

@@ -1,0 +1,61 @@
+"""`logs --hook`: print the output of hooks.
+
+The output comes from the record, in which the engine has masked the secrets. The complete log is not masked, so only
+its location is printed.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+
+import click
+
+from bluegreen.cli.stores.base import RolloutHandle
+from bluegreen.core.snapshot import Outcome
+from bluegreen.errors import CommandError
+from bluegreen.views.hooks import HookView, hook_name, hooks_in
+
+ALL_HOOKS = "*"
+"""The value of --hook if it is given without a name."""
+
+
+async def print_hook_logs(handle: RolloutHandle, name: str) -> None:
+    """Print the result and the last output lines of the current attempt's hooks that match `name`.
+
+    `name` is `migrate`, `beforePreview/migrate` or `ALL_HOOKS`. The output goes to standard output, and everything else
+    goes to standard error. Raises `CommandError` if no matching hook has started in the current attempt.
+    """
+    stored = await handle.stored()
+    hooks = hooks_in(stored.record)
+    if not hooks:
+        raise CommandError(f"no hook has run in the latest release attempt of {handle.name}")
+    selected = [hook for hook in hooks.values() if name in (ALL_HOOKS, hook.name, hook_name(hook.name))]
+    if not selected:
+        message = f"no hook named {name} has run in the latest release attempt of {handle.name}"
+        raise CommandError(f"{message}; choose from: {', '.join(hooks)}")
+    declared = stored.rollout.policy.hooks if stored.rollout else ()
+    webhooks = {f"{hook.point}/{hook.name}" for hook in declared if hook.kind == "webhook"}
+    for hook in selected:
+        is_webhook = hook.name in webhooks
+        click.echo(f"Hook {hook.name} {_state(hook)}", err=True)
+        if hook.outcome is not None and (output := _output(hook.outcome, is_webhook=is_webhook)):
+            click.echo(output)
+        if not is_webhook and (location := handle.hook_log_location(hook.key)):
+            click.echo(f"Full output (secrets are not masked): {location}", err=True)
+
+
+def _state(hook: HookView) -> str:
+    if hook.outcome is None:
+        return "has not finished"
+    return "succeeded" if hook.succeeded else "failed"
+
+
+def _output(outcome: Outcome, *, is_webhook: bool) -> str:
+    """Return a hook's recorded output. For a failed hook, return the error, which ends with the output."""
+    value = outcome.value
+    if outcome.error or value is None:
+        return outcome.error
+    if isinstance(value, Mapping) and not is_webhook:
+        return str(value.get("output", ""))
+    return json.dumps(value)

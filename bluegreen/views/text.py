@@ -1,0 +1,62 @@
+"""Formats counts, durations, times and messages for text output."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from datetime import datetime
+
+INDENT = "    "
+"""The prefix of a log line that is quoted in a message."""
+
+_UNITS = (("d", 86400), ("h", 3600), ("m", 60), ("s", 1))
+# The lookbehind excludes `--revision ID` in a suggested command, because that option needs the ID.
+_REVISION = re.compile(r"(?<![\w-])([Rr]evision) (\w+)(?![\w-])")
+
+
+def plural(count: int, noun: str) -> str:
+    """Return the count and the noun in singular or plural: `1 warning`, `2 warnings`."""
+    return f"{count} {noun}" if count == 1 else f"{count} {noun}s"
+
+
+def format_duration(seconds: int) -> str:
+    """Return a duration in its largest unit and the next smaller one, rounded down: `12s`, `4m 5s`, `1d 3h`."""
+    parts: list[tuple[int, str]] = []
+    for unit, size in _UNITS:
+        count, seconds = divmod(seconds, size)
+        if count or parts:
+            parts.append((count, unit))
+    return " ".join(f"{count}{unit}" for count, unit in parts[:2] if count) or "0s"
+
+
+def format_time(at: datetime, now: datetime) -> str:
+    """Return `at` as a local time of day. Include the date if it differs from the date of `now`."""
+    local = at.astimezone()
+    return f"{local:%H:%M:%S}" if local.date() == now.astimezone().date() else f"{local:%Y-%m-%d %H:%M:%S}"
+
+
+def with_revision_numbers(message: str, numbers: Mapping[str, int]) -> str:
+    """Replace each `revision ID` in a message with `revision NUMBER`. IDs that are not in `numbers` are kept."""
+    return _REVISION.sub(lambda match: f"{match[1]} {numbers.get(match[2], match[2])}", message)
+
+
+def with_indented_log(message: str, cause: str) -> str:
+    """Format a failure message as the cause, its indented log lines, and then the advice on its own line.
+
+    `cause` is the start of the message, and the rest is the advice. If the cause is a single line, it quotes no log
+    and the message is returned unchanged.
+    """
+    first, *log = cause.rstrip().splitlines() or [""]
+    if not log or not message.startswith(cause):
+        return message
+    if not log[0].startswith(" "):
+        log = [INDENT + line for line in log]
+    advice = message.removeprefix(cause).lstrip(";. \n")
+    return "\n".join([first, *log, advice]).rstrip()
+
+
+def without_log(message: str) -> str:
+    """Remove the indented log lines from a message, and refer to where they were printed before."""
+    first, *rest = message.splitlines() or [""]
+    advice = [line for line in rest if line[:1].strip()]
+    return message if advice == rest else "\n".join([f"{first.rstrip(':')} (see above)", *advice])
