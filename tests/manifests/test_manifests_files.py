@@ -88,6 +88,12 @@ OTHERS = {
 }
 
 
+def test_a_kustomization_with_patches_of_the_wrong_type_is_skipped(tmp_path):
+    (tmp_path / "shop.yaml").write_text(MINIMAL)
+    (tmp_path / "kustomization.yaml").write_text("resources: [shop.yaml]\npatches: 5\n")
+    assert [rollout.name for rollout in read(tmp_path).rollouts] == ["shop"]
+
+
 def test_files_of_other_tools_are_skipped_with_a_note(tmp_path: Path) -> None:
     (tmp_path / "shop.yaml").write_text(MINIMAL)
     (tmp_path / "comments.yaml").write_text("# nothing\n---\n# yet\n")

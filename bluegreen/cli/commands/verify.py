@@ -134,7 +134,7 @@ def _format_report(report: Report, replay: str) -> Text:
     text = Text(f"\n{report.rollout}: {plural(report.scenarios, 'scenario')} in {report.took_s:.0f} s\n")
     for answer in report.answers:
         mark, style = _MARKS[answer.verdict]
-        text.append("\n").append(mark, style).append(f"  {answer.question}\n", "bold")
+        text.append("\n").append(mark, style).append(f"  {answer.title}\n", "bold")
         text.append("\n".join(f"{_INDENT}{line}" for line in _answer_lines(answer, replay)) + "\n")
     faults, warnings, passed = (sum(answer.verdict == verdict for answer in report.answers) for verdict in _MARKS)
     text.append(f"\n{report.rollout}: {plural(faults, 'fault')}, {plural(warnings, 'warning')}, {passed} ok")

@@ -19,9 +19,12 @@ KEPT_MAX = 100
 _SHOWN_WIDTH = 110
 _PLAIN_KEY = re.compile(r"[A-Za-z0-9_-]+")
 # Matches what must be masked: environment variable values, fields named like secrets, and passwords in URLs.
+# A reference to a Secret holds only its name, and is not masked.
 _SECRETS = re.compile(
-    r"""(?ix) (?: (?<![\w-]) ["']? (?: value | [\w-]* (?: password | passwd | secret | token | credential | api_?key )
-                  [\w-]* ) ["']? \s* [:=] \s* (?: "(?:[^"\\]|\\.)*"? | '[^']*'? | [^\s,}\]"'][^,}\]]* )
+    r"""(?ix) (?: (?<![\w-]) ["']?
+                  (?! secretName ["']? \s* : | (?: secretKeyRef | secretRef | imagePullSecrets ) ["']? \s* : \s* [{\[] )
+                  (?: value | [\w-]* (?: password | passwd | secret | token | credential | api_?key ) [\w-]* )
+                  ["']? \s* [:=] \s* (?: "(?:[^"\\]|\\.)*"? | '[^']*'? | [^\s,}\]"'][^,}\]]* )
               | :// [^\s/@"']* @ )"""
 )
 

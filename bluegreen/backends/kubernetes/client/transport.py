@@ -79,7 +79,8 @@ class Transport:
                 **options,
             )
         except RecursionError:  # the client copies the body recursively, which fails at about 500 levels
-            raise PermanentBackendError(f"the object for {request.path} is nested too deeply to be sent") from None
+            message = f"the object for {request.path} is nested too deeply to be sent"
+            raise PermanentBackendError(message, remedy="reduce its nesting") from None
         except ApiException as error:
             # Versions 34 to 37 return every status of an unread response. Do not depend on that: it is a known bug.
             headers: Mapping[str, str] = error.headers or {}
