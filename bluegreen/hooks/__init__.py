@@ -1,22 +1,24 @@
-"""Hooks: steps of a release that this machine runs. A `command` is a program, a `webhook` a request to a server.
+"""Hooks are release steps that this machine runs. A `command` hook runs a program, and a `webhook` calls a server.
 
     async with hooks.connect(folder) as steps:
         backend = evolve(backend, hooks=steps)
 
-What always holds
-    - A step has a key (revision, attempt, hook). Whoever starts it again under its key starts nothing new.
-    - A program begins at most once under its key, wherever the engine or the program is killed. One that was
-      interrupted is not run again: nobody knows how far it came.
-    - A webhook may be sent again after a crash, under the same idempotency key; its server makes it happen once.
-    - Secrets reach a program by its environment and a server by headers, and are in no file or error of ours.
+Guarantees
+    - Each hook run has a key (revision, attempt, hook). Starting the same key again starts nothing new.
+    - A program starts at most once per key, no matter when the engine or the program is killed. An interrupted program
+      is not run again, because it is unknown how much of its work it did.
+    - A webhook may be sent again after a crash, with the same idempotency key. The server must deduplicate it.
+    - Secrets are passed to a program in its environment and to a server in headers. bluegreen never writes them to a
+      file or an error message.
 
-How a step travels
-    The engine calls `start`, then `poll` until there is an outcome. `command` writes a folder for the key and starts
-    `runner`, a process of its own that outlives the engine: it takes the mark, runs the program and writes down how it
-    ended, which `poll` reads. `webhook` asks in a task of this process, until the server has a final answer.
+How a hook runs
+    The engine calls `start`, then calls `poll` until there is an outcome. A command hook creates a folder for the key
+    and starts the runner, a separate process that outlives the engine. The runner claims the start marker, runs the
+    program and writes the result, which `poll` reads. A webhook sends requests from a task in this process until the
+    server gives a final response.
 
-Where to read on: `command`, `command.runner`, `webhook`; `command.process` starts and stops the runner, and reads the
-end of an output.
+See `command`, `command.runner` and `webhook`. `command.process` starts and stops the runner, and reads the tail of a
+program's output.
 """
 
 from __future__ import annotations
@@ -39,9 +41,10 @@ __all__ = ["HooksByKind", "LocalHooks", "connect", "with_webhooks"]
 
 
 class HooksByKind:
-    """Hooks of several kinds, each run by its own. Keeps the `Hooks` port.
+    """Implements the `Hooks` port by dispatching each hook to the implementation for its kind.
 
-    The first kind finds its steps by their key alone, whoever started them; others only know those they started.
+    A key that this object did not start is polled on the first implementation in `kinds`. That implementation must be
+    able to find a hook run by its key alone, even if another process started it.
     """
 
     def __init__(self, kinds: Mapping[str, Hooks]) -> None:
@@ -50,11 +53,12 @@ class HooksByKind:
         self._started: dict[Key, Hooks] = {}
 
     async def start(self, key: Key, hook: Mapping[str, JSON]) -> None:
-        """Starts it by its kind. Raises `PermanentBackendError` for one that is not known."""
+        """Start the hook with the implementation for its kind. Raises `PermanentBackendError` for an unknown kind."""
         kind = hook.get("kind")
         if kind not in self._kinds:
             known = ", ".join(self._kinds)
-            raise PermanentBackendError(f"hooks of the kind {kind!r} do not run here", remedy=f"there are: {known}")
+            message = f"hooks of kind {kind!r} are not supported by this backend"
+            raise PermanentBackendError(message, remedy=f"supported kinds: {known}")
         await self._kinds[kind].start(key, hook)
         self._started[key] = self._kinds[kind]
 
@@ -62,21 +66,21 @@ class HooksByKind:
         return await self._started.get(key, self._first).poll(key)
 
     async def cancel(self, key: Key) -> None:
-        for one in reversed(self._kinds.values()):
-            await one.cancel(key)
+        for hooks in reversed(self._kinds.values()):
+            await hooks.cancel(key)
 
     async def close(self) -> None:
-        """Ends the calls under way; programs and Jobs go on running."""
-        for one in self._kinds.values():
-            if isinstance(one, WebhookHooks):
-                await one.close()
+        """Cancel in-flight webhook requests. Programs and Jobs keep running."""
+        for hooks in self._kinds.values():
+            if isinstance(hooks, WebhookHooks):
+                await hooks.close()
 
 
 class LocalHooks(HooksByKind):
-    """The hooks of one rollout, run from this machine.
+    """Runs the command hooks and webhooks of one rollout from this machine.
 
-    `folder` is the rollout's own, and has to live as long as its record: it says which programs ran. Nothing secret is
-    written there by us, but it holds what the programs wrote.
+    `folder` records which programs have run. It must belong to this rollout only, and be kept as long as the rollout's
+    record. bluegreen writes no secrets to it, but it contains the programs' output.
     """
 
     def __init__(self, folder: Path | str | os.PathLike[str]) -> None:
@@ -85,7 +89,7 @@ class LocalHooks(HooksByKind):
 
 @asynccontextmanager
 async def with_webhooks(kind: str, others: Hooks) -> AsyncGenerator[HooksByKind]:
-    """Webhooks beside hooks of another kind (the Jobs of a cluster, for instance), closed at the end of the block."""
+    """Add webhook support to hooks of another kind, such as Kubernetes Jobs, until the block exits."""
     steps = HooksByKind({kind: others, "webhook": WebhookHooks()})
     try:
         yield steps
@@ -95,7 +99,7 @@ async def with_webhooks(kind: str, others: Hooks) -> AsyncGenerator[HooksByKind]
 
 @asynccontextmanager
 async def connect(folder: Path | str | os.PathLike[str]) -> AsyncGenerator[LocalHooks]:
-    """The hooks of one rollout, closed at the end of the block; `folder` is as in `LocalHooks`."""
+    """Open the hooks of one rollout, and close them when the block exits. See `LocalHooks` for `folder`."""
     steps = LocalHooks(folder)
     try:
         yield steps

@@ -1,4 +1,4 @@
-"""Processes in sessions of their own, which outlive who started them: known again by pid and start time."""
+"""Starts processes in their own sessions, so they outlive their parent, and identifies them by pid and start time."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from typing import Final
 from attrs import frozen
 
 PASSED_ON: Final = ("PATH", "HOME", "LANG")
-"""The variables that every program is given of this process's own environment."""
+"""The environment variables that every started program inherits from this process."""
 _APPEND: Final = os.O_WRONLY | os.O_CREAT | os.O_APPEND
-# as <spawn.h> of Linux has them
+# Flag values from Linux's <spawn.h>.
 _SETSIGDEF = 0x04
 _SETSIGMASK = 0x08
 _SETSID = 0x80
@@ -25,7 +25,7 @@ _SETSID = 0x80
 
 @frozen
 class Process:
-    """A process that was started once. `started` is its boot's identifier and its start in clock ticks since then."""
+    """Identifies a process even if its pid is reused. `started` is the boot ID and the start time in clock ticks."""
 
     pid: int
     started: str
@@ -33,7 +33,7 @@ class Process:
 
 @frozen
 class ProcessStat:
-    """What the kernel says of a process. `state` is a letter (Z: it has ended), `session` the pid of its leader."""
+    """A process's status from /proc. `state` is a letter (Z for a zombie), and `session` is its leader's pid."""
 
     state: str
     session: int
@@ -41,67 +41,68 @@ class ProcessStat:
 
 
 def base_environment() -> dict[str, str]:
-    """What every program is given of this process's own environment."""
+    """Return the environment variables that every started program inherits from this process."""
     return {name: os.environ[name] for name in PASSED_ON if name in os.environ}
 
 
 def as_bytes(text: str | os.PathLike[str]) -> bytes:
-    """A word for the kernel: UTF-8, whatever the locale is. What came as other bytes comes out as them."""
+    """Encode an argument or path as UTF-8, regardless of the locale. Surrogate escapes become their original bytes."""
     return os.fspath(text).encode("utf-8", "surrogateescape")
 
 
 def environment_bytes(env: Mapping[str, str]) -> dict[bytes, bytes]:
-    """An environment for the kernel."""
+    """Encode the names and values of environment variables with `as_bytes`."""
     return {as_bytes(name): as_bytes(value) for name, value in env.items()}
 
 
 def spawn(argv: Sequence[str], env: Mapping[str, str], *, folder: str | Path, log: str | Path) -> Process:
-    """Starts a program in its own session and folder, with this environment and no other, output appended to `log`.
+    """Start a program in a new session, in `folder`, with exactly this environment. Its output is appended to `log`.
 
-    Every signal has its default effect there, whatever this process ignores, handles or blocks. May be called in any
-    thread. Raises `OSError`, whose `strerror` says in words what is missing, and `ValueError` for a NUL in a word.
+    The program starts with default signal handling and no blocked signals, whatever this process has set. This function
+    may be called from any thread. Raises `OSError` with a readable `strerror` if the program cannot be started, and
+    `ValueError` if an argument or variable contains a NUL character.
     """
-    if any("\0" in word for word in (*argv, *env, *env.values())):
-        raise ValueError("a word for a program holds a NUL")
-    place = as_bytes(folder)
-    if not os.path.isdir(place):
-        raise FileNotFoundError(errno.ENOENT, f"there is no folder {_shown(place)}")
-    path = _program(as_bytes(argv[0]), as_bytes(env.get("PATH", os.defpath)), place)
+    if any("\0" in argument for argument in (*argv, *env, *env.values())):
+        raise ValueError("an argument or environment variable contains a NUL character")
+    cwd = as_bytes(folder)
+    if not os.path.isdir(cwd):
+        raise FileNotFoundError(errno.ENOENT, f"working directory {_for_display(cwd)} does not exist")
+    path = _resolve_program(as_bytes(argv[0]), as_bytes(env.get("PATH", os.defpath)), cwd)
     try:
         os.close(os.open(as_bytes(log), _APPEND, 0o600))
     except OSError as error:
-        words = f"its output cannot be written to {_shown(as_bytes(log))}: {error.strerror}"
-        raise OSError(error.errno, words) from None
+        message = f"cannot write its output to {_for_display(as_bytes(log))}: {error.strerror}"
+        raise OSError(error.errno, message) from None
     try:
-        pid = _posix_spawn(path, [as_bytes(word) for word in argv], environment_bytes(env), place, as_bytes(log))
+        pid = _posix_spawn(path, [as_bytes(argument) for argument in argv], environment_bytes(env), cwd, as_bytes(log))
     except OSError as error:
         reasons = {
-            errno.ENOENT: f"what runs {_shown(path)} is not there: its first line names it",
-            errno.ENOEXEC: f"{_shown(path)} is no program: a script begins with #! and what runs it",
+            errno.ENOENT: f"the interpreter in the #! line of {_for_display(path)} does not exist",
+            errno.ENOEXEC: f"{_for_display(path)} is not a valid executable: a script must start with a #! line",
         }
         raise OSError(error.errno, reasons.get(error.errno or 0, error.strerror)) from None
     return just_started(pid)
 
 
-def _program(name: bytes, search: bytes, folder: bytes) -> bytes:
-    """The path of a program, as it is found from the folder. Raises `OSError` when there is none."""
-    found = [name] if b"/" in name else [os.path.join(one, name) for one in search.split(b":")]
-    there = [path for path in found if os.path.isfile(os.path.join(folder, path))]
-    for path in there:
+def _resolve_program(name: bytes, search: bytes, folder: bytes) -> bytes:
+    """Resolve a program name on the `search` path, relative to `folder`. Raises `OSError` if none is executable."""
+    candidates = [name] if b"/" in name else [os.path.join(directory, name) for directory in search.split(b":")]
+    existing = [path for path in candidates if os.path.isfile(os.path.join(folder, path))]
+    for path in existing:
         if os.access(os.path.join(folder, path), os.X_OK):
             return path
-    if there:
-        raise PermissionError(errno.EACCES, f"{_shown(there[0])} may not be run")
-    where = f"in {_shown(folder)}" if b"/" in name else "in its PATH"
-    raise FileNotFoundError(errno.ENOENT, f"there is no program {_shown(name)} {where}")
+    if existing:
+        raise PermissionError(errno.EACCES, f"{_for_display(existing[0])} is not executable")
+    location = f"in {_for_display(folder)}" if b"/" in name else "in its PATH"
+    raise FileNotFoundError(errno.ENOENT, f"program {_for_display(name)} not found {location}")
 
 
-def _shown(path: bytes) -> str:
+def _for_display(path: bytes) -> str:
     return path.decode(errors="replace")
 
 
 def _posix_spawn(path: bytes, argv: list[bytes], env: Mapping[bytes, bytes], folder: bytes, log: bytes) -> int:
-    """As `os.posix_spawn`, which cannot change the folder. No code of ours runs in the new process."""
+    """Like `os.posix_spawn`, but also set the working directory. No Python code runs in the new process."""
     libc = ctypes.CDLL(None)
     # Larger than these structures are in any C library.
     actions, attributes, signals = ((ctypes.c_long * 128)() for _ in range(3))
@@ -117,7 +118,7 @@ def _posix_spawn(path: bytes, argv: list[bytes], env: Mapping[bytes, bytes], fol
         call("posix_spawn_file_actions_addopen", actions, 0, os.devnull.encode(), os.O_RDONLY, 0)
         call("posix_spawn_file_actions_addopen", actions, 1, log, _APPEND, 0o600)
         call("posix_spawn_file_actions_adddup2", actions, 1, 2)
-        for number in _inheritable():  # else a lock that somebody has put around this process outlives it
+        for number in _inheritable():  # otherwise the program would keep a lock held around this process, as by flock
             call("posix_spawn_file_actions_addclose", actions, number)
         changes_folder = hasattr(libc, "posix_spawn_file_actions_addchdir_np")
         if changes_folder:
@@ -128,10 +129,10 @@ def _posix_spawn(path: bytes, argv: list[bytes], env: Mapping[bytes, bytes], fol
             libc.sigaddset(signals, int(number))
         call("posix_spawnattr_setsigdefault", attributes, signals)
         call("posix_spawnattr_setflags", attributes, _SETSIGDEF | _SETSIGMASK | _SETSID)
-        words = (ctypes.c_char_p * (len(argv) + 1))(*argv, None)
-        variables = (ctypes.c_char_p * (len(env) + 1))(*(b"=".join(pair) for pair in env.items()), None)
-        with nullcontext() if changes_folder else chdir(folder):  # the latter before glibc 2.29
-            call("posix_spawn", ctypes.byref(pid), path, actions, attributes, words, variables)
+        c_argv = (ctypes.c_char_p * (len(argv) + 1))(*argv, None)
+        c_env = (ctypes.c_char_p * (len(env) + 1))(*(b"=".join(pair) for pair in env.items()), None)
+        with nullcontext() if changes_folder else chdir(folder):  # glibc before 2.29 has no chdir action
+            call("posix_spawn", ctypes.byref(pid), path, actions, attributes, c_argv, c_env)
     finally:
         libc.posix_spawn_file_actions_destroy(actions)
         libc.posix_spawnattr_destroy(attributes)
@@ -139,59 +140,59 @@ def _posix_spawn(path: bytes, argv: list[bytes], env: Mapping[bytes, bytes], fol
 
 
 def _inheritable() -> list[int]:
-    """The files beyond the first three that a new program would find open."""
-    found: list[int] = []
+    """Return the file descriptors above 2 that a new program would inherit."""
+    descriptors: list[int] = []
     for name in os.listdir("/proc/self/fd"):
-        with suppress(OSError):  # the folder's own is closed by now
+        with suppress(OSError):  # the descriptor that listdir used is already closed
             if int(name) > 2 and os.get_inheritable(int(name)):
-                found.append(int(name))
-    return found
+                descriptors.append(int(name))
+    return descriptors
 
 
 def stat(pid: int) -> ProcessStat | None:
-    """The process that has this pid now; None when there is none."""
+    """Return the status of the process that currently has this pid, or None if there is none."""
     try:
         text = Path(f"/proc/{pid}/stat").read_text()
     except OSError:
         return None
     fields = text[text.rindex(")") + 2 :].split()
-    # The kernel shows the state of the first thread. While there are others, the process runs, and has its sockets.
+    # /proc shows the state of the main thread. While other threads remain, the process runs and holds its sockets.
     state = "S" if fields[0] == "Z" and int(fields[17]) > 1 else fields[0]
     return ProcessStat(state, int(fields[3]), f"{boot()}:{fields[19]}")
 
 
 def just_started(pid: int) -> Process:
-    """The process that was started with this pid a moment ago."""
-    found = stat(pid)
-    return Process(pid, found.started if found else "gone at once")
+    """Return the `Process` for a pid that was just started, even if it has already exited."""
+    status = stat(pid)
+    return Process(pid, status.started if status else "gone at once")
 
 
 def adopt(pid: int) -> Process | None:
-    """The process that has this pid now; None when there is none, or it has ended."""
-    found = stat(pid)
-    return Process(pid, found.started) if found and found.state != "Z" else None
+    """Return the running process that has this pid, or None if there is none or it has exited."""
+    status = stat(pid)
+    return Process(pid, status.started) if status and status.state != "Z" else None
 
 
 def alive(process: Process) -> bool:
-    """The very process still runs: another one with its pid does not count, nor does one that has ended."""
+    """Return True if this process is still running. A zombie, or another process with the same pid, does not count."""
     return adopt(process.pid) == process
 
 
 def session(process: Process) -> list[int]:
-    """The pids that still belong to the process's session, itself included, or its orphans when it has ended."""
+    """Return the pids of the running processes in this process's session, including orphans if it has exited."""
     leader = stat(process.pid)
     if not process.pid or (leader and leader.started != process.started):
-        return []  # the pid was given to somebody else, so no process of ours can be left
-    found = ((pid, stat(pid)) for pid in pids())
-    return [pid for pid, one in found if one and one.session == process.pid and one.state != "Z"]
+        return []  # the pid has been reused, so no process of the original session can remain
+    statuses = ((pid, stat(pid)) for pid in pids())
+    return [pid for pid, status in statuses if status and status.session == process.pid and status.state != "Z"]
 
 
 def pids() -> list[int]:
-    """The pids of all processes."""
+    """Return the pids of all processes on this machine."""
     return [int(name) for name in os.listdir("/proc") if name.isdigit()]
 
 
 @cache
 def boot() -> str:
-    """What names the time since this machine was switched on: another after each start of it."""
+    """Return the kernel's boot ID, which changes on every reboot."""
     return Path("/proc/sys/kernel/random/boot_id").read_text().strip()

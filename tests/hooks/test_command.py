@@ -261,7 +261,7 @@ async def test_a_program_whose_keeper_was_killed_was_interrupted_and_is_not_run_
     assert len(left) >= 2
     os.kill(runner_.pid, signal.SIGKILL)
     ended = await outcome(steps, key())
-    assert "it was interrupted" in ended.error
+    assert "the hook was interrupted" in ended.error
     assert not ended.retry
     assert session(runner_) == [], "what was left of it is stopped"
     again = LocalHooks(folder)
@@ -274,7 +274,7 @@ async def test_a_program_that_was_killed_before_it_began_did_not_happen(
 ) -> None:
     monkeypatch.setattr(runner, "__file__", "/no/such/runner.py")
     ended = await run(steps, marking(tmp_path / "ran"))
-    assert (ended.retry, "before it began" in ended.error) == (True, True)
+    assert (ended.retry, "before it started the program" in ended.error) == (True, True)
     assert await steps.poll(key()) == ended, "whoever asks again hears the same"
     monkeypatch.undo()
     assert await run(steps, marking(tmp_path / "ran")) == ended, "nobody begins it under this key now"

@@ -76,7 +76,7 @@ async def test_a_link_may_lead_about_in_the_directory_and_not_out_of_it(director
     os.symlink("../../outside/token", directory / "prom" / "out")
     os.symlink("../outside", directory / "all")
     for name, key in (("prom", "out"), ("all", "token")):
-        with pytest.raises(PermanentBackendError, match="link out of"):
+        with pytest.raises(PermanentBackendError, match="link to a file outside"):
             await DirectorySecrets(directory).read(name, key)
 
 

@@ -1,17 +1,20 @@
-"""The local backend: revisions as real processes of this machine, behind a real Caddy. No cluster, no daemon.
+"""The local backend: runs revisions as processes on this machine, behind a Caddy proxy, with no cluster or daemon.
 
-Each rollout has a private folder below the state directory, and a proxy of its own: what goes wrong with one touches no
-other. Replicas and proxy outlive the process that drives the rollout; the next one adopts them.
+Each rollout has its own private folder in the state directory and its own proxy, so a failure in one rollout does not
+affect the others. The replicas and the proxy keep running when the supervisor exits. The next supervisor adopts them.
 
-    engine -> LocalWorkloads -> state.db (what is wanted) -> Supervisor -> replicas, each a process with a port
-    engine -> LocalRouter -> Proxy -> a file for each slot, which Caddy reads -> the ports of a revision's replicas
+    engine -> LocalWorkloads -> state.db (desired state) -> Supervisor -> replicas (one process and one port each)
+    engine -> LocalRouter -> Proxy -> one route file per slot, read by Caddy -> the ports of a revision's replicas
 
-What checks a pod or runs it is imported where it is used: a command that only looks needs none of that.
+The modules that validate or run a pod are imported inside functions, because read-only commands do not need them.
 
-Where to read on: `preflight`, `pod` and `pod_support` (can it run here?), `workloads`, `store` and `database` (what is
-wanted), `supervision`, `replicas`, `replica`, `replica_ports`, `process` and `probe` (what runs), `logs` and
-`log_times` (what it wrote), `router`, `proxy`, `routes` and `caddy` (traffic), `upgrade` (from the proxies of version
-0.1), `records`, `state_dir`, `lock` and `secrets`.
+    preflight                   checks whether a rollout can run on this machine
+    workloads, router, records  the adapters that the engine calls
+    supervision, replicas       keep the proxy and the replicas running
+    proxy                       Caddy, its route files, and the upgrade from the proxies of version 0.1
+    runtime                     runs a pod template as a process, and probes it
+    state                       the state directory: database, lock and logs
+    secrets                     reads secrets from files
 """
 
 from __future__ import annotations
@@ -74,33 +77,34 @@ if TYPE_CHECKING:
     from bluegreen.lint import Finding
 
 HOOKS = "hooks"
-"""The folder, in the rollout's own, where those keep their state that run hooks beside this backend."""
+"""The name of the subfolder, inside a rollout's folder, in which command hooks keep their state."""
 _HOOK_GRACE_S = 5.0
 
 
 def check(rollout: Rollout, *, lowest_port: int | None = None) -> tuple[list[Problem], list[Problem]]:
-    """All that forbids running the rollout here, and all that is ignored here. Starts nothing, changes nothing.
+    """Validate the rollout for the local backend, without starting or changing anything.
 
-    `lowest_port`: the first port that may be listened on; None asks the system.
+    Returns the errors that prevent it from running, and the warnings, such as fields that are ignored locally.
+    `lowest_port` is the lowest port that a Service may listen on. If it is None, the system's limit is used.
     """
     from bluegreen.backends.local import preflight
 
     problems, warnings = preflight.check(rollout, lowest_port=lowest_port)
-    return [*problems, *_too_many(rollout)], warnings
+    return [*problems, *_replica_limit_problems(rollout)], warnings
 
 
 def check_around(rollout: Rollout, objects: Sequence[JSON]) -> tuple[list[Finding], list[Finding]]:
-    """What is warned of in a rollout on one machine, and in the objects around it. None of these forbids running it."""
+    """Lint the rollout and its related objects for the local backend. Return no errors, and the lint warnings."""
     from bluegreen.lint import Surroundings, warnings_of
 
     return [], list(warnings_of(Surroundings(rollout, objects, complete=True, cluster=False)))
 
 
-def _too_many(rollout: Rollout) -> list[Problem]:
+def _replica_limit_problems(rollout: Rollout) -> list[Problem]:
     if rollout.replicas <= REPLICAS_MAX:
         return []
-    message = f"the proxy of one machine leads to {REPLICAS_MAX} replicas at most, not to {rollout.replicas}"
-    return [Problem(("spec", "replicas"), message, f"run {REPLICAS_MAX} or fewer")]
+    message = f"the local backend supports at most {REPLICAS_MAX} replicas, got {rollout.replicas}"
+    return [Problem(("spec", "replicas"), message, f"set replicas to {REPLICAS_MAX} or fewer")]
 
 
 @asynccontextmanager
@@ -113,20 +117,24 @@ async def connect(
     hooks: Hooks | None = None,
     secrets: Secrets | None = None,
 ) -> AsyncGenerator[Backend]:
-    """A backend over this machine; `state_dir` None is `default_state_dir()`. The rest are handed on as they are.
+    """Open the local backend for a rollout. `state_dir` defaults to `default_state_dir()`.
 
-    With `drive` it is the one driver of the rollout: it starts the proxy, supervises the replicas for as long as the
-    block lasts, and leaves all of them running. Without, it looks and keeps records, and starts nothing.
+    If `drive` is True, this process becomes the rollout's only supervisor. It starts the proxy and supervises the
+    replicas until the block exits, and then leaves them all running. If `drive` is False, the backend only observes the
+    rollout and reads and writes its record. `metrics`, `hooks` and `secrets` are passed to the `Backend` unchanged.
 
-    Raises, before anything is started: `SpecError` with all that forbids running the rollout here, `DriverBusy` when
-    somebody else drives it, `PermanentBackendError` when Caddy is not installed or an address is taken.
+    These errors are raised before anything is started:
+
+    - `SpecError`, with every problem that prevents the rollout from running locally.
+    - `DriverBusy`, if another supervisor is running the rollout.
+    - `PermanentBackendError`, if Caddy is not installed or a listen address is in use.
     """
-    where = place(state_dir, rollout.name, rollout.namespace)
-    with ExitStack() as closing:
+    location = place(state_dir, rollout.name, rollout.namespace)
+    with ExitStack() as cleanup:
         if not drive:
-            where.create()
-            workloads, records, proxy = _open(where, rollout, closing)
-            router = _router(rollout, workloads.store, proxy, drives=False)
+            location.create()
+            workloads, records, proxy = _open_state(location, rollout, cleanup)
+            router = _make_router(rollout, workloads.store, proxy, drives=False)
             try:
                 yield Backend(workloads, (router,), records, metrics or {}, hooks, secrets)
             finally:
@@ -134,19 +142,19 @@ async def connect(
             return
         from bluegreen.backends.local import preflight, supervision
 
-        planned, found = preflight.plan(rollout)
-        if planned is None or _too_many(rollout):
-            raise SpecError([*found.problems, *_too_many(rollout)])
+        local_plan, findings = preflight.plan(rollout)
+        if local_plan is None or _replica_limit_problems(rollout):
+            raise SpecError([*findings.problems, *_replica_limit_problems(rollout)])
         caddy.binary()
-        where.create()
-        closing.enter_context(DriverLock(where))
-        workloads, records, proxy = _open(where, rollout, closing)
+        location.create()
+        cleanup.enter_context(DriverLock(location))
+        workloads, records, proxy = _open_state(location, rollout, cleanup)
         try:
-            listen = supervision.listen_addresses(rollout, planned)
+            listen = supervision.listen_addresses(rollout, local_plan)
             trusted = rollout.policy.local.trusted_proxies
-            async with supervision.supervised(where, workloads.store, proxy, listen, trusted):
-                router = _router(rollout, workloads.store, proxy, drives=True)
-                probed = supervision.probed(router, rollout, planned)
+            async with supervision.supervised(location, workloads.store, proxy, listen, trusted):
+                router = _make_router(rollout, workloads.store, proxy, drives=True)
+                probed = supervision.probed(router, rollout, local_plan)
                 yield Backend(workloads, (probed,), records, metrics or {}, hooks, secrets)
         finally:
             await proxy.close()
@@ -155,60 +163,60 @@ async def connect(
 async def delete(
     state_dir: Path | str | None, name: str, namespace: str = "default", *, patience_s: float = 0.0
 ) -> None:
-    """Stops everything of a rollout, each replica within its grace period, and removes all that is known of it.
+    """Stop all processes of a rollout and delete its state.
 
-    That includes the programs that run as its hooks, which leave their marks below the folder `hooks`. Deleting what is
-    not there is no error, and a deletion that was cut off is finished.
+    Each replica gets its grace period. Running command hooks, which are recorded in the `hooks` folder, are stopped
+    too. Deleting a rollout that does not exist is not an error, and an interrupted deletion is completed.
 
-    Whoever drives it is asked to let go for so many seconds, which `bluegreen serve` and `run` do within one. Raises
-    `DriverBusy` while somebody drives it after that.
+    If a supervisor is running the rollout, wait up to `patience_s` seconds for it to release the lock, and then raise
+    `DriverBusy`. `bluegreen serve` and `bluegreen run` release the lock within one second.
     """
     from bluegreen.backends.local.replicas.replicas import Supervisor
 
-    where = place(state_dir, name, namespace)
-    if not where.folder.is_dir():
+    location = place(state_dir, name, namespace)
+    if not location.folder.is_dir():
         return
-    with ExitStack() as closing:
-        lock = DriverLock(where, deletes=True)
-        closing.callback(lock.release)
+    with ExitStack() as cleanup:
+        lock = DriverLock(location, deletes=True)
+        cleanup.callback(lock.release)
         try:
             await lock.acquire_to_delete(patience_s)
         except FileNotFoundError:
-            return  # somebody else has deleted it meanwhile
-        store = StateStore(where)
-        closing.callback(store.close)
-        proxy = Proxy(where.folder, store.pools)
+            return  # another process deleted the rollout in the meantime
+        store = StateStore(location)
+        cleanup.callback(store.close)
+        proxy = Proxy(location.folder, store.pools)
         try:
-            await _stop_hooks(where.folder / HOOKS)
+            await _stop_hooks(location.folder / HOOKS)
             await proxy.stop(grace_s=10.0)
-            await Supervisor(where, store, proxy).stop_all()
+            await Supervisor(location, store, proxy).stop_all()
         finally:
             await proxy.close()
-        where.database.unlink(missing_ok=True)  # without it there is no rollout, whatever else is left
-        shutil.rmtree(where.folder)
+        location.database.unlink(missing_ok=True)  # without its database the rollout is gone, whatever remains
+        shutil.rmtree(location.folder)
 
 
 async def _stop_hooks(folder: Path) -> None:
-    """Stops every program that has left a mark (`{"pid": ..., "started": ...}`); without a folder none begins."""
-    marked: list[Process] = []
+    """Stop every hook that has a start marker (`{"pid": ..., "started": ...}`). No hook starts without its folder."""
+    hook_processes: list[Process] = []
     for path in folder.glob("*/begun"):
         mark = json.loads(path.read_text())
         if mark["pid"]:
-            marked.append(Process(int(mark["pid"]), str(mark["started"])))
-    await asyncio.gather(*(stop(one, _HOOK_GRACE_S) for one in marked))
+            hook_processes.append(Process(int(mark["pid"]), str(mark["started"])))
+    await asyncio.gather(*(stop(hook_process, _HOOK_GRACE_S) for hook_process in hook_processes))
 
 
-def _open(where: Place, rollout: Rollout, closing: ExitStack) -> tuple[LocalWorkloads, LocalRecords, Proxy]:
-    store = StateStore(where)
-    closing.callback(store.close)
-    workloads = LocalWorkloads(where, store)
-    closing.callback(workloads.close)
-    records = LocalRecords(where, rollout.gates)
-    closing.callback(records.close)
-    return workloads, records, Proxy(where.folder, store.pools)
+def _open_state(location: Place, rollout: Rollout, cleanup: ExitStack) -> tuple[LocalWorkloads, LocalRecords, Proxy]:
+    store = StateStore(location)
+    cleanup.callback(store.close)
+    workloads = LocalWorkloads(location, store)
+    cleanup.callback(workloads.close)
+    records = LocalRecords(location, rollout.gates)
+    cleanup.callback(records.close)
+    return workloads, records, Proxy(location.folder, store.pools)
 
 
-def _router(rollout: Rollout, store: StateStore, proxy: Proxy, *, drives: bool) -> LocalRouter:
+def _make_router(rollout: Rollout, store: StateStore, proxy: Proxy, *, drives: bool) -> LocalRouter:
     name = rollout.policy.routers[0].name
     has_preview = bool(rollout.strategy.preview_service)
     return LocalRouter(name, proxy, store.revisions_by_address, has_preview=has_preview, drives=drives)

@@ -9,7 +9,7 @@ from pathlib import Path
 from attrs import evolve, frozen
 
 from bluegreen.backends.local.runtime.pod import LocalPod, container_port, read_pod
-from bluegreen.backends.local.runtime.pod_support import IN_A_CLUSTER, FieldPath, Findings
+from bluegreen.backends.local.runtime.pod_support import CLUSTER_ONLY, USE_A_CLUSTER, FieldPath, Findings
 from bluegreen.backends.local.runtime.program_check import program_warnings
 from bluegreen.backends.local.state.state_dir import place
 from bluegreen.core.spec import JSON, ProbeSpec, Rollout, Service
@@ -18,12 +18,12 @@ from bluegreen.errors import Problem
 LISTEN: FieldPath = ("spec", "policy", "local", "listen")
 _CAP_NET_BIND_SERVICE = 10
 _FILE_NAME_MAX = 255
-"""Bytes."""
+"""The maximum length of a file name, in bytes."""
 
 
 @frozen
 class LocalPlan:
-    """A rollout as one machine runs it. `listen` gives each Service that has a slot its `host:port`."""
+    """The settings for running a rollout locally. `listen` maps the active and preview Services to `host:port`."""
 
     pod: LocalPod
     port: int | None
@@ -32,59 +32,59 @@ class LocalPlan:
 
 
 def check(rollout: Rollout, *, lowest_port: int | None = None) -> tuple[list[Problem], list[Problem]]:
-    """All that forbids running the rollout here, and all that is ignored here. Starts nothing, changes nothing.
+    """Validate the rollout for the local backend and return (errors, warnings), without starting or changing anything.
 
-    What keeps its program from starting is a warning: it may be mended by then. `lowest_port`: the first port that may
-    be listened on; None asks the system.
+    A program that cannot start is only a warning, because it may be fixed before the release. `lowest_port` is the
+    lowest port that a Service may listen on. If it is None, the system's limit is used.
     """
-    planned, found = plan(rollout, lowest_port=lowest_port)
+    local_plan, findings = plan(rollout, lowest_port=lowest_port)
     folder = place("", rollout.name, rollout.namespace).folder.name
     if (excess := len(folder.encode()) - _FILE_NAME_MAX) > 0:
-        message = f"a name of {len(rollout.name)} letters: {len(rollout.name) - excess} are the most on one machine"
-        found.refuse(("metadata", "name"), f"{message} in this namespace", "write a shorter one: a folder is named so")
-    ignored = [evolve(one, rule="ignored") for one in found.warnings]
-    broken = [evolve(one, rule="cannot-start") for one in program_warnings(rollout, planned.pod)] if planned else []
-    return found.problems, [*ignored, *broken]
+        limit = len(rollout.name) - excess
+        message = f"the name has {len(rollout.name)} characters; the local backend allows {limit} in this namespace"
+        findings.refuse(("metadata", "name"), message, "use a shorter name, because it becomes part of a folder name")
+    ignored = [evolve(warning, rule="ignored") for warning in findings.warnings]
+    start_warnings = program_warnings(rollout, local_plan.pod) if local_plan else ()
+    broken = [evolve(warning, rule="cannot-start") for warning in start_warnings]
+    return findings.problems, [*ignored, *broken]
 
 
 def plan(rollout: Rollout, *, lowest_port: int | None = None) -> tuple[LocalPlan | None, Findings]:
-    """How to run the rollout here; None when something forbids it."""
-    found = Findings()
+    """Return the plan for running the rollout locally, and all findings. The plan is None if there are errors."""
+    findings = Findings()
     if rollout.workload_ref is not None:
-        message = f"there is no {rollout.workload_ref.kind} on one machine"
-        found.refuse(("spec", "workloadRef"), message, "write the template into the Rollout")
-        return None, found
-    port = _main_port(rollout, found)
-    pod, about_pod = read_pod(rollout.template, command=rollout.policy.local.command, port=port)
-    found.problems.extend(about_pod.problems)
-    found.warnings.extend(about_pod.warnings)
-    listen = _listen(rollout, found, first_free_port() if lowest_port is None else lowest_port)
-    for key, given in (
+        message = f"the local backend cannot read a pod template from a {rollout.workload_ref.kind}"
+        findings.refuse(("spec", "workloadRef"), message, "put the pod template in the Rollout's spec.template")
+        return None, findings
+    port = _main_port(rollout, findings)
+    pod, pod_findings = read_pod(rollout.template, command=rollout.policy.local.command, port=port)
+    findings.problems.extend(pod_findings.problems)
+    findings.warnings.extend(pod_findings.warnings)
+    listen = _listen_addresses(rollout, findings, first_free_port() if lowest_port is None else lowest_port)
+    for key, value in (
         ("antiAffinity", rollout.strategy.anti_affinity),
         ("activeMetadata", rollout.strategy.active_metadata),
         ("previewMetadata", rollout.strategy.preview_metadata),
     ):
-        if given:
+        if value:
             path = ("spec", "strategy", "blueGreen", key)
-            found.warnings.append(Problem(path, "it tunes a cluster and is ignored on one machine"))
+            findings.warnings.append(Problem(path, CLUSTER_ONLY))
     if rollout.restart_at is not None:
-        found.warnings.append(
-            Problem(("spec", "restartAt"), "it is carried out in a cluster, and ignored on one machine")
-        )
-    probe = _probe(rollout, found)
-    if pod is None or found.problems:
-        return None, found
-    return LocalPlan(pod, port, listen, probe), found
+        findings.warnings.append(Problem(("spec", "restartAt"), CLUSTER_ONLY))
+    probe = _router_probe(rollout, findings)
+    if pod is None or findings.problems:
+        return None, findings
+    return LocalPlan(pod, port, listen, probe), findings
 
 
 def slots(rollout: Rollout) -> list[str]:
-    """The Services that carry traffic: the active one, and the preview one if there is any."""
+    """Return the names of the active Service and, if there is one, the preview Service."""
     strategy = rollout.strategy
     return [name for name in (strategy.active_service, strategy.preview_service) if name]
 
 
 def first_free_port() -> int:
-    """The lowest port that this process may listen on."""
+    """Return the lowest port that this process is permitted to listen on."""
     try:
         capabilities = next(
             line for line in Path("/proc/self/status").read_text().splitlines() if line.startswith("CapEff:")
@@ -97,22 +97,22 @@ def first_free_port() -> int:
 
 
 def split_address(address: str) -> tuple[str, int] | None:
-    """`host:port` (`[::1]:80`, `:80` for every interface) as its parts; None when it is not one."""
+    """Split `host:port` into host and port, or return None if invalid. Accepts `[::1]:80` and `:80` (any host)."""
     host, colon, port = address.rpartition(":")
     bare = host.strip("[]")
     if not colon or not port.isascii() or not port.isdigit() or not 0 < int(port) < 65536:
         return None
-    if (":" in bare) != host.startswith("[") or any(letter in bare for letter in " /{}|\0"):
+    if (":" in bare) != host.startswith("[") or any(character in bare for character in " /{}|\0"):
         return None
     return bare, int(port)
 
 
 def _service(rollout: Rollout, name: str) -> Service | None:
-    return next((one for one in rollout.services if one.name == name), None)
+    return next((service for service in rollout.services if service.name == name), None)
 
 
-def _main_port(rollout: Rollout, found: Findings) -> int | None:
-    """The container port that the Services lead to, which becomes each replica's own port."""
+def _main_port(rollout: Rollout, findings: Findings) -> int | None:
+    """Return the container port that the Services target. Each replica gets its own port in place of it."""
     containers = (rollout.template.get("spec") or {}).get("containers") or [{}]
     container: Mapping[str, JSON] = containers[0] if isinstance(containers[0], Mapping) else {}
     main: int | None = None
@@ -123,66 +123,74 @@ def _main_port(rollout: Rollout, found: Findings) -> int | None:
             continue
         path: FieldPath = ("Service", name, "spec", "ports")
         if len(service.ports) > 1:
-            message = f"Service {name} has {len(service.ports)} ports, and a replica has one port here"
-            found.refuse(path, message, IN_A_CLUSTER)
+            message = f"Service {name} has {len(service.ports)} ports, but the local backend supports only one"
+            findings.refuse(path, message, USE_A_CLUSTER)
         elif first.protocol != "TCP":
-            found.refuse((*path, 0, "protocol"), "a replica serves by TCP here", IN_A_CLUSTER)
+            findings.refuse((*path, 0, "protocol"), "the local backend supports only TCP", USE_A_CLUSTER)
         target = container_port(container, first.target_port)
         if target is None:
-            message = f"no port of the container is named {first.target_port!r}"
-            found.refuse((*path, 0, "targetPort"), message)
+            message = f"the container has no port named {first.target_port!r}"
+            findings.refuse((*path, 0, "targetPort"), message)
         elif main is not None and target != main:
-            message = f"leads to port {target} and the active Service to {main}: a replica has one port here"
-            found.refuse((*path, 0, "targetPort"), message, "let both lead to the same port")
+            message = (
+                f"this Service targets port {target} and the active Service {main}, but a local replica has one port"
+            )
+            findings.refuse((*path, 0, "targetPort"), message, "use the same targetPort in both Services")
         main = main if main is not None else target
     return main
 
 
-def _listen(rollout: Rollout, found: Findings, lowest: int) -> dict[str, str]:
-    given = rollout.policy.local.listen
+def _listen_addresses(rollout: Rollout, findings: Findings, lowest: int) -> dict[str, str]:
+    configured = rollout.policy.local.listen
     addresses = dict[str, str]()
-    wrong: list[tuple[FieldPath, str]] = []
-    for name in given:
+    errors: list[tuple[FieldPath, str]] = []
+    for name in configured:
         if name not in slots(rollout):
             known = " and ".join(slots(rollout))
-            found.refuse((*LISTEN, name), f"no Service of this rollout is named {name!r}", f"there is {known}")
+            findings.refuse((*LISTEN, name), f"this rollout has no Service named {name!r}", f"its Services: {known}")
     for name in slots(rollout):
         service = _service(rollout, name)
-        path: FieldPath = (*LISTEN, name) if name in given else ("Service", name, "spec", "ports", 0, "port")
-        if name not in given and (service is None or not service.ports):
-            wrong.append((LISTEN, f"nothing says on which port Service {name} listens"))
+        path: FieldPath = (*LISTEN, name) if name in configured else ("Service", name, "spec", "ports", 0, "port")
+        if name not in configured and (service is None or not service.ports):
+            errors.append((LISTEN, f"no listen port is configured for Service {name}"))
             continue
-        address = given[name] if name in given else f"127.0.0.1:{service.ports[0].port}" if service else ""
+        address = configured[name] if name in configured else f"127.0.0.1:{service.ports[0].port}" if service else ""
         parts = split_address(address)
         if parts is None:
-            wrong.append((path, f"{address!r} is no address: host:port was expected"))
+            errors.append((path, f"{address!r} is not a valid address: expected host:port"))
         elif parts[1] < lowest:
-            wrong.append((path, f"Service {name} may not listen on port {parts[1]}: those below {lowest} need a right"))
-        elif clash := next((one for one, other in addresses.items() if _clash(parts, split_address(other))), None):
-            wrong.append((path, f"Services {clash} and {name} would both listen on port {parts[1]} of this machine"))
+            message = f"Service {name} cannot listen on port {parts[1]}: ports below {lowest} require privileges"
+            errors.append((path, message))
+        elif clash := next((key for key, other in addresses.items() if _overlap(parts, split_address(other))), None):
+            errors.append((path, f"Services {clash} and {name} would both listen on port {parts[1]} of this machine"))
         addresses[name] = address
-    for path, message in wrong:
-        found.refuse(path, message, _remedy(rollout))
+    for path, message in errors:
+        findings.refuse(path, message, _listen_remedy(rollout))
     return addresses
 
 
-def _clash(one: tuple[str, int], other: tuple[str, int] | None) -> bool:
-    everywhere = {"", "0.0.0.0", "::"}
-    return other is not None and one[1] == other[1] and (one[0] == other[0] or bool({one[0], other[0]} & everywhere))
+def _overlap(address: tuple[str, int], other: tuple[str, int] | None) -> bool:
+    if other is None or address[1] != other[1]:
+        return False
+    wildcards = {"", "0.0.0.0", "::"}
+    return address[0] == other[0] or bool({address[0], other[0]} & wildcards)
 
 
-def _remedy(rollout: Rollout) -> str:
+def _listen_remedy(rollout: Rollout) -> str:
     lines = ", ".join(f"{name}: 127.0.0.1:{8080 + index}" for index, name in enumerate(slots(rollout)))
     return f"add to the RolloutPolicy's spec: local: {{listen: {{{lines}}}}}"
 
 
-def _probe(rollout: Rollout, found: Findings) -> ProbeSpec | None:
+def _router_probe(rollout: Rollout, findings: Findings) -> ProbeSpec | None:
     routers = rollout.policy.routers
     for index, router in enumerate(routers):
         path: FieldPath = ("spec", "policy", "routers", index)
         if router.kind != "service" or index:
-            message = f"one machine has one layer, `service`; there is no {router.kind!r} to point at"
-            found.refuse(path, message if router.kind != "service" else "one machine has one layer", IN_A_CLUSTER)
+            message = "the local backend supports only one router"
+            if router.kind != "service":
+                message = f"the local backend supports only the `service` router, not {router.kind!r}"
+            findings.refuse(path, message, USE_A_CLUSTER)
         elif router.options:
-            found.refuse((*path, "service"), "the service router has no options here", "write service: {}")
+            message = "the service router takes no options on the local backend"
+            findings.refuse((*path, "service"), message, "write service: {}")
     return routers[0].probe

@@ -17,9 +17,9 @@ from bluegreen.ports import Stored
 
 
 class LocalRecords:
-    """Keeps the promises of `Records`. Any number of processes may use it, with or without the driver's lock.
+    """Implements the `Records` port with SQLite. Any number of processes may use it, without the supervisor's lock.
 
-    `gates` are the gates written in code, which the stored Rollout names.
+    `gates` are the gates defined in Python code, which the stored Rollout refers to by name.
     """
 
     def __init__(self, place: Place, gates: Sequence[Gate] = ()) -> None:
@@ -38,7 +38,7 @@ class LocalRecords:
         self._watch.mark()
         row = self._connection.execute("SELECT version, record, rollout FROM stored").fetchone()
         if row is None or not all(isinstance(row[name], str | None) for name in ("record", "rollout")):
-            raise RecordDamaged("what is stored of the rollout is no text; nothing was done")
+            raise RecordDamaged("the rollout's stored state is missing or is not text; nothing was changed")
         version = str(row["version"])
         self._seen.look(version)
         record = load_record(row["record"]) if row["record"] is not None else None
@@ -52,18 +52,18 @@ class LocalRecords:
             "UPDATE stored SET version = ?, record = ?, rollout = ? WHERE version = ?", (version, *texts, if_version)
         )
         if cursor.rowcount != 1:
-            raise RecordConflict("the record was saved by somebody else since it was read")
+            raise RecordConflict("another process saved the record after it was read")
         return version
 
     async def changed(self) -> None:
-        """Returns once the stored version is another than the one loaded last; within 0.1 s of the write."""
+        """Wait until the stored version differs from the last one loaded. A write is noticed within 0.1 seconds."""
         seen = self._seen.wait()
         while self._version() == seen:
             await self._watch.changed()
             self._watch.mark()
 
     def close(self) -> None:
-        """Closes the database."""
+        """Close the database connections."""
         self._watch.close()
         self._connection.close()
 

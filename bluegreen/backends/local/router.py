@@ -1,4 +1,4 @@
-"""The `Router` port for the one layer of a machine: `service`, the Services' addresses."""
+"""The `Router` port of the local backend. Its only router is `service`, which serves the Services' addresses."""
 
 from __future__ import annotations
 
@@ -12,15 +12,15 @@ from bluegreen.core.snapshot import Foreign, Nothing, RouterState, Shown, Slot, 
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError
 
-BUSY_POLL_S = 0.2
-CALM_POLL_S = 1.0
+DRAINING_POLL_S = 0.2
+IDLE_POLL_S = 1.0
 
 
 class LocalRouter:
-    """Keeps the promises of `Router`. `drives`: this process may write; others only look.
+    """Implements the `Router` port with the local proxy. It is read-only unless `drives` is True.
 
-    `revisions` names the revision of each replica's address. It needs no preparing: a slot always leads to the ready
-    replicas of the revision that it shows.
+    `revisions` returns the revision of each replica, by address. This router needs no preparation, because a slot
+    always routes to the ready replicas of its revision.
     """
 
     def __init__(
@@ -42,41 +42,41 @@ class LocalRouter:
     async def observe(self) -> RouterState:
         state: RouterState | None = None
         try:
-            state = await self._look()
+            state = await self._read_state()
             return state
         finally:
             self._seen.look(state)
 
     async def prepare(self, targets: Collection[Target]) -> None:
-        """Does nothing."""
+        """Do nothing: the local proxy can route to any revision without preparation."""
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
         if not self._drives:
-            raise BackendError("only the process that drives a rollout changes its proxy")
+            raise BackendError("only the rollout's supervisor can change its proxy")
         await self._proxy.point(slot, None if isinstance(revision, Nothing) else revision, if_version=if_version)
 
     async def changed(self) -> None:
-        """Returns when the proxy is seen to differ from the last look, or cannot be seen: within a second."""
+        """Wait until the proxy's state changes or can no longer be read. A change is noticed within one second."""
         seen = self._seen.wait()
         while True:
             drained = seen is None or seen.drained
-            await asyncio.sleep(CALM_POLL_S if drained else BUSY_POLL_S)
+            await asyncio.sleep(IDLE_POLL_S if drained else DRAINING_POLL_S)
             try:
-                now = await self._look()
+                state = await self._read_state()
             except BackendError:
                 if seen is not None:
                     return
                 continue
-            if now != seen:
+            if state != seen:
                 return
 
-    async def _look(self) -> RouterState:
+    async def _read_state(self) -> RouterState:
         active, version = self._proxy.route(Slot.ACTIVE)
         preview, preview_version = self._proxy.route(Slot.PREVIEW)
-        # Counted after that, and not before: a request to a revision that had traffic until then would be overlooked.
+        # Count requests after reading the routes. Otherwise one to the previously active revision could be missed.
         busy = [address for address, count in (await self._proxy.in_flight()).items() if count]
         known = self._revisions()
-        in_flight = frozenset(known[one] for one in busy if one in known) - {_shown(active)}
+        in_flight = frozenset(known[address] for address in busy if address in known) - {_shown(active)}
         return RouterState(
             active=_shown(active),
             version=version,

@@ -1,4 +1,4 @@
-"""What only the driver of a rollout does: it keeps proxy and replicas running, and probes the live traffic."""
+"""The supervisor's tasks for a local rollout: keep the proxy and the replicas running, and probe live traffic."""
 
 from __future__ import annotations
 
@@ -26,19 +26,19 @@ log = logging.getLogger("bluegreen")
 
 @asynccontextmanager
 async def supervised(
-    where: Place, store: StateStore, proxy: Proxy, listen: Mapping[Slot, str], trusted_proxies: Sequence[str]
+    place: Place, store: StateStore, proxy: Proxy, listen: Mapping[Slot, str], trusted_proxies: Sequence[str]
 ) -> AsyncGenerator[None]:
-    """Proxy and replicas are supervised for as long as the block lasts."""
+    """Start the proxy, then supervise it and the replicas until the block exits."""
     taken = await proxy.listens_on()
     _check_free({slot: address for slot, address in listen.items() if address not in taken})
     await proxy.start(listen, trusted_proxies)
 
     async def supervise() -> None:
         async with asyncio.TaskGroup() as group:
-            group.create_task(Supervisor(where, store, proxy).run())
+            group.create_task(Supervisor(place, store, proxy).run())
             group.create_task(proxy.supervise(listen, trusted_proxies))
 
-    supervising = asyncio.create_task(supervise(), name=f"supervise {where.name}")
+    supervising = asyncio.create_task(supervise(), name=f"supervise {place.name}")
     supervising.add_done_callback(_log_failure)
     try:
         yield
@@ -49,11 +49,11 @@ async def supervised(
 
 def _log_failure(task: asyncio.Task[None]) -> None:
     if not task.cancelled() and (error := task.exception()):
-        log.critical("the replicas are no longer supervised", exc_info=error)
+        log.critical("supervision failed: crashed replicas will not be restarted", exc_info=error)
 
 
 def _check_free(listen: Mapping[Slot, str]) -> None:
-    """Raises `PermanentBackendError` when somebody else listens on an address that the proxy needs."""
+    """Raise `PermanentBackendError` if the proxy cannot bind an address, for example because it is in use."""
     for slot, address in listen.items():
         host, port = split_address(address) or ("", 0)
         family = socket.AF_INET6 if ":" in host else socket.AF_INET
@@ -64,25 +64,25 @@ def _check_free(listen: Mapping[Slot, str]) -> None:
             except OSError as error:
                 raise PermanentBackendError(
                     f"the {slot} Service cannot listen on {address}: {error.strerror}",
-                    remedy="stop what listens there, or give it another address under spec.local.listen",
+                    remedy="stop the program that uses this address, or set another address in spec.local.listen",
                 ) from error
 
 
-def listen_addresses(rollout: Rollout, planned: LocalPlan) -> dict[Slot, str]:
-    """Where the proxy listens for each slot."""
+def listen_addresses(rollout: Rollout, local_plan: LocalPlan) -> dict[Slot, str]:
+    """Return the address on which the proxy listens for each slot."""
     strategy = rollout.strategy
-    addresses = {Slot.ACTIVE: planned.listen[strategy.active_service]}
+    addresses = {Slot.ACTIVE: local_plan.listen[strategy.active_service]}
     if strategy.preview_service:
-        addresses[Slot.PREVIEW] = planned.listen[strategy.preview_service]
+        addresses[Slot.PREVIEW] = local_plan.listen[strategy.preview_service]
     return addresses
 
 
-def probed(router: LocalRouter, rollout: Rollout, planned: LocalPlan) -> Probed:
-    """The router with the declared probe, or else one for the header that the proxy puts on a replica's answers."""
-    if planned.probe is not None:
-        return Probed.of(router, planned.probe)
-    host, port = split_address(planned.listen[rollout.strategy.active_service]) or ("", 0)
+def probed(router: LocalRouter, rollout: Rollout, local_plan: LocalPlan) -> Probed:
+    """Wrap the router with the declared probe, or by default with a probe of the proxy's revision header."""
+    if local_plan.probe is not None:
+        return Probed.of(router, local_plan.probe)
+    host, port = split_address(local_plan.listen[rollout.strategy.active_service]) or ("", 0)
     host = {"": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}.get(host, host)
-    readiness = planned.pod.readiness
+    readiness = local_plan.pod.readiness
     path = readiness.action.path if readiness and isinstance(readiness.action, HttpGet) else "/"
     return Probed(router, f"http://{f'[{host}]' if ':' in host else host}:{port}/{path.lstrip('/')}", MARKER_HEADER)

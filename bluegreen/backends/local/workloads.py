@@ -1,4 +1,4 @@
-"""The `Workloads` port: revisions as processes of this machine."""
+"""The `Workloads` port of the local backend, which runs revisions as processes on this machine."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ from bluegreen.io.processes import as_bytes
 if TYPE_CHECKING:
     from bluegreen.backends.local.preflight import LocalPlan
 
-TRIES: Final = 3
-"""A replica that crashed so often in a row, and whose revision never was ready, is said not to be able to start."""
+MAX_START_ATTEMPTS: Final = 3
+"""A revision that was never ready is reported as unable to start once a replica crashes this many times in a row."""
 
 
-class Declared(TypedDict):
-    """How a revision is started, beyond its template."""
+class LaunchSettings(TypedDict):
+    """The settings for starting a revision's replicas that are not part of its pod template."""
 
     command: tuple[str, ...]
     port: int | None
@@ -34,7 +34,7 @@ class Declared(TypedDict):
 
 
 class LocalWorkloads:
-    """Keeps the promises of `Workloads`: says what is wanted, and whoever drives sees to it."""
+    """Implements the `Workloads` port. It writes the desired state to the database, and the supervisor applies it."""
 
     def __init__(self, place: Place, store: StateStore) -> None:
         self._place = place
@@ -47,25 +47,32 @@ class LocalWorkloads:
         self._watch.mark()
         replicas = self.store.replicas()
         revisions = self.store.revisions()
-        states = tuple(self._state(row, [one for one in replicas if one.revision == row.id]) for row in revisions)
+        states = tuple(
+            self._state(row, [replica for replica in replicas if replica.revision == row.id]) for row in revisions
+        )
         return WorkloadsState(revision_of(rollout.template), states)
 
     async def ensure(self, rollout: Rollout, revision: RevisionId, replicas: int) -> None:
-        from bluegreen.backends.local.preflight import plan  # whoever only observes reads no pod
+        from bluegreen.backends.local.preflight import plan  # read-only commands do not need to parse pods
 
         row = self.store.revision(revision)
         if row is None:
             if revision != revision_of(rollout.template):
-                raise Conflict(f"revision {revision} is gone, and the declared template makes another one")
-            planned, found = plan(rollout)
-            if planned is None:
-                words = "; ".join(str(problem) for problem in found.problems)
-                raise PermanentBackendError(f"revision {revision} cannot run here: {words}", remedy="apply another one")
-            self.store.add(revision, rollout.template, **_launched_by(rollout, planned))
-        elif not row.was_ready or all(one.leaving for one in self.store.replicas() if one.revision == revision):
-            planned, _ = plan(evolve(rollout, template=row.template))
-            if planned is not None:
-                self.store.redeclare(revision, **_launched_by(rollout, planned))
+                raise Conflict(
+                    f"revision {revision} no longer exists, and the current template is a different revision"
+                )
+            local_plan, findings = plan(rollout)
+            if local_plan is None:
+                problems = "; ".join(str(problem) for problem in findings.problems)
+                message = f"revision {revision} cannot run on the local backend: {problems}"
+                raise PermanentBackendError(message, remedy="fix the manifest and apply it again")
+            self.store.add(revision, rollout.template, **_launch_settings(rollout, local_plan))
+        elif not row.was_ready or all(
+            replica.leaving for replica in self.store.replicas() if replica.revision == revision
+        ):
+            local_plan, _ = plan(evolve(rollout, template=row.template))
+            if local_plan is not None:
+                self.store.redeclare(revision, **_launch_settings(rollout, local_plan))
         self.store.ensure(revision, replicas)
 
     async def retire(self, revision: RevisionId, *, if_version: str, replicas: int = 0) -> None:
@@ -76,20 +83,26 @@ class LocalWorkloads:
         logs.remove(self._place, revision)
 
     async def changed(self) -> None:
-        """Returns after a write to the database, or when a ready replica begins to count as available."""
-        ages = [age_s(one.ready_since) for one in self.store.replicas() if one.ready_since is not None]
+        """Wait for a write to the database, or until a ready replica has been ready long enough to be available."""
+        ages = [age_s(replica.ready_since) for replica in self.store.replicas() if replica.ready_since is not None]
         next_s = min((self._min_ready_s - age for age in ages if age < self._min_ready_s), default=None)
         with suppress(TimeoutError):
             await self._watch.changed(timeout_s=next_s)
 
     def close(self) -> None:
-        """Closes its part of the database."""
+        """Close the database connection that watches for changes."""
         self._watch.close()
 
     def _state(self, row: RevisionRow, replicas: list[ReplicaRow]) -> RevisionState:
-        ready = [one for one in replicas if one.ready_since is not None and one.runs and not one.leaving]
-        available = [one for one in ready if age_s(one.ready_since or 0) >= self._min_ready_s]
-        failed = [one for one in replicas if one.crashes >= TRIES and one.output and not row.was_ready]
+        ready = [
+            replica for replica in replicas if replica.ready_since is not None and replica.runs and not replica.leaving
+        ]
+        available = [replica for replica in ready if age_s(replica.ready_since or 0) >= self._min_ready_s]
+        failed = [
+            replica
+            for replica in replicas
+            if replica.crashes >= MAX_START_ATTEMPTS and replica.output and not row.was_ready
+        ]
         return RevisionState(
             id=row.id,
             ordinal=row.ordinal,
@@ -97,15 +110,15 @@ class LocalWorkloads:
             available=len(available),
             version=row.version,
             ready=len(ready),
-            addresses=tuple(sorted(one.address for one in available)),
+            addresses=tuple(sorted(replica.address for replica in available)),
             template=row.template,
-            reasons=tuple(f"replica {one.number} {one.reason}" for one in replicas if one.reason),
+            reasons=tuple(f"replica {replica.number} {replica.reason}" for replica in replicas if replica.reason),
             cannot_start=f"replica {failed[0].number} {failed[0].output}" if failed else "",
         )
 
 
-def _launched_by(rollout: Rollout, planned: LocalPlan) -> Declared:
-    """What a declaration says of how its revisions are started, beyond their templates."""
+def _launch_settings(rollout: Rollout, local_plan: LocalPlan) -> LaunchSettings:
+    """Return the rollout's settings for starting replicas that are not part of its pod template."""
     local = rollout.policy.local
-    folder = as_bytes(os.path.abspath(local.folder)).decode("utf-8", "surrogateescape")  # whatever the locale is
-    return {"command": local.command, "port": planned.port, "folder": folder}
+    folder = as_bytes(os.path.abspath(local.folder)).decode("utf-8", "surrogateescape")  # independent of the locale
+    return {"command": local.command, "port": local_plan.port, "folder": folder}

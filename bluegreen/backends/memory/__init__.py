@@ -1,4 +1,4 @@
-"""The memory backend: exact, scriptable, and fast. For tests, benchmarks and first steps."""
+"""The in-memory backend: exact, scriptable and fast. Use it for tests, benchmarks and trying out bluegreen."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ async def connect(
     hooks: Hooks | None = None,
     secrets: Secrets | None = None,
 ) -> AsyncGenerator[Backend]:
-    """A backend over a world in memory: a new one, or one that a script holds and other engines share."""
+    """Open an in-memory backend. Pass a `world` to script it or share it between engines, or omit it for a new one."""
     yield backend_for(world or World(rollout), metrics=metrics, hooks=hooks, secrets=secrets)
 
 
@@ -36,7 +36,7 @@ def backend_for(
     hooks: Hooks | None = None,
     secrets: Secrets | None = None,
 ) -> Backend:
-    """The backend over this world, outside of any `async with`: it holds nothing that needs closing."""
+    """Return a backend for this world. It holds no resources, so it needs no `async with` block."""
     routers = tuple(MemoryRouter(world, name) for name in world.layers)
     return Backend(MemoryWorkloads(world), routers, MemoryRecords(world), metrics or {}, hooks, secrets)
 

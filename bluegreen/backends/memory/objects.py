@@ -1,4 +1,4 @@
-"""What a world in memory is made of: replicas, revisions and layers."""
+"""The simulated objects of the in-memory backend: replicas, revisions and routers."""
 
 from __future__ import annotations
 
@@ -16,36 +16,41 @@ NEVER = float("inf")
 
 
 def revision_of(template: Mapping[str, JSON]) -> RevisionId:
-    """The name of the revision that a template makes: the same for the same template."""
+    """Return the revision ID of a pod template. Equal templates have the same ID."""
     canonical = json.dumps(template, sort_keys=True, separators=(",", ":"))
     return RevisionId(hashlib.sha256(canonical.encode()).hexdigest()[:10])
 
 
-def said_of(template: Mapping[str, JSON], known: Mapping[str, float], otherwise: float) -> float:
-    """What is known of one of the template's images, or of the revision that it makes."""
-    images = [str(one.get("image", "")) for one in template.get("spec", {}).get("containers", ())]
-    names = [*images, revision_of(template)] if known else []
-    return next((known[name] for name in names if name in known), otherwise)
+def setting_for(template: Mapping[str, JSON], settings: Mapping[str, float], default: float) -> float:
+    """Return the value in `settings` for one of the template's images or for its revision ID, or else `default`."""
+    images = [str(container.get("image", "")) for container in template.get("spec", {}).get("containers", ())]
+    names = [*images, revision_of(template)] if settings else []
+    return next((settings[name] for name in names if name in settings), default)
 
 
 @define
 class Replica:
-    """One replica: when it is ready (in the loop's seconds, `NEVER` for one that will not be), where it listens, and
-    when it stops being ready for good."""
+    """A simulated replica, which is ready from `ready_at` until `dies_at`.
+
+    Both are event loop times, in seconds. `ready_at` is `NEVER` for a replica that never becomes ready.
+    """
 
     ready_at: float
     address: str
     dies_at: float = NEVER
 
     def ready(self, now: float) -> bool:
-        """It is ready now."""
+        """Return True if the replica is ready at time `now`."""
         return self.ready_at <= now < self.dies_at
 
 
 @define
 class MemoryRevision:
-    """A revision's replicas, and how new ones behave: ready after `ready_after_s`, `NEVER` for a bad build, and dead
-    `dies_after_s` later. Where none was ever ready `gives_up_after_s` after they were asked for, it cannot start."""
+    """A simulated revision: its replicas, and how new replicas behave.
+
+    A new replica becomes ready after `ready_after_s` (`NEVER` for a bad build), and dies `dies_after_s` later. If no
+    replica has been ready `gives_up_after_s` after they were requested, the revision reports that it cannot start.
+    """
 
     id: RevisionId
     ordinal: int
@@ -59,18 +64,18 @@ class MemoryRevision:
     replicas: list[Replica] = attrs.field(factory=list[Replica])
 
     def cannot_start(self, now: float) -> str:
-        """Why more tries are pointless, once they are."""
-        hopeless = self.wanted and now >= self.asked_at + self.gives_up_after_s
-        ready = any(one.ready_at <= now for one in self.replicas)
-        return "each replica ended before it was ready" if hopeless and not ready else ""
+        """Return why the revision cannot start, or "" if it may still become ready."""
+        timed_out = self.wanted and now >= self.asked_at + self.gives_up_after_s
+        ready = any(replica.ready_at <= now for replica in self.replicas)
+        return "every replica exited before it became ready" if timed_out and not ready else ""
 
 
 @define
 class MemoryLayer:
-    """A traffic layer. Its data plane follows a write after `converge_after_s`; `probed`,
-    `preview_followed` and `settle_s` as in `RouterState`.
+    """A simulated router. A change propagates to its data plane `converge_after_s` seconds after the write.
 
-    Whoever is connected to a revision when the layer moves stays so for `drains_after_s`; `connected` has until when.
+    `probed`, `preview_followed` and `settle_s` have the same meaning as in `RouterState`. After a switch, clients stay
+    connected to the previous revision for `drains_after_s` seconds. `connected` holds that end time for each revision.
     """
 
     name: str
@@ -88,5 +93,7 @@ class MemoryLayer:
     connected: dict[RevisionId, float] = attrs.field(factory=dict[RevisionId, float])
 
     def in_flight(self, now: float) -> frozenset[RevisionId]:
-        """The revisions beside the active one that somebody is still connected to."""
-        return frozenset(one for one, until in self.connected.items() if now < until and one != self.active)
+        """Return the revisions, other than the active one, that still have client connections."""
+        return frozenset(
+            revision for revision, until in self.connected.items() if now < until and revision != self.active
+        )

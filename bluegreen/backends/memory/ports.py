@@ -1,4 +1,4 @@
-"""Workloads, routers and records in memory: the ports over a `World`."""
+"""In-memory implementations of the `Workloads`, `Router` and `Records` ports, backed by a `World`."""
 
 from __future__ import annotations
 
@@ -15,65 +15,67 @@ from bluegreen.ports import Stored
 
 
 class MemoryWorkloads:
-    """Revisions in memory. Keeps every promise of the `Workloads` port."""
+    """Implements the `Workloads` port with the simulated revisions of a `World`."""
 
     def __init__(self, world: World) -> None:
         self._world = world
         self._seen = LastLook(-1)
-        self._named: tuple[Mapping[str, JSON], RevisionId] | None = None
+        self._cached_revision: tuple[Mapping[str, JSON], RevisionId] | None = None
 
     async def observe(self, rollout: Rollout) -> WorkloadsState:
-        """The revisions as they are now."""
+        """Return the current state of all revisions."""
         await self._world.call("workloads observe")
         self._seen.look(self._world.changes["workloads"])
         self._world.min_ready_seconds = rollout.min_ready_seconds
-        states = tuple(self._world.state(one) for one in self._world.revisions.values())
-        if self._named is None or self._named[0] is not rollout.template:
-            self._named = rollout.template, revision_of(rollout.template)
-        return WorkloadsState(self._named[1], states)
+        states = tuple(self._world.state(revision) for revision in self._world.revisions.values())
+        if self._cached_revision is None or self._cached_revision[0] is not rollout.template:
+            self._cached_revision = rollout.template, revision_of(rollout.template)
+        return WorkloadsState(self._cached_revision[1], states)
 
     async def ensure(self, rollout: Rollout, revision: RevisionId, replicas: int) -> None:
-        """At least so many replicas, and a new token."""
+        """Scale the revision up to at least `replicas`, creating it if needed, and always change its version."""
         await self._world.call("workloads ensure")
         world = self._world
-        known = world.revisions.get(revision)
-        if known is None:
+        existing = world.revisions.get(revision)
+        if existing is None:
             if revision != revision_of(rollout.template):
-                raise Conflict(f"revision {revision} is gone, and the declared template makes another one")
-            ordinal = 1 + max((one.ordinal for one in world.revisions.values()), default=0)
+                raise Conflict(
+                    f"revision {revision} no longer exists, and the current template is a different revision"
+                )
+            ordinal = 1 + max((other.ordinal for other in world.revisions.values()), default=0)
             template = rollout.template
-            manners = world.ready_after(template), world.dies_after(template), world.gives_up_after(template)
-            known = MemoryRevision(revision, ordinal, template, world.token(), *manners)
-            world.revisions[revision] = known
-        known.asked_at = world.time()
-        world.scale(known, max(known.wanted, replicas))
+            timings = world.ready_after(template), world.dies_after(template), world.gives_up_after(template)
+            existing = MemoryRevision(revision, ordinal, template, world.token(), *timings)
+            world.revisions[revision] = existing
+        existing.asked_at = world.time()
+        world.scale(existing, max(existing.wanted, replicas))
 
     async def retire(self, revision: RevisionId, *, if_version: str, replicas: int = 0) -> None:
-        """At most so many replicas, if the token still holds."""
+        """Scale the revision down to at most `replicas`. Raises `Conflict` unless its version is `if_version`."""
         await self._world.call("workloads retire")
-        known = self._world.revisions.get(revision)
-        if known is None or known.version != if_version:
+        existing = self._world.revisions.get(revision)
+        if existing is None or existing.version != if_version:
             raise Conflict(f"revision {revision} changed since it was read")
-        self._world.scale(known, min(known.wanted, replicas))
+        self._world.scale(existing, min(existing.wanted, replicas))
 
     async def forget(self, revision: RevisionId, *, if_version: str) -> None:
-        """Drops a revision without replicas, if the token still holds."""
+        """Delete a revision. Raises `Conflict` if it has replicas or its version differs from `if_version`."""
         await self._world.call("workloads forget")
-        known = self._world.revisions.get(revision)
-        if known is None:
+        existing = self._world.revisions.get(revision)
+        if existing is None:
             return
-        if known.version != if_version or known.wanted:
+        if existing.version != if_version or existing.wanted:
             raise Conflict(f"revision {revision} changed since it was read")
         del self._world.revisions[revision]
         self._world.touch("workloads")
 
     async def changed(self) -> None:
-        """Returns at the next change of any revision."""
+        """Wait until any revision changes."""
         await self._world.changed("workloads", self._seen.wait())
 
 
 class MemoryRouter:
-    """One layer in memory. Keeps every promise of the `Router` port."""
+    """Implements the `Router` port with one simulated router of a `World`."""
 
     def __init__(self, world: World, name: str) -> None:
         self._world = world
@@ -81,7 +83,7 @@ class MemoryRouter:
         self.name = name
 
     async def observe(self) -> RouterState:
-        """The layer as it is now."""
+        """Return the current state of the router."""
         await self._world.call(f"layer {self.name} observe")
         self._seen.look(self._world.changes[self.name])
         layer = self._world.layers[self.name]
@@ -100,49 +102,49 @@ class MemoryRouter:
         )
 
     async def prepare(self, targets: Collection[Target]) -> None:
-        """Makes these revisions addressable; what a slot shows stays so."""
+        """Make these revisions routable. A revision that a slot currently routes to stays routable."""
         await self._world.call(f"layer {self.name} prepare")
         layer = self._world.layers[self.name]
         if not layer.needs_preparing:
             return
-        wanted = {one.revision: one for one in targets}
-        for one in layer.prepared:
-            if one.revision in (layer.active, layer.preview):
-                wanted.setdefault(one.revision, one)
-        layer.prepared = frozenset(wanted.values())
+        routable = {target.revision: target for target in targets}
+        for target in layer.prepared:
+            if target.revision in (layer.active, layer.preview):
+                routable.setdefault(target.revision, target)
+        layer.prepared = frozenset(routable.values())
         layer.version = self._world.token()
         self._world.touch(self.name)
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
-        """Writes the slot, if the token still holds."""
+        """Route the slot to the revision. Raises `Conflict` unless the router's version is `if_version`."""
         await self._world.call(f"layer {self.name} point")
         if self._world.layers[self.name].version != if_version:
-            raise Conflict(f"layer {self.name} changed since it was read")
+            raise Conflict(f"router {self.name} changed since it was read")
         self._world.show(self.name, slot, revision)
 
     async def changed(self) -> None:
-        """Returns at the next change of this layer."""
+        """Wait until this router changes."""
         await self._world.changed(self.name, self._seen.wait())
 
 
 class MemoryRecords:
-    """The record and the rollout in memory. Keeps every promise of the `Records` port."""
+    """Implements the `Records` port, keeping the record and the rollout in a `World`."""
 
     def __init__(self, world: World) -> None:
         self._world = world
         self._seen = LastLook(-1)
 
     async def load(self) -> Stored:
-        """What was saved last."""
+        """Return the last saved record and rollout."""
         await self._world.call("records load")
         self._seen.look(self._world.changes["records"])
         return self._world.stored
 
     async def save(self, record: Record | None, rollout: Rollout | None, *, if_version: str) -> str:
-        """Saves both, if the token still holds."""
+        """Save the record and the rollout. Raises `RecordConflict` unless the stored version is `if_version`."""
         await self._world.call("records save")
         if self._world.stored.version != if_version:
-            raise RecordConflict("the record was saved by somebody else since it was read")
+            raise RecordConflict("another process saved the record after it was read")
         self._world.stored = Stored(self._world.token(), record, rollout)
         self._world.touch("records")
         changes = self._world.changes["records"]
@@ -151,5 +153,5 @@ class MemoryRecords:
         return self._world.stored.version
 
     async def changed(self) -> None:
-        """Returns when somebody else has saved."""
+        """Wait until another writer saves the record."""
         await self._world.changed("records", self._seen.wait())

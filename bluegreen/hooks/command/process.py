@@ -1,4 +1,4 @@
-"""The process that keeps a command hook: started in a session of its own, known again by pid and start."""
+"""Starts and stops the runner process of a command hook, and reads the tail of the hook's output."""
 
 from __future__ import annotations
 
@@ -16,32 +16,32 @@ from bluegreen.io.processes import Process, session
 from bluegreen.io.processes import spawn as spawn_program
 
 POLL_S = 0.05
-_END_BYTES: Final = 16384
-"""So much of the end of a program's output is looked at."""
-_CUT: Final = "\u2026 "
-"""What a text begins with that was cut."""
+_TAIL_BYTES: Final = 16384
+"""The number of bytes that are read from the end of a program's output."""
+_TRUNCATION_MARK: Final = "\u2026 "
+"""The prefix that marks truncated output."""
 
 
 def spawn(environment: Mapping[str, str]) -> Process:
-    """Starts a runner with this environment, which has its job in it. Raises `OSError` when it cannot be started."""
+    """Start a runner with this environment, which must contain its job. Raises `OSError` if it cannot be started."""
     argv = [sys.executable, "-I", "-S", runner.__file__]
     return spawn_program(argv, environment, folder="/", log=os.devnull)
 
 
 def reap(process: Process) -> None:
-    """Takes a child that has ended off the process table; harmless for what is no child."""
+    """Reap an exited child process. Do nothing if the process is not a child of this one."""
     with suppress(ChildProcessError):
         os.waitpid(process.pid, os.WNOHANG)
 
 
 async def stop(process: Process, grace_s: float) -> None:
-    """SIGTERM to the whole session; after `grace_s` seconds SIGKILL to what is left. Returns when all are gone."""
+    """Send SIGTERM to the process's whole session, then SIGKILL after `grace_s` seconds. Wait until all have exited."""
     loop = asyncio.get_running_loop()
     deadline = loop.time() + grace_s
     _send(await asyncio.to_thread(session, process), signal.SIGTERM)
-    while left := await asyncio.to_thread(session, process):
+    while remaining := await asyncio.to_thread(session, process):
         if loop.time() >= deadline:
-            _send(left, signal.SIGKILL)
+            _send(remaining, signal.SIGKILL)
         await asyncio.sleep(POLL_S)
     reap(process)
 
@@ -53,33 +53,33 @@ def _send(pids: list[int], number: signal.Signals) -> None:
 
 
 def last_lines(path: Path, lines: int, characters: int) -> str:
-    """The end of what a program wrote, fit for a terminal; empty when it wrote nothing.
+    """Return the tail of a program's output, safe to print in a terminal, or "" if there is no output.
 
-    What cannot be shown is a mark (U+FFFD). What was cut begins with "… " and a whole word: whoever takes secrets out
-    (`engine.secrets`) finds what is left of one there, and could not find half a word of it.
+    Unprintable characters are replaced with U+FFFD. Truncated output starts with "… " followed by a whole word. Secret
+    redaction (`engine.secrets`) relies on this: it can recognize the remaining words of a secret, but not half a word.
     """
-    written = _end_of(path)
+    written = _read_tail(path)
     text = written.decode(errors="replace").replace("\r\n", "\n").replace("\r", "\n")
-    plain = "".join(letter if letter.isprintable() or letter in "\n\t" else "\ufffd" for letter in text)
-    if len(written) >= _END_BYTES:
-        plain = _whole_words(plain)
+    plain = "".join(character if character.isprintable() or character in "\n\t" else "\ufffd" for character in text)
+    if len(written) >= _TAIL_BYTES:
+        plain = _drop_partial_word(plain)
     last = "\n".join(plain.strip().splitlines()[-lines:])
-    return last if len(last) <= characters else _whole_words(last[len(_CUT) - characters :])
+    return last if len(last) <= characters else _drop_partial_word(last[len(_TRUNCATION_MARK) - characters :])
 
 
-def _end_of(path: Path) -> bytes:
-    """The last bytes of the output, which may have begun a new file a moment ago."""
-    found = b""
-    for one in (path, path.with_name(f"{path.name}.1")):
-        with suppress(FileNotFoundError), one.open("rb") as file:
-            file.seek(max(file.seek(0, os.SEEK_END) - (_END_BYTES - len(found)), 0))
-            found = file.read() + found
-        if len(found) >= _END_BYTES:
+def _read_tail(path: Path) -> bytes:
+    """Return the last bytes of a program's output, including the previous file if the output was just rotated."""
+    tail = b""
+    for log in (path, path.with_name(f"{path.name}.1")):
+        with suppress(FileNotFoundError), log.open("rb") as file:
+            file.seek(max(file.seek(0, os.SEEK_END) - (_TAIL_BYTES - len(tail)), 0))
+            tail = file.read() + tail
+        if len(tail) >= _TAIL_BYTES:
             break
-    return found
+    return tail
 
 
-def _whole_words(cut: str) -> str:
-    """A text without the word it begins with, which may be the end of one, and a mark there; empty without a break."""
+def _drop_partial_word(cut: str) -> str:
+    """Replace the first word, which may be partial, with the truncation mark. Return "" if no other word follows."""
     rest = "".join(cut.split(maxsplit=1)[1:]) if cut[:1].strip() else cut.lstrip()
-    return f"{_CUT}{rest}" if rest else ""
+    return f"{_TRUNCATION_MARK}{rest}" if rest else ""

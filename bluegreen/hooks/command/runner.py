@@ -1,13 +1,13 @@
-"""Runs one command hook, in a process that outlives whoever started it. A program of its own: standard library alone.
+"""Runs one command hook, in a process that outlives its parent. This script may import only the standard library.
 
-    python -I -S runner.py    with the job, as JSON, in the variable BLUEGREEN_JOB
+    python -I -S runner.py    with the job, as JSON, in the environment variable BLUEGREEN_JOB
 
-The job's folder holds all that is known of it:
+The job's folder holds all of its state:
 
-    begun         the mark: which process runs it, since when. Whoever takes it runs the program; nobody else ever does
-    ended         the exit code, or why there is none
-    output.log    what the program wrote last (and before that in output.log.1)
-    cancelled     somebody asked for its end
+    begun         the start marker, with the runner's pid and start time; only its creator may run the program
+    ended         the exit code, or the reason why there is none
+    output.log    the program's latest output; earlier output is in output.log.1
+    cancelled     exists if the hook was cancelled
 """
 
 from __future__ import annotations
@@ -29,13 +29,13 @@ END = "ended"
 OUTPUT = "output.log"
 CANCELLED = "cancelled"
 LIMIT_BYTES: Final = 1024 * 1024
-"""So much of the output is kept, and as much again of what came before it."""
+"""The maximum size of an output file, in bytes. One rotated file of the same size is also kept."""
 _DRAIN_S: Final = 1.0
-"""So long the output is waited for when the program has ended and something that it began holds it open."""
+"""Seconds to wait for more output after the program has exited, if one of its children still holds the pipe open."""
 
 
 def process_start(pid: int) -> tuple[str, str, int] | None:
-    """When a process began (its boot, and its clock ticks since then), its state, its session; None when it is gone."""
+    """Return a process's start (boot ID and clock ticks), state and session ID, or None if it does not exist."""
     try:
         fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
         boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
@@ -45,35 +45,35 @@ def process_start(pid: int) -> tuple[str, str, int] | None:
 
 
 def take_mark(folder: Path, pid: int) -> bool:
-    """Takes the mark for this process (0: for none, so that nobody ever runs it). False when somebody has it."""
-    seen = process_start(pid) if pid else None
-    mark = {"pid": pid, "started": seen[0] if seen else "", "at": time.time()}
-    mine = folder / f"{MARK}.{os.getpid()}.{threading.get_ident()}"
-    _write(mine, mark)
+    """Create the start marker for `pid`. Return False if it exists. Pid 0 prevents the hook from ever running."""
+    status = process_start(pid) if pid else None
+    mark = {"pid": pid, "started": status[0] if status else "", "at": time.time()}
+    temporary = folder / f"{MARK}.{os.getpid()}.{threading.get_ident()}"
+    _write(temporary, mark)
     try:
-        os.link(mine, folder / MARK)  # with its content, or not at all
+        os.link(temporary, folder / MARK)  # atomic: the marker appears with its content, or not at all
     except FileExistsError:
         return False
     finally:
-        mine.unlink()
+        temporary.unlink()
     _sync(folder)
     return True
 
 
 def write_end(folder: Path, result: dict[str, Any]) -> None:
-    """Writes down how it ended, durably."""
-    mine = folder / f"{END}.{os.getpid()}"
-    _write(mine, {**result, "at": time.time()})
-    mine.rename(folder / END)
+    """Write the hook's result to disk, atomically and durably."""
+    temporary = folder / f"{END}.{os.getpid()}"
+    _write(temporary, {**result, "at": time.time()})
+    temporary.rename(folder / END)
     _sync(folder)
 
 
-def _private(path: str, flags: int) -> int:
+def _open_private(path: str, flags: int) -> int:
     return os.open(path, flags, 0o600)
 
 
 def _write(path: Path, content: dict[str, Any]) -> None:
-    with open(path, "w", opener=_private) as file:
+    with open(path, "w", opener=_open_private) as file:
         json.dump(content, file)
         file.flush()
         os.fsync(file.fileno())
@@ -88,30 +88,30 @@ def _sync(folder: Path) -> None:
 
 
 def copy(source: int, path: Path, limit: int = LIMIT_BYTES) -> None:
-    """Copies what a program writes into a file that never grows over the limit; the one before it is kept."""
+    """Copy a program's output to `path`. Before the file would exceed `limit` bytes, rotate it to `PATH.1`."""
     size = 0
     while chunk := os.read(source, 65536):
-        with suppress(OSError):  # a full disk must not hold the program up
+        with suppress(OSError):  # a full disk must not block the program
             if size + len(chunk) > limit:
                 path.rename(path.with_name(f"{path.name}.1"))
                 size = 0
-            with open(path, "ab", opener=_private) as file:
+            with open(path, "ab", opener=_open_private) as file:
                 file.write(chunk)
             size += len(chunk)
 
 
 def _bytes(text: str) -> bytes:
-    """UTF-8, whatever the locale is."""
+    """Encode a string as UTF-8, regardless of the locale."""
     return text.encode("utf-8", "surrogateescape")
 
 
 def run(job: dict[str, Any]) -> dict[str, Any]:
-    """Runs the program to its end, and says how that was."""
+    """Run the job's program until it exits. Return its exit code, or the error that prevented it from starting."""
     folder = Path(job["folder"])
     argv = job["argv"]
     try:
         program = subprocess.Popen(
-            [_bytes(word) for word in argv],
+            [_bytes(argument) for argument in argv],
             cwd=_bytes(job["cwd"]),
             env={_bytes(name): os.environb[_bytes(name)] for name in job["env"]},
             stdin=subprocess.DEVNULL,
@@ -119,8 +119,8 @@ def run(job: dict[str, Any]) -> dict[str, Any]:
             stderr=subprocess.STDOUT,
         )
     except (OSError, ValueError) as error:
-        why = error.strerror if isinstance(error, OSError) else "it holds a NUL"
-        return {"error": f"{argv[0][:80]} cannot be started in {job['cwd']}: {why}"}
+        reason = error.strerror if isinstance(error, OSError) else "the command contains a NUL character"
+        return {"error": f"{argv[0][:80]} cannot be started in {job['cwd']}: {reason}"}
     assert program.stdout is not None
     copying = threading.Thread(target=copy, args=(program.stdout.fileno(), folder / OUTPUT), daemon=True)
     copying.start()
@@ -130,9 +130,9 @@ def run(job: dict[str, Any]) -> dict[str, Any]:
 
 
 def main() -> None:
-    """Takes the mark, runs the program, writes down how it ended; does nothing where somebody has the mark."""
-    # It has to see the end of a program that is stopped with its whole group. A handler, unlike SIG_IGN, is not
-    # handed on to the program.
+    """Create the start marker, run the program and write its result. Do nothing if the marker already exists."""
+    # Survive a SIGTERM to the whole process group, in order to record the program's exit. Use a handler, because the
+    # program would inherit SIG_IGN.
     signal.signal(signal.SIGTERM, lambda _number, _frame: None)
     job = json.loads(os.environ[JOB])
     folder = Path(job["folder"])
@@ -143,4 +143,4 @@ def main() -> None:
 if __name__ == "__main__":
     main()
     sys.stdout.flush()
-    os._exit(0)  # what the program left behind may still hold the output open
+    os._exit(0)  # do not wait for the output thread: the program's children may still hold the pipe open

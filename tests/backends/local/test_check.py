@@ -92,34 +92,34 @@ def test_what_only_tunes_a_cluster_is_a_warning() -> None:
     ("changes", "expected"),
     [
         ({"box": {"command": None}}, [
-         f"{BOX}.command: the container has no command, and an image cannot be run on one machine (add to the "
+         f"{BOX}.command: the container has no command, and the local backend cannot run an image (add to the "
          "RolloutPolicy's spec, with the program that the image would start: local: {command: [python, app.py]})"]),
         ({"services": {"shop": 8080, "shop-preview": 8080}}, [
          "Service.shop-preview.spec.ports.0.port: Services shop and shop-preview would both listen on port 8080 of "
          f"this machine ({LISTEN})"]),
         ({"services": {"shop": 80, "shop-preview": 8081}}, [
-         "Service.shop.spec.ports.0.port: Service shop may not listen on port 80: those below 1024 need a right "
+         "Service.shop.spec.ports.0.port: Service shop cannot listen on port 80: ports below 1024 require privileges "
          f"({LISTEN})"]),
         ({"services": {"shop": 8080}}, [
-         "spec.policy.local.listen: nothing says on which port Service shop-preview listens "
+         "spec.policy.local.listen: no listen port is configured for Service shop-preview "
          f"({LISTEN})"]),
         ({"listen": {"shopp": "127.0.0.1:8080"}}, [
-         "spec.policy.local.listen.shopp: no Service of this rollout is named 'shopp' "
-         "(there is shop and shop-preview)"]),
+         "spec.policy.local.listen.shopp: this rollout has no Service named 'shopp' "
+         "(its Services: shop and shop-preview)"]),
         ({"listen": {"shop": "8080"}}, [
-         f"spec.policy.local.listen.shop: '8080' is no address: host:port was expected ({LISTEN})"]),
+         f"spec.policy.local.listen.shop: '8080' is not a valid address: expected host:port ({LISTEN})"]),
         ({"box": {"comand": ["x"]}}, [f"{BOX}.comand: unknown field (did you mean command?)"]),
         ({"box": {"readinessProbe": {"grpc": {"port": 80}}}}, [
-         f"{BOX}.readinessProbe.grpc: cannot be honoured on one machine: probe it by httpGet, tcpSocket or exec "
-         "(release it in a cluster: --backend kubernetes)",
-         f"{BOX}.readinessProbe: exactly one of exec, httpGet, tcpSocket was expected, as an object"]),
-        ({"box": {"readinessProbe": {"httpGet": {"port": 9090}}}}, [f"{BOX}.readinessProbe.httpGet.port: a replica has "
-         "one port here, in PORT: the one that the Services call 80, not 9090 (use port 80, or exec)"]),
+         f"{BOX}.readinessProbe.grpc: not supported by the local backend: use httpGet, tcpSocket or exec "
+         "(deploy to a cluster with --backend kubernetes)",
+         f"{BOX}.readinessProbe: expected exactly one of exec, httpGet, tcpSocket, as an object"]),
+        ({"box": {"readinessProbe": {"httpGet": {"port": 9090}}}}, [f"{BOX}.readinessProbe.httpGet.port: a local "
+         "replica has only one port (PORT), which stands for port 80, not 9090 (use port 80, or exec)"]),
         ({"box": {"readinessProbe": {"httpGet": {"port": "web"}}, "ports": [{"name": "http", "containerPort": 80}]}}, [
-         f"{BOX}.readinessProbe.httpGet.port: 'web' is no port of the container; its named ports are: http"]),
+         f"{BOX}.readinessProbe.httpGet.port: 'web' is not a port of the container; its named ports are: http"]),
         ({"pod": {"containers": [container(), container(name="b")]}}, [
-         "spec.template.spec.containers: 2 containers: one machine runs exactly one "
-         "(release it in a cluster: --backend kubernetes)"]),
+         "spec.template.spec.containers: the local backend runs exactly one container, got 2 "
+         "(deploy to a cluster with --backend kubernetes)"]),
     ],
 )  # fmt: skip
 def test_each_problem_says_its_place_and_the_remedy(changes: dict[str, Any], expected: list[str]) -> None:
@@ -152,7 +152,7 @@ def test_a_port_by_name_leads_to_the_container_s() -> None:
     assert planned is not None
     assert planned.port == 8000
     lost = evolve(one, services=(Service("shop", (ServicePort(8080, "nope"),)), one.services[1]))
-    assert any("no port of the container is named 'nope'" in error for error in errors(lost))
+    assert any("the container has no port named 'nope'" in error for error in errors(lost))
 
 
 def test_services_must_lead_to_one_port() -> None:
@@ -163,13 +163,13 @@ def test_services_must_lead_to_one_port() -> None:
     found = errors(evolve(rollout(), services=two))
     assert len(found) == 2
     assert "Service shop has 2 ports" in found[0]
-    assert "leads to port 81 and the active Service to 80" in found[1]
+    assert "targets port 81 and the active Service 80" in found[1]
 
 
 def test_one_machine_has_one_layer() -> None:
     policy = RolloutPolicy(routers=(RouterSpec(), RouterSpec("istio", "mesh")))
     [error] = errors(rollout(policy=policy))
-    assert error.startswith("spec.policy.routers.1: one machine has one layer, `service`; there is no 'istio'")
+    assert error.startswith("spec.policy.routers.1: the local backend supports only the `service` router, not 'istio'")
 
 
 def test_a_declared_probe_is_the_one_that_is_used() -> None:

@@ -1,7 +1,7 @@
-"""The proxy of one rollout: a Caddy whose configuration stays as it is, and a file for each slot, which is the switch.
+"""The proxy of one rollout: a Caddy process with a fixed configuration, and one route file per slot.
 
-Caddy restarts its servers for every change of its configuration, and a restarting server closes connections on which a
-request has just arrived. Renaming a file loses none.
+Traffic is switched by renaming a route file, which loses no requests. Changing Caddy's configuration would restart its
+servers, and a restarting server closes connections on which a request has just arrived.
 """
 
 from __future__ import annotations
@@ -29,69 +29,72 @@ CHECK_S = 0.2
 REFRESH_EVERY = 5
 RETRY_S = 5.0
 QUIET_S = 0.05
-"""Whoever has read a slot's file before it changed is counted among the requests in flight only a moment later."""
+"""Seconds to wait after a switch before counting in-flight requests. A request is counted just after it is routed."""
 
 
 class Proxy:
-    """The proxy of a rollout's folder. Only the driver starts, stops or changes it; anybody may look.
+    """The proxy of the rollout stored in `folder`. Any process may read it, but only the supervisor may change it.
 
-    `pools` gives the addresses of each revision's ready replicas, now.
+    `pools` returns the current addresses of each revision's ready replicas.
     """
 
     def __init__(self, folder: Path, pools: Callable[[], Mapping[RevisionId, Collection[str]]] = dict) -> None:
         self.caddy = Caddy(folder / "proxy")
         self._old = OldProxies(folder)
         self._pools = pools
-        self._known: Process | None = None
+        self._process: Process | None = None
         self._written_at = -QUIET_S
 
     async def close(self) -> None:
-        """Lets go of it, and leaves it running."""
+        """Release this object's resources. The proxy keeps running."""
         await self.caddy.close()
 
-    # Looking.
+    # Reading the state.
 
     def route(self, slot: Slot) -> tuple[SlotRoute | Foreign, str]:
-        """Where the slot leads, and its version: the whole text of a file that is not ours."""
+        """Return the slot's route and its version. For a file that bluegreen did not write, the version is its text."""
         try:
             text = self._file(slot).read_text(errors="replace")
         except FileNotFoundError:
             return SlotRoute("", self._old.revision(slot)), ""
-        found = read_route(text)
-        return found, found.version if isinstance(found, SlotRoute) else text
+        route = read_route(text)
+        return route, route.version if isinstance(route, SlotRoute) else text
 
     async def listens_on(self) -> set[str]:
-        """The addresses that it has taken, or those of an older version have."""
-        return self.caddy.listens_on() | await self._old.listen_on()
+        """Return the addresses that this proxy, or the proxies of version 0.1, listen on."""
+        return self.caddy.listens_on() | await self._old.listens_on()
 
     async def in_flight(self) -> Mapping[str, int]:
-        """The number of requests under way to each replica's address. Raises `BackendError` while Caddy is down."""
-        if self.caddy.running() is None and self._old.there():
+        """Return the number of in-flight requests per replica address. Raises `BackendError` if Caddy is down."""
+        if self.caddy.running() is None and self._old.exist():
             return await self._old.in_flight()
         self.caddy.must_run()
         loop = asyncio.get_running_loop()
         await asyncio.sleep(max(self._written_at + QUIET_S - loop.time(), 0))
         return await self.caddy.in_flight()
 
-    # Changing.
+    # Changing routes.
 
     async def point(self, slot: Slot, revision: RevisionId | None, *, if_version: str) -> None:
-        """Leads the slot to the revision's ready replicas; None: to nobody. New requests follow once this returns.
+        """Route the slot to the revision's ready replicas, or to no replica if `revision` is None.
 
-        Raises `Conflict`, changing nothing, when the slot's version is not `if_version` any more.
+        New requests use the new route as soon as this returns. Raises `Conflict` and changes nothing if the slot's
+        version differs from `if_version`.
         """
         self.caddy.must_run()
         route = SlotRoute.new(revision, self._pools().get(revision, ()) if revision else ())
         if revision and not route.addresses:
             raise BackendError(f"revision {revision} has no ready replica")
         await self._replace(slot, route, if_version)
-        await self.refresh()  # a replica may have gone in the meantime
+        await self.refresh()  # a replica may have stopped in the meantime
 
     async def refresh(self) -> bool:
-        """Each slot leads to the ready replicas of its revision, and to no others; False when a file cannot be written,
-        which `supervise` tries again."""
+        """Update each slot to route to exactly the ready replicas of its revision.
+
+        Returns False if a route file cannot be written. `supervise` retries in that case.
+        """
         for slot in Slot:
-            while (stale := self._stale(slot)) is not None:
+            while (stale := self._corrected_route(slot)) is not None:
                 try:
                     await self._replace(slot, *stale)
                 except Conflict:
@@ -101,17 +104,19 @@ class Proxy:
                     return False
         return True
 
-    def _stale(self, slot: Slot) -> tuple[SlotRoute, str] | None:
-        """What the slot should lead to instead, and the version that it has now; None when it is right."""
-        found, version = self.route(slot)
-        if isinstance(found, Foreign) or found.revision is None:
+    def _corrected_route(self, slot: Slot) -> tuple[SlotRoute, str] | None:
+        """Return the slot's corrected route and its current version, or None if the route is up to date."""
+        route, version = self.route(slot)
+        if isinstance(route, Foreign) or route.revision is None:
             return None
-        wanted = SlotRoute.new(found.revision, self._pools().get(found.revision, ()))
-        return None if found.addresses == wanted.addresses else (wanted, version)
+        desired = SlotRoute.new(route.revision, self._pools().get(route.revision, ()))
+        return None if route.addresses == desired.addresses else (desired, version)
 
     async def _replace(self, slot: Slot, route: SlotRoute, if_version: str) -> None:
-        """Raises `Conflict`, or `BackendError` when the file cannot be written. Whoever is cancelled has an end, too:
-        no write lands after this."""
+        """Write the slot's route file. Raises `Conflict` on a version mismatch, and `BackendError` if the write fails.
+
+        On cancellation this waits for the write to finish, so no write can land after the call has ended.
+        """
         writing = asyncio.create_task(asyncio.to_thread(self._write, slot, route.text(), if_version))
         try:
             await asyncio.wait([writing])
@@ -124,10 +129,10 @@ class Proxy:
         try:
             writing.result()
         except OSError as error:
-            raise BackendError(f"{self._file(slot)} cannot be written: {error.strerror}") from error
+            raise BackendError(f"cannot write {self._file(slot)}: {error.strerror}") from error
 
     def _write(self, slot: Slot, text: str, if_version: str) -> None:
-        """Compares and replaces in one piece, whoever else writes, and whatever becomes of this machine."""
+        """Compare the version and replace the route file atomically. Safe against concurrent writers and power loss."""
         folder = os.open(self.caddy.folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         try:
             fcntl.flock(folder, fcntl.LOCK_EX)
@@ -146,54 +151,54 @@ class Proxy:
     def _file(self, slot: Slot) -> Path:
         return self.caddy.folder / slot.value
 
-    # Keeping it alive.
+    # Supervision.
 
     async def start(self, listen: Mapping[Slot, str], trusted_proxies: Sequence[str] = ()) -> None:
-        """Adopts the proxy that runs, or starts it, and brings its configuration up to date. Raises `BackendError`.
+        """Start the proxy or adopt the running one, and update its configuration. Raises `BackendError` on failure.
 
-        A slot that nobody listens for is emptied, whatever it showed. Proxies of an older version go on until this one
-        serves what they do, and are gone when this returns.
+        The route of a slot that has no listen address is cleared. The proxies of version 0.1 keep running until this
+        proxy serves the same routes, and are stopped before this returns.
         """
         for slot in Slot:
-            found, version = self.route(slot)  # without its file Caddy writes a line of log for each request
-            shown = found.revision if isinstance(found, SlotRoute) else None
-            if slot not in listen and (shown or isinstance(found, Foreign)):
+            route, version = self.route(slot)  # each slot needs a file, or Caddy logs an error for every request
+            shown = route.revision if isinstance(route, SlotRoute) else None
+            if slot not in listen and (shown or isinstance(route, Foreign)):
                 await self._replace(slot, SlotRoute.new(None), version)
             elif not version:
                 await self._replace(slot, SlotRoute.new(shown, self._pools().get(shown, ()) if shown else ()), version)
         await self.refresh()
-        wanted = caddy_config(listen, trusted_proxies)
-        if self._known is not None and not process.alive(self._known):
-            process.exit_code(self._known)
-        self._known = self.caddy.running()
-        if self._known is None:
-            self.caddy.save_config(wanted)
-            self._known = await self.caddy.start()
-        elif await self.caddy.config() != wanted:
-            self.caddy.save_config(wanted)
-            await self.caddy.replace(wanted)
-        if self._old.there():
-            log.warning("the proxies of an older version in %s are replaced", self.caddy.folder.parent)
+        desired = caddy_config(listen, trusted_proxies)
+        if self._process is not None and not process.alive(self._process):
+            process.exit_code(self._process)
+        self._process = self.caddy.running()
+        if self._process is None:
+            self.caddy.save_config(desired)
+            self._process = await self.caddy.start()
+        elif await self.caddy.config() != desired:
+            self.caddy.save_config(desired)
+            await self.caddy.replace(desired)
+        if self._old.exist():
+            log.warning("replacing the proxies of an older bluegreen version in %s", self.caddy.folder.parent)
             await self._old.stop(GRACE_S)
 
     async def supervise(self, listen: Mapping[Slot, str], trusted_proxies: Sequence[str] = ()) -> None:
-        """For ever: starts it again when it dies, and keeps the slots on replicas that are there."""
+        """Restart the proxy whenever it dies, and keep the slots routed to ready replicas. Runs until cancelled."""
         for check in itertools.count(1):
             await asyncio.sleep(CHECK_S)
             try:
-                # Whoever changes a pool refreshes at once: this is for what went wrong then.
-                right = check % REFRESH_EVERY > 0 or await self.refresh()
-                if self._known is None or not process.alive(self._known):
-                    log.warning("the proxy in %s died, and is started again", self.caddy.folder)
+                # Code that changes a pool calls refresh() itself. This periodic call repairs a refresh that failed.
+                succeeded = check % REFRESH_EVERY > 0 or await self.refresh()
+                if self._process is None or not process.alive(self._process):
+                    log.warning("the proxy in %s died; restarting it", self.caddy.folder)
                     await self.start(listen, trusted_proxies)
-            except Exception as error:  # whatever it is: nobody else would start the proxy again
+            except Exception as error:  # this loop must survive any error, because nothing else restarts the proxy
                 log.error("%s", error)
-                right = False
-            if not right:
+                succeeded = False
+            if not succeeded:
                 await asyncio.sleep(RETRY_S)
 
     async def stop(self, grace_s: float) -> None:
-        """Ends it as soon as what it has in hand is done, or the grace period is over."""
+        """Stop the proxy once its in-flight requests have finished, or after `grace_s` seconds."""
         await self._old.stop(grace_s)
         if (running := self.caddy.running()) is not None:
             await process.stop(running, grace_s)

@@ -1,11 +1,13 @@
-"""Takes over from the proxies of version 0.1: three Caddys for each rollout, in folders of these names.
+"""Takes over from the proxies of bluegreen 0.1, which ran three Caddy processes per rollout.
 
-    front   listened on the Services' addresses
-    a, b    led to the replicas, in turns: the link `live` says which one did, and its `caddy.json` where to
-    live
+Their files in the rollout's folder are:
 
-Nothing of this is changed before the new proxy serves. Whoever is stopped in the middle has left enough for the next
-driver to begin again.
+    front   the folder of the Caddy that listened on the Services' addresses
+    a, b    the folders of the two Caddys that took turns routing to the replicas, each with a `caddy.json`
+    live    a symbolic link that selects `a` or `b`
+
+None of these files is changed until the new proxy is serving. If the upgrade is interrupted, the next supervisor can
+start it again.
 """
 
 from __future__ import annotations
@@ -28,50 +30,50 @@ FRONT: Final = "front"
 BACKS: Final = ("a", "b")
 LIVE: Final = "live"
 GRACE_S: Final = 30.0
-"""So long may requests take that the old proxies have in hand."""
+"""Seconds that the old proxies get to finish their in-flight requests."""
 
 
 class OldProxies:
-    """What a rollout's folder has of them. Of most it has nothing."""
+    """The proxies of version 0.1 in a rollout's folder. Most rollouts have none."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
 
-    def there(self) -> bool:
-        """Something of them is left."""
+    def exist(self) -> bool:
+        """Return True if any file of the old proxies remains."""
         return any(os.path.lexists(self._folder / name) for name in (LIVE, FRONT, *BACKS))
 
     def revision(self, slot: Slot) -> RevisionId | None:
-        """The revision that the slot showed last; None when it showed none."""
+        """Return the revision that the old proxies last routed the slot to, or None."""
         try:
             back = os.readlink(self._folder / LIVE).partition("/")[0]
             config = json.loads((self._folder / back / "caddy.json").read_text())
-            found = config["apps"]["http"]["servers"]["active"]["named_routes"]["state"]["handle"][0][slot.value]
+            revision = config["apps"]["http"]["servers"]["active"]["named_routes"]["state"]["handle"][0][slot.value]
         except (OSError, ValueError, LookupError, TypeError):
             return None
-        return RevisionId(found) if isinstance(found, str) else None
+        return RevisionId(revision) if isinstance(revision, str) else None
 
-    async def listen_on(self) -> set[str]:
-        """The addresses that they have taken."""
-        async with self._opened(FRONT) as found:
-            return set().union(*(one.listens_on() for one in found))
+    async def listens_on(self) -> set[str]:
+        """Return the addresses that the old front proxy listens on."""
+        async with self._opened(FRONT) as proxies:
+            return set().union(*(caddy.listens_on() for caddy in proxies))
 
     async def in_flight(self) -> Mapping[str, int]:
-        """The number of requests under way to each replica's address. Raises `BackendError` while one is down."""
+        """Return the number of in-flight requests per replica address. Raises `BackendError` if a proxy is down."""
         counts: dict[str, int] = {}
-        async with self._opened(FRONT, *BACKS) as found:
-            for one in found:
-                one.must_run()
-                for address, count in (await one.in_flight()).items():
+        async with self._opened(FRONT, *BACKS) as proxies:
+            for caddy in proxies:
+                caddy.must_run()
+                for address, count in (await caddy.in_flight()).items():
                     counts[address] = counts.get(address, 0) + count
         return counts
 
     async def stop(self, grace_s: float) -> None:
-        """Ends them, the front first, as soon as what they have in hand is done; then nothing of them is left."""
+        """Stop the old proxies, front first, once their in-flight requests have finished. Then delete their files."""
         for names in ((FRONT,), BACKS):
-            async with self._opened(*names) as found:
-                running = [one for caddy in found if (one := caddy.running())]
-                await asyncio.gather(*(process.stop(one, grace_s) for one in running))
+            async with self._opened(*names) as proxies:
+                running = [leader for caddy in proxies if (leader := caddy.running())]
+                await asyncio.gather(*(process.stop(leader, grace_s) for leader in running))
         for name in (LIVE, f"{LIVE}.new"):
             (self._folder / name).unlink(missing_ok=True)
         for name in (FRONT, *BACKS):
@@ -79,9 +81,9 @@ class OldProxies:
 
     @asynccontextmanager
     async def _opened(self, *names: str) -> AsyncGenerator[list[Caddy]]:
-        found = [Caddy(self._folder / name) for name in names if (self._folder / name).is_dir()]
+        proxies = [Caddy(self._folder / name) for name in names if (self._folder / name).is_dir()]
         try:
-            yield found
+            yield proxies
         finally:
-            for one in found:
-                await one.close()
+            for caddy in proxies:
+                await caddy.close()

@@ -1,4 +1,4 @@
-"""One replica as the database wants it: started, probed, stopped, and started again after a while when it crashed."""
+"""Supervises one replica: starts, probes and stops it, and restarts it with a backoff after a crash."""
 
 from __future__ import annotations
 
@@ -21,24 +21,24 @@ from bluegreen.errors import BackendError
 log = logging.getLogger("bluegreen")
 
 CHECK_S = 0.1
-SOON_S = 0.2
-"""A replica that was never ready is asked so often, where a cluster would wait a whole period."""
+STARTUP_PROBE_PERIOD_S = 0.2
+"""Seconds between failed probes of a replica that has never been ready. Kubernetes would wait a full probe period."""
 FIRST_BACKOFF_S = 1.0
-LAST_BACKOFF_S = 300.0
-FORGIVEN_AFTER_S = 600.0
-"""A replica that ran for so long before it crashed starts with a clean slate."""
+MAX_BACKOFF_S = 300.0
+BACKOFF_RESET_AFTER_S = 600.0
+"""A replica's crash count is reset if it ran for this many seconds before crashing."""
 
-WITHOUT_A_PROBE = Probe(TcpSocket(), period_s=10)
-"""A replica without a readiness probe is ready once its port takes a connection: before that it cannot serve."""
+DEFAULT_PROBE = Probe(TcpSocket(), period_s=10)
+"""The probe for a replica that declares none. The replica is ready once its port accepts a connection."""
 
 
 def backoff_s(crashes: int) -> float:
-    """How long a replica that crashed so often in a row waits: 0, 1, 2, 4, ... seconds, 5 minutes at most."""
-    return 0.0 if crashes <= 1 else min(FIRST_BACKOFF_S * 2.0 ** min(crashes - 2, 20), LAST_BACKOFF_S)
+    """Return the restart delay after this many consecutive crashes: 0, 1, 2, 4, ... seconds, up to 5 minutes."""
+    return 0.0 if crashes <= 1 else min(FIRST_BACKOFF_S * 2.0 ** min(crashes - 2, 20), MAX_BACKOFF_S)
 
 
 class ReplicaSupervisor:
-    """Keeps one replica as the database wants it, for one life of its process."""
+    """Keeps one replica in the state that the database specifies, for one lifetime of its process."""
 
     def __init__(
         self, place: Place, store: StateStore, proxy: Proxy, revision: RevisionRow, pod: LocalPod, number: int
@@ -56,7 +56,7 @@ class ReplicaSupervisor:
         return self._store.replica(self._revision.id, self._number)
 
     async def run(self) -> None:
-        """One life: from the start, or from where an earlier driver left it, until the replica has ended or is gone."""
+        """Start the replica, or adopt it from an earlier supervisor, and supervise it until it exits or is removed."""
         with ExitStack() as port:
             while (row := self._row()) is not None:
                 running = await self._find(row)
@@ -65,48 +65,48 @@ class ReplicaSupervisor:
                 elif running is not None:
                     return await self._watch(row, running)
                 elif row.process is not None:
-                    return await self._crashed(row, _how_it_ended(process.exit_code(row.process)))
+                    return await self._record_crash(row, _describe_exit(process.exit_code(row.process)))
                 elif row.of_this_boot and row.next_start > now_s():
                     return await self._sleep_until(row.next_start)
                 else:
                     await self._start(row, port)
 
     async def stop(self, row: ReplicaRow, *, drain: bool) -> None:
-        """Lets the replica finish its requests, then preStop, SIGTERM, the grace period, SIGKILL; forgets it."""
+        """Stop the replica and delete its row: drain requests, run preStop, send SIGTERM, then SIGKILL if needed."""
         running = await self._find(row)
         if running is not None:
             loop = asyncio.get_running_loop()
             if drain:
-                await self._drained(row)
+                await self._wait_until_drained(row)
             deadline = loop.time() + self._pod.grace_s
             if self._pod.pre_stop is not None and process.alive(running):
-                why = await perform(self._pod.pre_stop, self._launch(row), row.port, self._pod.grace_s)
-                if why:
-                    log.warning("preStop of replica %s-%s: %s", row.revision, row.number, why)
+                failure = await perform(self._pod.pre_stop, self._launch(row), row.port, self._pod.grace_s)
+                if failure:
+                    log.warning("preStop hook of replica %s-%s failed: %s", row.revision, row.number, failure)
             await process.stop(running, max(deadline - loop.time(), 2.0 if self._pod.grace_s else 0.0))
         self._store.remove(row)
 
     # Private.
 
     def _launch(self, row: ReplicaRow) -> Launch:
-        own = self._revision
-        return launch(self._pod, own.id, port=row.port, marker=row.marker, folder=own.folder)
+        revision = self._revision
+        return launch(self._pod, revision.id, port=row.port, marker=row.marker, folder=revision.folder)
 
     async def _find(self, row: ReplicaRow) -> Process | None:
-        """The replica's process, if it runs; also one whose pid nobody had the time to write down."""
+        """Return the replica's running process, or None. A process whose pid was never saved is found by its marker."""
         if row.process is not None:
             return row.process if process.alive(row.process) else None
         if not row.marker:
             return None
-        found = await asyncio.to_thread(process.find, row.marker)
-        if found is not None:
-            self._store.update(row, pid=found.pid, started=found.started)
+        running = await asyncio.to_thread(process.find, row.marker)
+        if running is not None:
+            self._store.update(row, pid=running.pid, started=running.started)
         else:
             self._store.update(row, marker="")
-        return found
+        return running
 
     async def _start(self, row: ReplicaRow, port: ExitStack) -> None:
-        """`port` keeps the replica's port from other drivers until its program has it."""
+        """Start the replica's process. `port` holds the reservation that keeps other supervisors off its port."""
         port.close()
         number, reserved = reserve_port(self._place, self._store)
         port.enter_context(reserved)
@@ -126,18 +126,18 @@ class ReplicaSupervisor:
         try:
             started = process.spawn(start.argv, start.env, folder=start.folder, log=self._log)
         except (OSError, ValueError) as error:
-            why = error.strerror if isinstance(error, OSError) else str(error)
-            await self._crashed(marked, f"cannot be started: {why}")
+            failure = error.strerror if isinstance(error, OSError) else str(error)
+            await self._record_crash(marked, f"failed to start: {failure}")
             return
         self._store.update(marked, pid=started.pid, started=started.started)
 
     async def _watch(self, row: ReplicaRow, running: Process) -> None:
-        """Probes the replica until it ends or has to leave."""
+        """Probe the replica until it exits or is marked for removal."""
         prober = asyncio.create_task(self._probe(row), name=f"probe {row.revision}-{row.number}")
         try:
             while process.alive(running):
-                now = self._row()
-                if now is None or now.leaving:
+                current = self._row()
+                if current is None or current.leaving:
                     return
                 await asyncio.sleep(CHECK_S)
         finally:
@@ -145,22 +145,22 @@ class ReplicaSupervisor:
             await asyncio.wait([prober])
             if not prober.cancelled() and prober.exception():
                 log.error("probing replica %s-%s failed", row.revision, row.number, exc_info=prober.exception())
-        await self._crashed(row, _how_it_ended(process.exit_code(running)))
+        await self._record_crash(row, _describe_exit(process.exit_code(running)))
 
-    async def _crashed(self, row: ReplicaRow, how: str) -> None:
-        """Nothing of the replica is left running; it is started again after a while."""
+    async def _record_crash(self, row: ReplicaRow, cause: str) -> None:
+        """Kill the crashed replica's remaining processes, record the cause, and schedule a restart."""
         await self._proxy.refresh()
         if row.process is not None:
             await asyncio.to_thread(process.kill, row.process)
-            if not row.of_this_boot:  # it ended with the machine, and not by itself
+            if not row.of_this_boot:  # the machine was rebooted, so this does not count as a crash
                 self._store.update(row, pid=0, started="", marker="", ready_since=None, crashes=0, reason="")
                 return
-        before = (self._row() or row).crashes  # it may have been asked for anew in the meantime
-        crashes = 1 if age_s(row.started_at) > FORGIVEN_AFTER_S else before + 1
-        reason = how + (f", {crashes} times in a row" if crashes > 1 else "")
+        before = (self._row() or row).crashes  # a retry may have reset the count in the meantime
+        crashes = 1 if age_s(row.started_at) > BACKOFF_RESET_AFTER_S else before + 1
+        reason = cause + (f", {crashes} times in a row" if crashes > 1 else "")
         last = logs.last_line(self._log)
         output = logs.last_lines(self._log, self._log_from)
-        said = f"{reason}; the last that it printed:\n{output}" if output else f"{reason}, without a word"
+        report = f"{reason}; its last output:\n{output}" if output else f"{reason}, with no output"
         if crashes > 1:
             reason = f"crash loop: {reason}"
         wait_s = backoff_s(crashes)
@@ -176,48 +176,50 @@ class ReplicaSupervisor:
             crashes=crashes,
             next_start=now_s() + wait_s,
             reason=reason,
-            output=said,
+            output=report,
         )
 
     async def _sleep_until(self, moment: float) -> None:
         while now_s() < moment:
-            now = self._row()
-            if now is None or now.leaving or now.next_start != moment:
+            current = self._row()
+            if current is None or current.leaving or current.next_start != moment:
                 return
             await asyncio.sleep(min(CHECK_S, max(moment - now_s(), 0.0)))
 
     async def _probe(self, row: ReplicaRow) -> None:
-        probe = self._pod.readiness or WITHOUT_A_PROBE
+        probe = self._pod.readiness or DEFAULT_PROBE
         start = self._launch(row)
         count = ReadinessCounter(probe, ready=row.ready_since is not None)
         was_ready = count.ready
         if not was_ready:
             await asyncio.sleep(max(probe.initial_delay_s - age_s(row.started_at), 0.0))
         while True:
-            why = await perform(probe.action, start, row.port, probe.timeout_s)
+            failure = await perform(probe.action, start, row.port, probe.timeout_s)
             before = count.ready
-            if count.add(not why):
+            if count.add(not failure):
                 was_ready = True
                 if not before:
                     self._store.mark_ready(row.revision)
                     self._store.update(row, ready_since=now_s(), reason="")
                     await self._proxy.refresh()
-            elif before or why:
-                self._store.update(row, ready_since=None, reason=self._unready(row, why))
+            elif before or failure:
+                self._store.update(row, ready_since=None, reason=self._not_ready_reason(row, failure))
                 await self._proxy.refresh()
-            await asyncio.sleep(min(probe.period_s, SOON_S) if why and not was_ready else probe.period_s)
+            await asyncio.sleep(
+                min(probe.period_s, STARTUP_PROBE_PERIOD_S) if failure and not was_ready else probe.period_s
+            )
 
-    def _unready(self, row: ReplicaRow, why: str) -> str:
-        hint = "" if self._pod.readiness else "; a program has to listen on the port that its PORT variable says"
-        crashed = f" (it crashed {row.crashes} times)" if row.crashes else ""
-        return f"is not ready: {why}{crashed}{hint}"
+    def _not_ready_reason(self, row: ReplicaRow, failure: str) -> str:
+        hint = "" if self._pod.readiness else "; the program must listen on the port in its PORT environment variable"
+        crashed = f" (it crashed {row.crashes} {'time' if row.crashes == 1 else 'times'})" if row.crashes else ""
+        return f"is not ready: {failure}{crashed}{hint}"
 
-    async def _drained(self, row: ReplicaRow) -> None:
-        """Returns when no slot leads to the replica and it has no request in hand, or after the grace period."""
-        await self._proxy.refresh()  # at once, also without a grace period
+    async def _wait_until_drained(self, row: ReplicaRow) -> None:
+        """Wait until no slot routes to the replica and it has no in-flight requests, or until the grace period ends."""
+        await self._proxy.refresh()  # remove the replica from the routes even if the grace period is 0
         with suppress(TimeoutError):
             async with asyncio.timeout(self._pod.grace_s):
-                while not (await self._proxy.refresh() and await self._idle(row)):  # noqa: ASYNC110  it rings no bell
+                while not (await self._proxy.refresh() and await self._idle(row)):  # noqa: ASYNC110  no event to await
                     await asyncio.sleep(CHECK_S)
 
     async def _idle(self, row: ReplicaRow) -> bool:
@@ -230,7 +232,7 @@ class ReplicaSupervisor:
             return False
 
 
-def _how_it_ended(code: int | None) -> str:
+def _describe_exit(code: int | None) -> str:
     if code is None:
-        return "ended"
-    return f"exited {code}" if code >= 0 else f"was killed by signal {-code}"
+        return "exited"
+    return f"exited with code {code}" if code >= 0 else f"was killed by signal {-code}"

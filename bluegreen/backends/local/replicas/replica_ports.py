@@ -1,7 +1,8 @@
-"""A port for each replica, which nobody else takes before its program listens there, as far as that can be had.
+"""Allocates a port for each replica and protects it, as far as possible, until the replica listens on it.
 
-The kernel gives the ports of one range to whoever asks for any, and to each outgoing connection. So a replica gets one
-beyond that range, and drivers tell each other which ones they have given by names that vanish with them.
+The kernel assigns ports from its ephemeral range to outgoing connections and to sockets that bind port 0, so replicas
+get ports above that range. Supervisors reserve a port by binding an abstract Unix socket that is named after it. The
+reservation disappears when the supervisor exits.
 """
 
 from __future__ import annotations
@@ -23,16 +24,16 @@ _ADDRESS: Final = re.compile(r"127\.0\.0\.1:(\d+)")
 
 
 def reserve_port(place: Place, store: StateStore) -> tuple[int, socket.socket]:
-    """A free port that no replica had lately, and what keeps other drivers from giving it away until it is closed."""
-    beyond = _beyond_the_kernels()
-    led_to = _led_to(place)
-    for tried in range(_TRIES * 10):
-        port = random.choice(beyond) if beyond and tried < _TRIES else _any_port()
-        if port in led_to or not _free(port):
+    """Return a free port that no replica has used recently, and a socket that reserves the port until it is closed."""
+    candidates = _ports_above_ephemeral_range()
+    routed = _routed_ports(place)
+    for attempt in range(_TRIES * 10):
+        port = random.choice(candidates) if candidates and attempt < _TRIES else _any_port()
+        if port in routed or not _is_free(port):
             continue
         name = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         try:
-            name.bind(f"\0bluegreen/replica-port/{port}")  # abstract: it belongs to the network namespace, as ports do
+            name.bind(f"\0bluegreen/replica-port/{port}")  # abstract names are per network namespace, like ports
             if store.use_port(port):
                 return port, name
         except OSError as error:
@@ -43,7 +44,7 @@ def reserve_port(place: Place, store: StateStore) -> tuple[int, socket.socket]:
     raise OSError(errno.EADDRINUSE, "this machine has no free port left")
 
 
-def _beyond_the_kernels() -> range:
+def _ports_above_ephemeral_range() -> range:
     try:
         last = int(RANGE_FILE.read_text().split()[1])
     except (OSError, ValueError, IndexError):
@@ -51,20 +52,20 @@ def _beyond_the_kernels() -> range:
     return range(last + 1, 65536)
 
 
-def _led_to(place: Place) -> set[int]:
-    """The ports that a Service of any rollout here still leads to, be it that nobody drives that one."""
-    found: set[int] = set()
+def _routed_ports(place: Place) -> set[int]:
+    """Return the ports that any rollout in the state directory routes to, including rollouts with no supervisor."""
+    ports: set[int] = set()
     for slot in Slot:
         for path in place.state_dir.glob(f"*/proxy/{slot.value}"):
             try:
-                found.update(map(int, _ADDRESS.findall(path.read_text(errors="replace"))))
+                ports.update(map(int, _ADDRESS.findall(path.read_text(errors="replace"))))
             except OSError:
                 continue
-    return found
+    return ports
 
 
-def _free(port: int) -> bool:
-    """Nobody listens there, on any address of this machine."""
+def _is_free(port: int) -> bool:
+    """Return True if the port is not in use on any address of this machine."""
     for family, host in ((socket.AF_INET, "0.0.0.0"), (socket.AF_INET6, "::")):
         try:
             with socket.socket(family, socket.SOCK_STREAM) as probe:

@@ -1,4 +1,4 @@
-"""Supervises all replicas of a rollout. Only the process that drives it does."""
+"""Supervises all replicas of a rollout. Only the process that holds the rollout's lock does this."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ LOG_RETRY_S = 30.0
 
 
 class Supervisor:
-    """Supervises every replica of the rollout's database, each in a task of its own."""
+    """Supervises every replica in the rollout's database, with one task per replica."""
 
     def __init__(self, place: Place, store: StateStore, proxy: Proxy) -> None:
         self._place = place
@@ -31,7 +31,7 @@ class Supervisor:
         self._proxy = proxy
 
     async def run(self) -> None:
-        """For ever. Cancelled at will: replicas live on, and the next supervisor finds them."""
+        """Supervise the replicas until cancelled. They keep running afterwards, and the next supervisor adopts them."""
         tasks: dict[tuple[RevisionId, int], asyncio.Task[None]] = {}
         with closing(DatabaseWatch(self._place.database)) as watch:
             async with asyncio.TaskGroup() as group:
@@ -46,21 +46,21 @@ class Supervisor:
                                 tasks[key] = group.create_task(self._supervise(*key), name=name)
                         await watch.changed(timeout_s=1.0)
                     except BluegreenError as error:
-                        log.error("the replicas cannot be looked after: %s", error)
+                        log.error("cannot supervise the replicas: %s", error)
                         await asyncio.sleep(1.0)
 
     async def _keep_logs(self) -> None:
         keeper = LogKeeper(self._place)
         while True:
             try:
-                keeper.look()
+                keeper.poll()
                 await asyncio.sleep(LOG_CHECK_S)
             except OSError as error:
-                log.warning("the logs of the replicas cannot be kept: %s", error)
+                log.warning("cannot timestamp or rotate the replicas' logs: %s", error)
                 await asyncio.sleep(LOG_RETRY_S)
 
     async def stop_all(self) -> None:
-        """Stops every replica, each within its grace period, without waiting for the proxies."""
+        """Stop every replica, each within its grace period, without waiting for the proxy to drain requests."""
         async with asyncio.TaskGroup() as group:
             for row in self._store.replicas():
                 replica = self._replica(row.revision, row.number)
@@ -75,14 +75,15 @@ class Supervisor:
                     return
                 await replica.run()
             except Exception:
-                log.exception("supervising replica %s-%s failed, and is tried again", revision, number)
+                log.exception("supervising replica %s-%s failed; retrying", revision, number)
                 await asyncio.sleep(1.0)
 
     def _replica(self, revision: RevisionId, number: int) -> ReplicaSupervisor | None:
         row = self._store.revision(revision)
         if row is None:
             return None
-        pod, found = read_pod(row.template, command=row.command, port=row.port)
+        pod, findings = read_pod(row.template, command=row.command, port=row.port)
         if pod is None:
-            raise BackendError(f"revision {revision} cannot run here: " + "; ".join(map(str, found.problems)))
+            problems = "; ".join(map(str, findings.problems))
+            raise BackendError(f"revision {revision} cannot run on the local backend: {problems}")
         return ReplicaSupervisor(self._place, self._store, self._proxy, row, pod, number)

@@ -1,4 +1,4 @@
-"""The pod template as one machine can run it."""
+"""Parses a pod template into the subset that the local backend can run."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from attrs import frozen
 
 from bluegreen.backends.local.runtime.pod_support import (
     CONTAINER_FIELDS,
-    IN_A_CLUSTER,
     POD_FIELDS,
+    USE_A_CLUSTER,
     FieldPath,
     FieldSupport,
     Findings,
@@ -22,7 +22,7 @@ POD: FieldPath = ("spec", "template", "spec")
 
 @frozen
 class HttpGet:
-    """A GET that any answer from 200 to 399 satisfies. Goes to the replica's own port."""
+    """An HTTP GET to the replica's port. It succeeds on any status from 200 to 399."""
 
     path: str = "/"
     scheme: str = "HTTP"
@@ -31,19 +31,19 @@ class HttpGet:
 
 @frozen
 class TcpSocket:
-    """A connection to the replica's own port."""
+    """A TCP connection to the replica's port. It succeeds if the connection is accepted."""
 
 
 @frozen
 class Exec:
-    """A program, in the replica's environment and folder; exit code 0 is yes."""
+    """A command that runs in the replica's environment and working directory. It succeeds if it exits with code 0."""
 
     command: tuple[str, ...]
 
 
 @frozen
 class Sleep:
-    """A wait."""
+    """A preStop action that waits for a number of seconds."""
 
     seconds: float
 
@@ -65,7 +65,7 @@ class Probe:
 
 @frozen
 class LocalPod:
-    """What a replica is started from. `command` and the values of `env` are not expanded yet."""
+    """The settings for starting a replica. `$(NAME)` references in `command` and `env` are not expanded yet."""
 
     command: tuple[str, ...]
     env: tuple[tuple[str, str], ...] = ()
@@ -79,23 +79,24 @@ class LocalPod:
 def read_pod(
     template: Mapping[str, JSON], *, command: tuple[str, ...] = (), port: int | None = None
 ) -> tuple[LocalPod | None, Findings]:
-    """The template as a pod, or None with the problems that forbid it. Never raises.
+    """Parse a pod template, and return the pod and all findings. The pod is None if there are errors. Never raises.
 
-    `command` runs a container that has none; `port` is the container port that the Services lead to, which every
-    replica has as a port of its own (None: whichever port a probe names).
+    `command` is used if the container has no command. `port` is the container port that the Services target, which
+    each replica replaces with a port of its own. If `port` is None, a probe may name any port.
     """
-    found = Findings()
+    findings = Findings()
     spec = template.get("spec")
     spec = spec if isinstance(spec, Mapping) else {}
-    found.check_fields(spec, POD, POD_FIELDS)
+    findings.check_fields(spec, POD, POD_FIELDS)
     if spec.get("restartPolicy", "Always") != "Always":
-        found.refuse((*POD, "restartPolicy"), "only Always is possible in a rollout", "remove it")
+        findings.refuse((*POD, "restartPolicy"), "a rollout supports only restartPolicy Always", "remove the field")
     containers = spec.get("containers")
     containers = containers if isinstance(containers, list) else []
     if len(containers) != 1 or not isinstance(containers[0], Mapping):
-        found.refuse((*POD, "containers"), f"{len(containers)} containers: one machine runs exactly one", IN_A_CLUSTER)
-        return None, found
-    reader = _Reader(found, containers[0], port)
+        message = f"the local backend runs exactly one container, got {len(containers)}"
+        findings.refuse((*POD, "containers"), message, USE_A_CLUSTER)
+        return None, findings
+    reader = _ContainerReader(findings, containers[0], port)
     pod = LocalPod(
         command=reader.command(command),
         env=reader.env(),
@@ -105,45 +106,45 @@ def read_pod(
         pre_stop=reader.pre_stop(),
         grace_s=reader.number(spec, "terminationGracePeriodSeconds", POD, 30),
     )
-    return (None if found.problems else pod), found
+    return (None if findings.problems else pod), findings
 
 
 @frozen
-class _Reader:
-    """Reads one container, noting what does not fit."""
+class _ContainerReader:
+    """Parses one container, and adds anything invalid or unsupported to `findings`."""
 
-    found: Findings
+    findings: Findings
     container: Mapping[str, JSON]
     port: int | None
     path: FieldPath = (*POD, "containers", 0)
 
     def __attrs_post_init__(self) -> None:
-        self.found.check_fields(self.container, self.path, CONTAINER_FIELDS)
+        self.findings.check_fields(self.container, self.path, CONTAINER_FIELDS)
 
     def command(self, default: tuple[str, ...]) -> tuple[str, ...]:
-        own = self.texts(self.container, "command", self.path)
-        if not own and not default:
-            self.found.refuse(
+        declared = self.texts(self.container, "command", self.path)
+        if not declared and not default:
+            self.findings.refuse(
                 (*self.path, "command"),
-                "the container has no command, and an image cannot be run on one machine",
+                "the container has no command, and the local backend cannot run an image",
                 "add to the RolloutPolicy's spec, with the program that the image would start: "
                 "local: {command: [python, app.py]}",
             )
-        return (*(own or default), *self.texts(self.container, "args", self.path))
+        return (*(declared or default), *self.texts(self.container, "args", self.path))
 
     def env(self) -> tuple[tuple[str, str], ...]:
         pairs: list[tuple[str, str]] = []
-        for index, one in enumerate(self.objects(self.container, "env", self.path)):
+        for index, variable in enumerate(self.objects(self.container, "env", self.path)):
             path: FieldPath = (*self.path, "env", index)
-            if "valueFrom" in one:
-                remedy = "write the value itself; PORT, BLUEGREEN_REVISION and BLUEGREEN_IMAGE are there by themselves"
-                self.found.refuse((*path, "valueFrom"), "there is no cluster to take the value from", remedy)
+            if "valueFrom" in variable:
+                remedy = "use a literal value; PORT, BLUEGREEN_REVISION and BLUEGREEN_IMAGE are set automatically"
+                self.findings.refuse((*path, "valueFrom"), "the local backend does not support valueFrom", remedy)
                 continue
-            self.found.check_fields(one, path, FieldSupport({"name", "value"}, {}, {"valueFrom"}))
-            name = self.text(one, "name", path)
+            self.findings.check_fields(variable, path, FieldSupport({"name", "value"}, {}, {"valueFrom"}))
+            name = self.text(variable, "name", path)
             if not name or "=" in name or "\0" in name:
-                self.found.refuse((*path, "name"), f"{name!r} cannot be the name of a variable")
-            pairs.append((name, self.text(one, "value", path)))
+                self.findings.refuse((*path, "name"), f"{name!r} is not a valid environment variable name")
+            pairs.append((name, self.text(variable, "value", path)))
         return tuple(pairs)
 
     def readiness(self) -> Probe | None:
@@ -157,8 +158,8 @@ class _Reader:
         action = self.action(value, path, {"httpGet", "tcpSocket", "exec"}, others)
         if action is None:
             return None
-        least = {name: (0 if name == "initialDelaySeconds" else 1) for name in numbers}
-        read = [self.number(value, name, path, default, least[name]) for name, default in numbers.items()]
+        minimum = {name: (0 if name == "initialDelaySeconds" else 1) for name in numbers}
+        read = [self.number(value, name, path, default, minimum[name]) for name, default in numbers.items()]
         return Probe(action, read[0], read[1], read[2], int(read[3]), int(read[4]))
 
     def pre_stop(self) -> Action | None:
@@ -167,95 +168,102 @@ class _Reader:
             return None
         path: FieldPath = (*self.path, "lifecycle")
         if not isinstance(value, Mapping):
-            self.found.refuse(path, "an object was expected")
+            self.findings.refuse(path, "expected an object")
             return None
-        refused = {"postStart": "do its work in the program itself", "stopSignal": "a replica is stopped by SIGTERM"}
-        self.found.check_fields(value, path, FieldSupport({"preStop"}, refused))
+        refused = {"postStart": "do this work in the program itself", "stopSignal": "replicas are stopped with SIGTERM"}
+        self.findings.check_fields(value, path, FieldSupport({"preStop"}, refused))
         if value.get("preStop") is None:
             return None
         return self.action(value["preStop"], (*path, "preStop"), {"httpGet", "exec", "sleep"}, set())
 
     def action(self, value: JSON, path: FieldPath, kinds: set[str], others: set[str]) -> Action | None:
         if not isinstance(value, Mapping):
-            self.found.refuse(path, "an object was expected")
+            self.findings.refuse(path, "expected an object")
             return None
-        refused = {"grpc": "probe it by httpGet, tcpSocket or exec", "tcpSocket": "there is nothing it could do"}
-        refused = {kind: why for kind, why in refused.items() if kind not in kinds}
-        self.found.check_fields(value, path, FieldSupport(kinds | others, refused))
-        given = [kind for kind in sorted(kinds) if kind in value]
-        if len(given) != 1 or not isinstance(value[given[0]], Mapping):
-            self.found.refuse(path, f"exactly one of {', '.join(sorted(kinds))} was expected, as an object")
+        refused = {"grpc": "use httpGet, tcpSocket or exec", "tcpSocket": "it has no effect in a lifecycle hook"}
+        refused = {kind: reason for kind, reason in refused.items() if kind not in kinds}
+        self.findings.check_fields(value, path, FieldSupport(kinds | others, refused))
+        present = [kind for kind in sorted(kinds) if kind in value]
+        if len(present) != 1 or not isinstance(value[present[0]], Mapping):
+            self.findings.refuse(path, f"expected exactly one of {', '.join(sorted(kinds))}, as an object")
             return None
-        kind = given[0]
-        inner = value[given[0]]
-        at: FieldPath = (*path, kind)
+        kind = present[0]
+        inner = value[present[0]]
+        action_path: FieldPath = (*path, kind)
         if kind == "exec":
-            command = self.texts(inner, "command", at)
+            command = self.texts(inner, "command", action_path)
             if not command:
-                self.found.refuse((*at, "command"), "a program was expected")
+                self.findings.refuse((*action_path, "command"), "expected a command")
             return Exec(command)
         if kind == "sleep":
-            return Sleep(self.number(inner, "seconds", at, 0))
-        self.own_port(inner, at)
+            return Sleep(self.number(inner, "seconds", action_path, 0))
+        self.check_target(inner, action_path)
         if kind == "tcpSocket":
             return TcpSocket()
-        headers = self.objects(inner, "httpHeaders", at)
-        pairs = tuple((self.text(one, "name", at), self.text(one, "value", at)) for one in headers)
-        return HttpGet(self.text(inner, "path", at) or "/", self.text(inner, "scheme", at) or "HTTP", pairs)
+        headers = self.objects(inner, "httpHeaders", action_path)
+        pairs = tuple(
+            (self.text(header, "name", action_path), self.text(header, "value", action_path)) for header in headers
+        )
+        return HttpGet(
+            self.text(inner, "path", action_path) or "/", self.text(inner, "scheme", action_path) or "HTTP", pairs
+        )
 
-    def own_port(self, value: Mapping[str, JSON], path: FieldPath) -> None:
-        """Only the port that the replica has for itself can be asked for."""
+    def check_target(self, value: Mapping[str, JSON], path: FieldPath) -> None:
+        """Check that a probe or lifecycle hook targets the replica's own address and port."""
         if value.get("host"):
-            self.found.refuse((*path, "host"), "a replica is asked at its own address", IN_A_CLUSTER)
+            message = "the local backend always connects to the replica's own address"
+            self.findings.refuse((*path, "host"), message, USE_A_CLUSTER)
         number = container_port(self.container, value.get("port"))
         if number is None:
-            names = ", ".join(str(one.get("name")) for one in ports_of(self.container) if one.get("name")) or "none"
-            message = f"{value.get('port')!r} is no port of the container; its named ports are: {names}"
-            self.found.refuse((*path, "port"), message)
+            names = ", ".join(str(port.get("name")) for port in ports_of(self.container) if port.get("name")) or "none"
+            message = f"{value.get('port')!r} is not a port of the container; its named ports are: {names}"
+            self.findings.refuse((*path, "port"), message)
         elif self.port is not None and number != self.port:
-            message = f"a replica has one port here, in PORT: the one that the Services call {self.port}, not {number}"
-            self.found.refuse((*path, "port"), message, f"use port {self.port}, or exec")
+            message = f"a local replica has only one port (PORT), which stands for port {self.port}, not {number}"
+            self.findings.refuse((*path, "port"), message, f"use port {self.port}, or exec")
 
     def text(self, value: Mapping[str, JSON], name: str, path: FieldPath) -> str:
-        one = value.get(name)
-        if one is not None and (not isinstance(one, str) or "\0" in one):
-            self.found.refuse((*path, name), f"a string was expected, not {one!r}")
+        text = value.get(name)
+        if text is not None and (not isinstance(text, str) or "\0" in text):
+            self.findings.refuse((*path, name), f"expected a string, got {text!r}")
             return ""
-        return one or ""
+        return text or ""
 
     def texts(self, value: Mapping[str, JSON], name: str, path: FieldPath) -> tuple[str, ...]:
-        many = value.get(name) or []
-        if not isinstance(many, list) or not all(isinstance(one, str) and "\0" not in one for one in many):
-            self.found.refuse((*path, name), "a list of strings was expected")
+        items = value.get(name) or []
+        if not isinstance(items, list) or not all(isinstance(item, str) and "\0" not in item for item in items):
+            self.findings.refuse((*path, name), "expected a list of strings")
             return ()
-        return tuple(many)
+        return tuple(items)
 
     def objects(self, value: Mapping[str, JSON], name: str, path: FieldPath) -> list[Mapping[str, JSON]]:
-        many = value.get(name) or []
-        if not isinstance(many, list) or not all(isinstance(one, Mapping) for one in many):
-            self.found.refuse((*path, name), "a list of objects was expected")
+        items = value.get(name) or []
+        if not isinstance(items, list) or not all(isinstance(item, Mapping) for item in items):
+            self.findings.refuse((*path, name), "expected a list of objects")
             return []
-        return many
+        return items
 
-    def number(self, value: Mapping[str, JSON], name: str, path: FieldPath, default: float, least: float = 0) -> float:
-        one = value.get(name, default)
-        if isinstance(one, bool) or not isinstance(one, int | float) or not least <= one < 1e9:
-            self.found.refuse((*path, name), f"a number of at least {least:g} was expected, not {one!r}")
+    def number(
+        self, value: Mapping[str, JSON], name: str, path: FieldPath, default: float, minimum: float = 0
+    ) -> float:
+        number = value.get(name, default)
+        if isinstance(number, bool) or not isinstance(number, int | float) or not minimum <= number < 1e9:
+            self.findings.refuse((*path, name), f"expected a number of at least {minimum:g}, got {number!r}")
             return default
-        return one
+        return number
 
 
 def ports_of(container: Mapping[str, JSON]) -> list[Mapping[str, JSON]]:
-    """The ports that a container declares."""
-    many = container.get("ports") or []
-    return [one for one in many if isinstance(one, Mapping)] if isinstance(many, list) else []
+    """Return the ports that a container declares."""
+    items = container.get("ports") or []
+    return [entry for entry in items if isinstance(entry, Mapping)] if isinstance(items, list) else []
 
 
 def container_port(container: Mapping[str, JSON], port: JSON) -> int | None:
-    """A port given by number or by name, as a number; None when the container has no port of that name."""
+    """Resolve a port number or name to a number. Return None if the container has no port with that name."""
     if isinstance(port, int) and not isinstance(port, bool):
         return port
-    for one in ports_of(container):
-        if port is not None and one.get("name") == port and isinstance(one.get("containerPort"), int):
-            return int(one["containerPort"])
+    for entry in ports_of(container):
+        if port is not None and entry.get("name") == port and isinstance(entry.get("containerPort"), int):
+            return int(entry["containerPort"])
     return int(port) if isinstance(port, str) and port.isdigit() else None

@@ -1,4 +1,4 @@
-"""Which fields of a pod template one machine supports, which it refuses, and which it ignores with a warning."""
+"""Lists the pod template fields that the local backend supports, rejects, or ignores with a warning."""
 
 from __future__ import annotations
 
@@ -13,21 +13,22 @@ from bluegreen.errors import Problem
 
 FieldPath: TypeAlias = tuple[str | int, ...]
 
-IN_A_CLUSTER = "release it in a cluster: --backend kubernetes"
-"""The remedy for what a manifest rightly has, and one machine cannot do."""
-_ONE_PROCESS = "a replica is one process on one machine, and would not see it"
-_TUNING = "it tunes a cluster and is ignored on one machine"
+USE_A_CLUSTER = "deploy to a cluster with --backend kubernetes"
+"""The remedy for a valid manifest field that the local backend does not support."""
+CLUSTER_ONLY = "this field applies only in a cluster, and the local backend ignores it"
+"""The warning for a field that has no effect on the local backend."""
+_ONE_PROCESS = "a local replica is a plain process, so this setting would not reach it"
 
-_POD_HONOURED = {"containers", "terminationGracePeriodSeconds", "restartPolicy"}
+_POD_SUPPORTED = {"containers", "terminationGracePeriodSeconds", "restartPolicy"}
 _POD_REFUSED = {
     "volumes": _ONE_PROCESS,
-    "initContainers": "only one container can run; do its work in a step before the release",
+    "initContainers": "only one container can run; do this work in a hook before the release",
     "ephemeralContainers": "only one container can run",
     "hostAliases": _ONE_PROCESS,
     "hostname": _ONE_PROCESS,
     "subdomain": _ONE_PROCESS,
 }
-_POD_TUNING = {
+_POD_IGNORED = {
     *("activeDeadlineSeconds", "affinity", "automountServiceAccountToken", "dnsConfig", "dnsPolicy"),
     *("enableServiceLinks", "hostIPC", "hostNetwork", "hostPID", "hostUsers", "imagePullSecrets", "nodeName"),
     *("nodeSelector", "os", "overhead", "preemptionPolicy", "priority", "priorityClassName", "readinessGates"),
@@ -35,58 +36,58 @@ _POD_TUNING = {
     *("serviceAccount", "serviceAccountName", "setHostnameAsFQDN", "shareProcessNamespace", "tolerations"),
     "topologySpreadConstraints",
 }
-_CONTAINER_HONOURED = {
+_CONTAINER_SUPPORTED = {
     *("args", "command", "env", "image", "imagePullPolicy", "lifecycle", "name", "ports", "readinessProbe"),
     *("terminationMessagePath", "terminationMessagePolicy", "workingDir"),
 }
 _CONTAINER_REFUSED = {
-    "envFrom": "there is no ConfigMap or Secret here; write the variables under env",
+    "envFrom": "there are no ConfigMaps or Secrets outside a cluster; list the variables under env",
     "volumeMounts": _ONE_PROCESS,
     "volumeDevices": _ONE_PROCESS,
 }
-_CONTAINER_TUNING = {
+_CONTAINER_IGNORED = {
     *("livenessProbe", "resizePolicy", "resources", "restartPolicy", "securityContext", "startupProbe"),
     *("stdin", "stdinOnce", "tty"),
 }
-_HEALTH = {
-    "livenessProbe": "is ignored on one machine: a replica that ends is started again, one that hangs is not",
-    "startupProbe": "is ignored on one machine: the readiness probe alone says when a replica may have traffic",
+_PROBE_WARNINGS = {
+    "livenessProbe": "ignored by the local backend: a replica is restarted if it exits, but not if it hangs",
+    "startupProbe": "ignored by the local backend: only the readiness probe decides when a replica gets traffic",
 }
 
 
 @frozen
 class FieldSupport:
-    """The fields of an object: honoured, refused (and why), and those that only tune a cluster."""
+    """The known fields of an object: supported, refused (with the reason), and ignored because they need a cluster."""
 
-    honoured: set[str]
+    supported: set[str]
     refused: Mapping[str, str] = field(factory=dict[str, str])
-    tuning: set[str] = field(factory=set[str])
+    ignored: set[str] = field(factory=set[str])
 
 
-POD_FIELDS = FieldSupport(_POD_HONOURED, _POD_REFUSED, _POD_TUNING)
-CONTAINER_FIELDS = FieldSupport(_CONTAINER_HONOURED, _CONTAINER_REFUSED, _CONTAINER_TUNING)
+POD_FIELDS = FieldSupport(_POD_SUPPORTED, _POD_REFUSED, _POD_IGNORED)
+CONTAINER_FIELDS = FieldSupport(_CONTAINER_SUPPORTED, _CONTAINER_REFUSED, _CONTAINER_IGNORED)
 
 
 @frozen
 class Findings:
-    """Everything that is wrong with a template here (`problems`), and what is merely ignored (`warnings`)."""
+    """The result of validating a template for the local backend: errors (`problems`) and `warnings`."""
 
     problems: list[Problem] = field(factory=list[Problem])
     warnings: list[Problem] = field(factory=list[Problem])
 
     def refuse(self, path: FieldPath, message: str, remedy: str = "") -> None:
-        """One more problem."""
+        """Add an error for the field at `path`."""
         self.problems.append(Problem(path, message, remedy))
 
     def check_fields(self, value: Mapping[str, JSON], path: FieldPath, known: FieldSupport) -> None:
-        """Refuses and warns of what the object has beyond the honoured fields. An empty value is as good as none."""
+        """Add an error or a warning for each unsupported field of the object. Empty known fields are skipped."""
         for name in value:
-            if name in known.honoured or (value[name] in (None, [], {}) and name in {*known.refused, *known.tuning}):
+            if name in known.supported or (value[name] in (None, [], {}) and name in {*known.refused, *known.ignored}):
                 continue
             if name in known.refused:
-                self.refuse((*path, name), f"cannot be honoured on one machine: {known.refused[name]}", IN_A_CLUSTER)
-            elif name in known.tuning:
-                self.warnings.append(Problem((*path, name), _HEALTH.get(name, _TUNING)))
+                self.refuse((*path, name), f"not supported by the local backend: {known.refused[name]}", USE_A_CLUSTER)
+            elif name in known.ignored:
+                self.warnings.append(Problem((*path, name), _PROBE_WARNINGS.get(name, CLUSTER_ONLY)))
             else:
-                near = get_close_matches(name, {*known.honoured, *known.refused, *known.tuning}, 1)
-                self.refuse((*path, name), "unknown field", f"did you mean {near[0]}?" if near else IN_A_CLUSTER)
+                similar = get_close_matches(name, {*known.supported, *known.refused, *known.ignored}, 1)
+                self.refuse((*path, name), "unknown field", f"did you mean {similar[0]}?" if similar else USE_A_CLUSTER)

@@ -18,7 +18,7 @@ HOST = "127.0.0.1"
 
 
 async def perform(action: Action, launch: Launch, port: int, timeout_s: float) -> str:
-    """Does it once against the replica on this port. Empty when it went well, else why not, in a few words."""
+    """Run a probe or preStop action once against the replica on `port`. Return why it failed, or "" on success."""
     try:
         async with asyncio.timeout(timeout_s):
             match action:
@@ -32,23 +32,23 @@ async def perform(action: Action, launch: Launch, port: int, timeout_s: float) -
                     await asyncio.sleep(seconds)
                     return ""
     except TimeoutError:
-        return f"{_name(action, port)}: no answer within {timeout_s:g} s"
+        return f"{_describe(action, port)}: timed out after {timeout_s:g} s"
     except OSError as error:
-        return f"{_name(action, port)}: {error.strerror or error}"
+        return f"{_describe(action, port)}: {error.strerror or error}"
 
 
 @define
 class ReadinessCounter:
-    """Whether a replica is ready, by what its probe said and the probe's thresholds."""
+    """Tracks whether a replica is ready, from consecutive probe results and the probe's thresholds."""
 
     probe: Probe
     ready: bool = False
     good: int = 0
     bad: int = 0
 
-    def add(self, well: bool) -> bool:
-        """One more answer; whether the replica is ready after it."""
-        self.good, self.bad = (self.good + 1, 0) if well else (0, self.bad + 1)
+    def add(self, succeeded: bool) -> bool:
+        """Record one probe result, and return True if the replica is now ready."""
+        self.good, self.bad = (self.good + 1, 0) if succeeded else (0, self.bad + 1)
         if self.ready:
             self.ready = self.bad < self.probe.failures
         else:
@@ -56,7 +56,7 @@ class ReadinessCounter:
         return self.ready
 
 
-def _name(action: Action, port: int) -> str:
+def _describe(action: Action, port: int) -> str:
     match action:
         case HttpGet():
             return f"GET {_url(action, port)}"
@@ -77,18 +77,18 @@ async def _get(action: HttpGet, port: int) -> str:
     from aiohttp import ClientConnectionError, ClientError, ClientSession, TCPConnector
 
     try:
-        # As in a cluster, nobody checks the certificate of a replica.
+        # Like Kubernetes, do not verify the replica's certificate.
         async with ClientSession(connector=TCPConnector(force_close=True, ssl=False)) as session:
             headers = {"User-Agent": "bluegreen-probe", **dict(action.headers)}
-            async with session.get(_url(action, port), headers=headers, allow_redirects=False) as reply:
-                if 200 <= reply.status < 400:
+            async with session.get(_url(action, port), headers=headers, allow_redirects=False) as response:
+                if 200 <= response.status < 400:
                     return ""
-                return f"{_name(action, port)}: answered {reply.status}"
+                return f"{_describe(action, port)}: returned HTTP {response.status}"
     except ClientConnectionError as error:
-        why = getattr(error, "strerror", None) or "connection refused or broken"
-        return f"{_name(action, port)}: {why}"
+        reason = getattr(error, "strerror", None) or "connection refused or broken"
+        return f"{_describe(action, port)}: {reason}"
     except ClientError as error:
-        return f"{_name(action, port)}: {type(error).__name__}"
+        return f"{_describe(action, port)}: {type(error).__name__}"
 
 
 async def _connect(port: int) -> str:
@@ -100,21 +100,21 @@ async def _connect(port: int) -> str:
 
 
 async def _run(command: tuple[str, ...], env: Mapping[str, str], folder: str) -> str:
-    quiet = asyncio.subprocess.DEVNULL
-    running = await asyncio.create_subprocess_exec(
+    devnull = asyncio.subprocess.DEVNULL
+    child = await asyncio.create_subprocess_exec(
         *map(as_bytes, command),
-        stdin=quiet,
-        stdout=quiet,
-        stderr=quiet,
+        stdin=devnull,
+        stdout=devnull,
+        stderr=devnull,
         env=environment_bytes(env),
         cwd=as_bytes(folder),
         start_new_session=True,
     )
     try:
-        code = await running.wait()
+        code = await child.wait()
     except asyncio.CancelledError:
         with suppress(ProcessLookupError):
-            os.killpg(running.pid, signal.SIGKILL)
-        await running.wait()
+            os.killpg(child.pid, signal.SIGKILL)
+        await child.wait()
         raise
     return "" if code == 0 else f"running {command[0]}: exit code {code}"

@@ -1,6 +1,7 @@
-"""One replica's process, in a session of its own: it outlives who started it, and is known again by pid and start time.
+"""Starts, finds and stops the process of one replica.
 
-`launch` says what a replica is started with: its arguments, and an environment that has nothing of the engine's own.
+The process runs in its own session, so it outlives its parent. It is identified by its pid and start time. `launch`
+builds its arguments and environment, which inherits only PATH, HOME and LANG from the engine.
 """
 
 from __future__ import annotations
@@ -27,13 +28,13 @@ __all__ += ["expand_all", "find", "kill", "launch", "session", "spawn", "stop"]
 
 POLL_S = 0.1
 MARKER = "BLUEGREEN_REPLICA"
-"""The variable by which a process is found again whose pid nobody had the time to write down."""
+"""The environment variable that identifies a replica's process if the supervisor died before saving its pid."""
 _REFERENCE = re.compile(r"\$(?:(\$)|\(([^()]+)\))")
 
 
 @frozen
 class Launch:
-    """A program, its whole environment, and the folder it starts in."""
+    """The command line, the complete environment and the working directory for starting a program."""
 
     argv: tuple[str, ...]
     env: Mapping[str, str]
@@ -41,41 +42,44 @@ class Launch:
 
 
 def expand(text: str, known: Mapping[str, str]) -> str:
-    """Kubernetes' `$(NAME)`: the value when the name is known, else left as it is; `$$(NAME)` is a plain `$(NAME)`."""
+    """Expand `$(NAME)` references as Kubernetes does. Unknown names are left unchanged, and `$$` is a literal `$`."""
 
-    def one(match: re.Match[str]) -> str:
+    def substitute(match: re.Match[str]) -> str:
         if match[1]:
             return "$"
         return known.get(match[2], match[0])
 
-    return _REFERENCE.sub(one, text)
+    return _REFERENCE.sub(substitute, text)
 
 
 def launch(pod: LocalPod, revision: RevisionId, *, port: int, marker: str, folder: str) -> Launch:
-    """How to start a replica that listens on `port`. Relative folders count from `folder`.
+    """Build the command line and environment of a replica that listens on `port`.
 
-    The container's variables may refer to those before them, and to the replica's own; a PORT that the template
-    declares is overridden.
+    A relative `workingDir` is resolved against `folder`. A container variable may refer to earlier ones, and to PORT,
+    BLUEGREEN_REVISION and BLUEGREEN_IMAGE. A PORT declared in the template is overridden.
     """
-    own = {"PORT": str(port), "BLUEGREEN_REVISION": revision, "BLUEGREEN_IMAGE": pod.image}
+    builtin = {"PORT": str(port), "BLUEGREEN_REVISION": revision, "BLUEGREEN_IMAGE": pod.image}
     declared: dict[str, str] = {}
     for name, value in pod.env:
-        declared[name] = expand(value, {**declared, **own})
-    known = {**declared, **own}
+        declared[name] = expand(value, {**declared, **builtin})
+    known = {**declared, **builtin}
     env = {**base_environment(), **known, MARKER: marker}
-    argv = tuple(expand(one, known) for one in pod.command)
+    argv = tuple(expand(argument, known) for argument in pod.command)
     return Launch(argv, env, str(Path(folder, pod.working_dir)))
 
 
 def expand_all(texts: Sequence[str], env: Mapping[str, str]) -> tuple[str, ...]:
-    """A probe's or a hook's command, expanded as the container's own is."""
-    return tuple(expand(one, env) for one in texts)
+    """Expand `$(NAME)` references in the command of a probe or lifecycle hook, as in the container's command."""
+    return tuple(expand(argument, env) for argument in texts)
 
 
 def exit_code(process: Process) -> int | None:
-    """How an own child ended (negative: the signal); None when it cannot be told. Ask once, after it has ended."""
-    found = stat(process.pid)
-    if found is None or found.started != process.started:
+    """Reap a child process and return its exit code, or the negated signal number if it was killed.
+
+    Call this once, after the process has exited. Returns None if the code is unknown, as for another process's child.
+    """
+    current = stat(process.pid)
+    if current is None or current.started != process.started:
         return None
     try:
         pid, status = os.waitpid(process.pid, os.WNOHANG)
@@ -85,33 +89,34 @@ def exit_code(process: Process) -> int | None:
 
 
 def find(marker: str) -> Process | None:
-    """The running process that was started with this marker in its environment, if there is one."""
-    wanted = f"{MARKER}={marker}".encode()
+    """Return the running process that was started with this marker in its environment, or None."""
+    entry = f"{MARKER}={marker}".encode()
     for pid in pids():
         try:
             environment = Path(f"/proc/{pid}/environ").read_bytes()
         except OSError:
             continue
-        # A child inherits the marker: the leader of the session is the one that was started with it.
-        if wanted in environment.split(b"\0") and (one := stat(pid)) and one.session == pid and one.state != "Z":
-            return Process(pid, one.started)
+        # Child processes inherit the marker. The session leader is the process that was started with it.
+        status = stat(pid) if entry in environment.split(b"\0") else None
+        if status and status.session == pid and status.state != "Z":
+            return Process(pid, status.started)
     return None
 
 
 def kill(process: Process) -> None:
-    """Kills the whole session at once. Blocks for as long as it takes to read the process table."""
+    """Send SIGKILL to every process in the process's session. Blocks while it reads the process table."""
     for pid in session(process):
         _signal(pid, signal.SIGKILL)
 
 
 async def stop(process: Process, grace_s: float) -> None:
-    """SIGTERM to the process and its group; after the grace period SIGKILL to whatever is left of its session."""
+    """Send SIGTERM to the process group. After `grace_s` seconds, send SIGKILL to what remains of the session."""
     loop = asyncio.get_running_loop()
     deadline = loop.time() + grace_s
     if alive(process):
         with suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGTERM)
-    while await _left(process):
+    while await _session_alive(process):
         if loop.time() < deadline:
             await asyncio.sleep(POLL_S)
         else:
@@ -120,7 +125,7 @@ async def stop(process: Process, grace_s: float) -> None:
     exit_code(process)
 
 
-async def _left(process: Process) -> bool:
+async def _session_alive(process: Process) -> bool:
     return alive(process) or bool(await asyncio.to_thread(session, process))
 
 

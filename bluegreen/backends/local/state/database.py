@@ -13,9 +13,9 @@ from bluegreen.backends.last_look import LastLook
 from bluegreen.errors import BackendError, BluegreenError, RecordDamaged
 
 _BUSY: Final = (sqlite3.SQLITE_BUSY, sqlite3.SQLITE_LOCKED)
-_PASSING: Final = (sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR, sqlite3.SQLITE_NOMEM, sqlite3.SQLITE_READONLY)
+_TRANSIENT: Final = (sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR, sqlite3.SQLITE_NOMEM, sqlite3.SQLITE_READONLY)
 POLL_S = 0.1
-"""How often a watcher asks whether another process, or another part of this one, has written."""
+"""Seconds between checks for a write by another connection, in this process or another."""
 
 _SCHEMA = """
 CREATE TABLE IF NOT EXISTS stored (
@@ -38,25 +38,28 @@ _LATER_COLUMNS: Final = (
     ("revisions", "was_ready", "INTEGER NOT NULL DEFAULT 1"),
     ("replicas", "output", "TEXT NOT NULL DEFAULT ''"),
 )
-"""What earlier versions did not have, and what it is for their rows and for those that they still write."""
+"""Columns that earlier versions lack. Each default applies to existing rows and to rows that those versions write."""
 
 
 def connect(path: Path, *, durable: bool) -> sqlite3.Connection:
-    """The database, made if it is new. `durable`: a commit survives a power cut, else only the death of processes.
+    """Open the database, creating it if needed.
 
-    Every statement is a transaction of its own unless it is inside `BEGIN IMMEDIATE` and `COMMIT`. May be used by one
-    thread at a time, whichever it is. Raises `RecordDamaged` when the file is no such database, as every statement does
-    for what is wrong further inside, and `BackendError` while somebody else holds it.
+    If `durable` is True, a commit survives a power failure. Otherwise it survives only a process crash. Each statement
+    is its own transaction, unless it is between `BEGIN IMMEDIATE` and `COMMIT`. Any thread may use the connection, but
+    only one at a time.
+
+    Raises `RecordDamaged` if the file is not a valid database, and `BackendError` if another process has it locked.
+    Statements on the connection raise `RecordDamaged` when they reach damage further inside the file.
     """
-    with typed(path):
+    with translate_errors(path):
         connection = sqlite3.connect(
-            path, isolation_level=None, timeout=5.0, check_same_thread=False, factory=_connection_to(path)
+            path, isolation_level=None, timeout=5.0, check_same_thread=False, factory=_connection_class(path)
         )
     connection.row_factory = sqlite3.Row
     try:
         connection.execute("PRAGMA journal_mode = WAL")
         connection.execute(f"PRAGMA synchronous = {'FULL' if durable else 'NORMAL'}")
-        with typed(path):
+        with translate_errors(path):
             connection.executescript(_SCHEMA)
             _add_columns(connection)
     except BluegreenError:
@@ -67,54 +70,54 @@ def connect(path: Path, *, durable: bool) -> sqlite3.Connection:
 
 
 def _add_columns(connection: sqlite3.Connection) -> None:
-    """Adds what is missing, in one transaction: another process may be at it, too."""
-    if all(_has(connection, table, name) for table, name, _ in _LATER_COLUMNS):
+    """Add any missing columns in one transaction, because another process may be adding them at the same time."""
+    if all(_has_column(connection, table, name) for table, name, _ in _LATER_COLUMNS):
         return
     with connection:  # commits, or rolls back
         connection.execute("BEGIN IMMEDIATE")
         for table, name, kind in _LATER_COLUMNS:
-            if not _has(connection, table, name):
+            if not _has_column(connection, table, name):
                 connection.execute(f"ALTER TABLE {table} ADD COLUMN {name} {kind}")
 
 
-def _has(connection: sqlite3.Connection, table: str, column: str) -> bool:
+def _has_column(connection: sqlite3.Connection, table: str, column: str) -> bool:
     return any(row["name"] == column for row in connection.execute(f"PRAGMA table_info({table})"))
 
 
 @contextmanager
-def typed(path: Path) -> Generator[None]:
-    """Whatever SQLite says against the file becomes an error of ours: it may pass when somebody else is writing."""
+def translate_errors(path: Path) -> Generator[None]:
+    """Convert transient SQLite errors, such as a lock, to `BackendError`, and all others to `RecordDamaged`."""
     try:
         yield
-    except (sqlite3.Error, UnicodeDecodeError) as error:  # the latter for its own words, when they quote the file
-        code = getattr(error, "sqlite_errorcode", 0) & 0xFF  # the rest says more about the same
+    except (sqlite3.Error, UnicodeDecodeError) as error:  # SQLite's message may quote invalid bytes from the file
+        code = getattr(error, "sqlite_errorcode", 0) & 0xFF  # the primary result code, without the extended bits
         if code in _BUSY:
             raise BackendError(f"{path} is being written by another process: {error}") from error
-        if code in _PASSING or isinstance(error, sqlite3.ProgrammingError):  # the latter: it has been closed
-            raise BackendError(f"the database of the rollout cannot be used now: {error}") from error
+        if code in _TRANSIENT or isinstance(error, sqlite3.ProgrammingError):  # ProgrammingError: connection is closed
+            raise BackendError(f"the rollout's database is temporarily unavailable: {error}") from error
         raise RecordDamaged(
-            f"{path} cannot be used: {error}; nothing was done. Put a copy of it back, or delete the folder"
+            f"{path} cannot be used: {error}; nothing was changed. Restore it from a backup, or delete its folder"
         ) from error
 
 
-def _connection_to(path: Path) -> type[sqlite3.Connection]:
-    """A connection whose statements and rows are `typed`: what is damaged further inside is met when it is read."""
+def _connection_class(path: Path) -> type[sqlite3.Connection]:
+    """Return a connection class that applies `translate_errors` to every statement and fetch, where damage shows up."""
 
     class Cursor(sqlite3.Cursor):
         def execute(self, *args: Any) -> Self:
-            with typed(path):
+            with translate_errors(path):
                 return super().execute(*args)
 
         def fetchone(self) -> Any:
-            with typed(path):
+            with translate_errors(path):
                 return super().fetchone()
 
         def fetchall(self) -> list[Any]:
-            with typed(path):
+            with translate_errors(path):
                 return super().fetchall()
 
         def __next__(self) -> Any:
-            with typed(path):
+            with translate_errors(path):
                 return super().__next__()
 
     class TypedConnection(sqlite3.Connection):
@@ -125,26 +128,26 @@ def _connection_to(path: Path) -> type[sqlite3.Connection]:
 
 
 class DatabaseWatch:
-    """Tells when anybody wrote to the database since the last `mark`, through a connection that only looks."""
+    """Detects writes to the database since the last `mark`, using its own connection, which never writes."""
 
     def __init__(self, path: Path) -> None:
         self._connection = connect(path, durable=False)
         self._seen = LastLook(-1)
 
     def mark(self) -> None:
-        """From now on only newer writes count, for whoever waits next."""
+        """Record the database's current version, so that the next `changed` call waits for a later write."""
         self._seen.look(self._version())
 
     async def changed(self, timeout_s: float | None = None) -> None:
-        """Returns once there is a write newer than the mark, or after the time is up."""
+        """Wait for a write made after the last `mark`, or until `timeout_s` seconds have passed."""
         seen = self._seen.wait()
         with suppress(TimeoutError):
             async with asyncio.timeout(timeout_s):
-                while self._version() == seen:  # noqa: ASYNC110  another process rings no bell
+                while self._version() == seen:  # noqa: ASYNC110  a write by another process raises no event
                     await asyncio.sleep(POLL_S)
 
     def close(self) -> None:
-        """Closes its connection."""
+        """Close the watch's database connection."""
         self._connection.close()
 
     def _version(self) -> int:

@@ -1,8 +1,8 @@
-"""The lock of a rollout: its holder alone supervises the processes and configures the proxies.
+"""The lock of a rollout. Only its holder supervises the replicas and configures the proxy.
 
-A rollout that is to be deleted has a mark beside the lock, which is held by whoever deletes it. Whoever drives lets go
-when it appears, nobody takes the lock any more but to delete, and a deletion that was cut off is finished by whoever
-comes.
+A process that deletes a rollout creates and locks a deletion marker file next to the lock file. When the marker
+appears, the supervisor releases the lock, and the lock can then be taken only for deletion. If a deletion is
+interrupted, the next process completes it.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from bluegreen.errors import DriverBusy
 
 
 class BeingDeleted(DriverBusy):
-    """The rollout is being deleted, so nobody may drive it."""
+    """Raised when a supervisor cannot take a rollout's lock because the rollout is being deleted."""
 
     def __init__(self, place: Place, driver: int | None) -> None:
         super().__init__(place.name, driver, f"state directory {place.state_dir}")
@@ -29,14 +29,14 @@ class BeingDeleted(DriverBusy):
 
 
 def is_doomed(place: Place) -> bool:
-    """Whether the rollout is to be deleted."""
-    return _mark(place).exists()
+    """Return True if the rollout is marked for deletion."""
+    return _deletion_marker(place).exists()
 
 
 def is_half_deleted(place: Place) -> bool:
-    """Whether it is to be deleted, and whoever began that is gone."""
+    """Return True if the rollout is marked for deletion and the process that was deleting it has exited."""
     try:
-        fd = os.open(_mark(place), os.O_RDONLY | os.O_CLOEXEC)
+        fd = os.open(_deletion_marker(place), os.O_RDONLY | os.O_CLOEXEC)
     except FileNotFoundError:
         return False
     try:
@@ -48,14 +48,14 @@ def is_half_deleted(place: Place) -> bool:
     return True
 
 
-def _mark(place: Place) -> Path:
+def _deletion_marker(place: Place) -> Path:
     return place.folder / "deleted"
 
 
 class DriverLock:
-    """The lock on one rollout's folder. The system drops it when its holder dies, however it dies.
+    """An exclusive lock on one rollout's folder. The kernel releases it when its holder exits, even after a crash.
 
-    With `deletes` it is taken to delete the rollout, which the mark forbids to everybody else.
+    Set `deletes` to take the lock in order to delete the rollout. Only such a lock ignores the deletion marker.
     """
 
     def __init__(self, place: Place, *, deletes: bool = False) -> None:
@@ -66,10 +66,10 @@ class DriverLock:
         self._mark_fd: int | None = None
 
     def acquire(self) -> None:
-        """Takes the lock, at once.
+        """Take the lock without waiting.
 
-        Raises `DriverBusy` when somebody else has it, this very process included, and `BeingDeleted` when the rollout
-        is to be deleted.
+        Raises `DriverBusy` if the lock is already held, even by this process. Raises `BeingDeleted` if the rollout is
+        marked for deletion.
         """
         fd = os.open(self._path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         try:
@@ -77,8 +77,8 @@ class DriverLock:
         except BlockingIOError:
             os.close(fd)
             if is_doomed(self._place) and not self._deletes:
-                raise BeingDeleted(self._place, self._written()) from None
-            raise DriverBusy(self._place.name, self._written(), f"state directory {self._place.state_dir}") from None
+                raise BeingDeleted(self._place, self._stored_pid()) from None
+            raise DriverBusy(self._place.name, self._stored_pid(), f"state directory {self._place.state_dir}") from None
         if is_doomed(self._place) and not self._deletes:
             os.close(fd)
             raise BeingDeleted(self._place, None)
@@ -87,31 +87,32 @@ class DriverLock:
         self._fd = fd
 
     async def acquire_to_delete(self, patience_s: float) -> None:
-        """Takes the lock and marks the rollout. With patience the mark comes first, so that whoever drives lets go.
+        """Take the lock and mark the rollout for deletion, waiting up to `patience_s` seconds for the lock.
 
-        Raises `DriverBusy`, and takes the mark back, when they have not after so many seconds; and `FileNotFoundError`
-        when somebody else has deleted it meanwhile.
+        If `patience_s` is not 0, the marker is created first, which makes the supervisor release the lock. If the lock
+        is still held after the wait, the marker is removed and `DriverBusy` is raised. Raises `FileNotFoundError` if
+        another process has deleted the rollout in the meantime.
         """
         if patience_s:
-            await self._doom()
+            await self._mark_for_deletion()
         loop = asyncio.get_running_loop()
-        late = loop.time() + patience_s
+        deadline = loop.time() + patience_s
         while True:
             try:
                 self.acquire()
                 break
             except DriverBusy:
-                if loop.time() >= late:
+                if loop.time() >= deadline:
                     if self._mark_fd is not None:
-                        _mark(self._place).unlink(missing_ok=True)
+                        _deletion_marker(self._place).unlink(missing_ok=True)
                     raise
             await asyncio.sleep(0.1)
-        await self._doom()
+        await self._mark_for_deletion()
 
-    async def _doom(self) -> None:
-        """Marks the rollout. If somebody else is deleting it, they end first."""
+    async def _mark_for_deletion(self) -> None:
+        """Create and lock the deletion marker. If another process is deleting the rollout, wait for it to finish."""
         while self._mark_fd is None:
-            fd = os.open(_mark(self._place), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+            fd = os.open(_deletion_marker(self._place), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
             try:
                 fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 self._mark_fd = fd
@@ -120,7 +121,7 @@ class DriverLock:
                 await asyncio.sleep(0.1)
 
     def release(self) -> None:
-        """Gives the lock back; harmless when it is not held."""
+        """Release the lock. Do nothing if it is not held."""
         fd = self._fd
         self._fd = None
         if fd is not None:
@@ -132,7 +133,7 @@ class DriverLock:
             os.close(fd)
 
     def holder(self) -> int | None:
-        """The process that drives now; None when nobody does."""
+        """Return the pid of the process that holds the lock, or None if it is not held."""
         try:
             fd = os.open(self._path, os.O_RDONLY | os.O_CLOEXEC)
         except FileNotFoundError:
@@ -140,12 +141,12 @@ class DriverLock:
         try:
             fcntl.flock(fd, fcntl.LOCK_SH | fcntl.LOCK_NB)
         except BlockingIOError:
-            return self._written()
+            return self._stored_pid()
         finally:
             os.close(fd)
         return None
 
-    def _written(self) -> int | None:
+    def _stored_pid(self) -> int | None:
         try:
             return int(self._path.read_text())
         except (OSError, ValueError):

@@ -1,9 +1,10 @@
-"""When the lines of the replicas' logs were written.
+"""Timestamps for the lines of replica logs.
 
-Programs write into their logs directly, so nobody stamps their lines. Whoever drives looks at each log often, and notes
-beside it, in `PATH.times`, how long it has become by when:
+Replicas write directly to their log files, so the lines have no timestamps. The supervisor polls each log and records
+its size and the current time in `PATH.times`, one entry per line:
 
-    OFFSET SECONDS     a line that ends before the offset was written by then; `~SECONDS`: at some time before
+    OFFSET SECONDS     the lines that end before OFFSET were written by this Unix time
+    OFFSET ~SECONDS    the same, but the lines may be much older
 """
 
 from __future__ import annotations
@@ -22,19 +23,22 @@ from typing import Final, TypeVar
 
 from attrs import frozen
 
-from bluegreen.backends.local.state.logs import ReplicaLog, beside, older_log, replica_logs, rotate
+from bluegreen.backends.local.state.logs import ReplicaLog, older_log, replica_logs, rotate, times_path
 from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.core.spec import RevisionId
 
-NOTED_WITHIN_S: Final = 0.25
-"""Whoever drives notes a new line's time sooner than this; a reader waits so long for it."""
+TIMESTAMP_DELAY_S: Final = 0.25
+"""The supervisor timestamps a new log line within this many seconds. A reader waits this long for the timestamp."""
 
 T = TypeVar("T")
 
 
 @frozen
 class LogLine:
-    """One line of a replica's log, and when it was written; `about`: then or earlier, since nobody drove."""
+    """One line of a replica's log, and the time when it was written.
+
+    If `about` is True, no supervisor was running then, and the line may have been written earlier than `at`.
+    """
 
     log: ReplicaLog
     at: datetime
@@ -43,34 +47,34 @@ class LogLine:
 
 
 class LogKeeper:
-    """Notes when the logs of a rollout grow, and keeps them bounded. Only whoever drives has one."""
+    """Records when a rollout's logs grow, and rotates them. Only the supervisor has one."""
 
     def __init__(self, place: Place) -> None:
         self._place = place
         self._sizes: dict[Path, int] = {}
         self._first = True
 
-    def look(self) -> None:
-        """Notes what was written since the last look, which is as exact as these looks are frequent."""
+    def poll(self) -> None:
+        """Timestamp the output written since the last call, and rotate large logs. Frequent calls improve precision."""
         for log in replica_logs(self._place):
-            with suppress(FileNotFoundError):  # its revision was forgotten a moment ago
-                self._note(log.path)
+            with suppress(FileNotFoundError):  # the log's revision was just deleted
+                self._record_size(log.path)
                 if rotate(log.path):
                     self._sizes[log.path] = 0
         self._first = False
 
-    def _note(self, path: Path) -> None:
-        found = path.stat()
+    def _record_size(self, path: Path) -> None:
+        file_stat = path.stat()
         if path not in self._sizes:
-            self._sizes[path] = _noted(_read_times(path))
-        if found.st_size == self._sizes[path]:
+            self._sizes[path] = _timestamped_size(_read_times(path))
+        if file_stat.st_size == self._sizes[path]:
             return
-        if found.st_size < self._sizes[path]:
-            beside(path).unlink(missing_ok=True)  # somebody cut the log
-        moment = f"~{found.st_mtime:.3f}" if self._first else f"{time.time():.3f}"
-        with beside(path).open("a") as file:
-            file.write(f"{found.st_size} {moment}\n")
-        self._sizes[path] = found.st_size
+        if file_stat.st_size < self._sizes[path]:
+            times_path(path).unlink(missing_ok=True)  # another process truncated the log
+        moment = f"~{file_stat.st_mtime:.3f}" if self._first else f"{time.time():.3f}"
+        with times_path(path).open("a") as file:
+            file.write(f"{file_stat.st_size} {moment}\n")
+        self._sizes[path] = file_stat.st_size
 
 
 async def read_lines(
@@ -81,68 +85,73 @@ async def read_lines(
     since: datetime | None = None,
     follow: bool = False,
 ) -> AsyncIterator[LogLine]:
-    """The last `lines` of each replica's log (None: all), by time over all replicas; `revisions` None: of all.
+    """Yield the last `lines` lines of each replica's log, merged in time order.
 
-    `since` leaves out what is older. `follow` goes on with what is written from then on, for ever, and new replicas
-    join in.
+    If `lines` is None, all lines are read. If `revisions` is None, the logs of all revisions are read. Lines older than
+    `since` are skipped. With `follow`, new lines are yielded until cancelled, including those of new replicas.
     """
     readers: dict[Path, _LogReader] = {}
-    most = lines
+    limit = lines
     while True:
         new = [log for log in replica_logs(place) if revisions is None or log.revision in revisions]
-        readers.update({log.path: _LogReader(log, most) for log in new if log.path not in readers})
-        fresh = [one for one in readers.values() if one.is_fresh()] if not follow else []
+        readers.update({log.path: _LogReader(log, limit) for log in new if log.path not in readers})
+        fresh = [reader for reader in readers.values() if reader.is_fresh()] if not follow else []
         if fresh:
-            await asyncio.sleep(NOTED_WITHIN_S)
-        # Each log keeps its order, whatever the machine's clock did.
-        for line in heapq.merge(*(one.read(whole=follow) for one in readers.values()), key=lambda line: line.at):
+            await asyncio.sleep(TIMESTAMP_DELAY_S)
+        # The lines of each log stay in order, even if the system clock has jumped.
+        for line in heapq.merge(
+            *(reader.read(complete_only=follow) for reader in readers.values()), key=lambda line: line.at
+        ):
             if since is None or line.at >= since:
                 yield line
         if not follow:
             return
-        most = None
-        await asyncio.sleep(NOTED_WITHIN_S)
+        limit = None
+        await asyncio.sleep(TIMESTAMP_DELAY_S)
 
 
 class _LogReader:
-    """Reads one log: its last lines, and then what is new, across a rotation."""
+    """Reads one log incrementally: first its last lines, then new lines. It follows the log across a rotation."""
 
-    def __init__(self, log: ReplicaLog, most: int | None) -> None:
+    def __init__(self, log: ReplicaLog, limit: int | None) -> None:
         self._log = log
-        self._most = most
+        self._limit = limit
         self._position: int | None = None
-        self._seen = 0  # the size of the log at the last look: the times until there are noted, or never will be
+        self._seen = 0  # the log's size at the last check; timestamps up to here are recorded, or never will be
 
     def is_fresh(self) -> bool:
-        """The time of the last lines may be noted any moment."""
+        """Return True if the log has new lines that the supervisor may be about to timestamp."""
         try:
-            found = self._log.path.stat()
+            file_stat = self._log.path.stat()
         except FileNotFoundError:
             return False
-        self._seen = found.st_size
-        return found.st_size > _noted(_read_times(self._log.path)) and time.time() - found.st_mtime < NOTED_WITHIN_S
+        self._seen = file_stat.st_size
+        return (
+            file_stat.st_size > _timestamped_size(_read_times(self._log.path))
+            and time.time() - file_stat.st_mtime < TIMESTAMP_DELAY_S
+        )
 
-    def read(self, *, whole: bool) -> list[LogLine]:
-        """What was not read yet. `whole`: a line that has not ended is left for the next time."""
+    def read(self, *, complete_only: bool) -> list[LogLine]:
+        """Return the unread lines. With `complete_only`, an unterminated last line is left for the next call."""
         path = self._log.path
         older = older_log(self._log.path)
         end = self._seen
         fresh = self.is_fresh()
-        end = max(end, _noted(_read_times(path))) if fresh else self._seen
-        found: list[LogLine] = []
+        end = max(end, _timestamped_size(_read_times(path))) if fresh else self._seen
+        lines: list[LogLine] = []
         if self._position is None:
-            found = self._lines(older, 0, None, whole=False)[0]
+            lines = self._lines(older, 0, None, complete_only=False)[0]
             self._position = 0
         elif self._seen < self._position:  # it was rotated
-            found = self._lines(older, self._position, None, whole=False)[0]
+            lines = self._lines(older, self._position, None, complete_only=False)[0]
             self._position = 0
-        new, self._position = self._lines(path, self._position, end, whole=whole)
-        found = _last([*found, *new], self._most)
-        self._most = None
-        return found
+        new, self._position = self._lines(path, self._position, end, complete_only=complete_only)
+        lines = _last([*lines, *new], self._limit)
+        self._limit = None
+        return lines
 
-    def _lines(self, path: Path, start: int, end: int | None, *, whole: bool) -> tuple[list[LogLine], int]:
-        """The lines of a file between two places, but no more than are wanted, and where they end."""
+    def _lines(self, path: Path, start: int, end: int | None, *, complete_only: bool) -> tuple[list[LogLine], int]:
+        """Return the lines between two byte offsets, up to the line limit, and the offset at which they end."""
         try:
             with path.open("rb") as file:
                 file.seek(start)
@@ -150,35 +159,35 @@ class _LogReader:
                 changed_at = os.fstat(file.fileno()).st_mtime
         except FileNotFoundError:
             return [], start
-        if whole and texts and not texts[-1].endswith(b"\n"):
+        if complete_only and texts and not texts[-1].endswith(b"\n"):
             texts.pop()
         entries = _read_times(path)
         last = at = start + sum(map(len, texts))
-        found: list[LogLine] = []
-        for text in reversed(_last(texts, self._most)):
+        lines: list[LogLine] = []
+        for text in reversed(_last(texts, self._limit)):
             number = bisect_left(entries, at, key=lambda entry: entry[0])
             _, seconds, about = entries[number] if number < len(entries) else (0, changed_at, True)
             shown = text.decode(errors="replace").rstrip("\r\n")
-            found.append(LogLine(self._log, datetime.fromtimestamp(seconds, UTC), shown, about))
+            lines.append(LogLine(self._log, datetime.fromtimestamp(seconds, UTC), shown, about))
             at -= len(text)
-        return found[::-1], last
+        return lines[::-1], last
 
 
-def _last(many: list[T], most: int | None) -> list[T]:
-    return many if most is None else many[max(len(many) - most, 0) :]
+def _last(items: list[T], limit: int | None) -> list[T]:
+    return items if limit is None else items[max(len(items) - limit, 0) :]
 
 
 def _read_times(path: Path) -> list[tuple[int, float, bool]]:
-    """The noted sizes of a log, each with its time, and whether that is about."""
-    found: list[tuple[int, float, bool]] = []
+    """Return the entries of a log's `.times` file as (offset, Unix time, whether the time is approximate)."""
+    entries: list[tuple[int, float, bool]] = []
     with suppress(FileNotFoundError):
-        for line in beside(path).read_text().splitlines():
-            with suppress(ValueError):  # the disk was full, or the machine lost its power
+        for line in times_path(path).read_text().splitlines():
+            with suppress(ValueError):  # a full disk or a power failure can leave a partial entry
                 offset, moment = line.split(" ")
-                found.append((int(offset), float(moment.lstrip("~")), moment.startswith("~")))
-    return found
+                entries.append((int(offset), float(moment.lstrip("~")), moment.startswith("~")))
+    return entries
 
 
-def _noted(entries: list[tuple[int, float, bool]]) -> int:
-    """So much of the log has its times."""
+def _timestamped_size(entries: list[tuple[int, float, bool]]) -> int:
+    """Return the number of bytes at the start of the log that have timestamps."""
     return entries[-1][0] if entries else 0

@@ -1,4 +1,4 @@
-"""The logs of replicas: a file each, rotated when it grows too large."""
+"""Replica logs: one file per replica, rotated when it grows too large."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _UNPRINTABLE = re.compile(r"\x1b\[[0-9;]*[A-Za-z]|[^\t\x20-\x7e\u00a0-\U0010ffff
 
 @frozen
 class ReplicaLog:
-    """The log of one replica, of all its lives. Older output is beside it, in `PATH.1`."""
+    """The log file of one replica, across all its restarts. Rotated output is in `PATH.1`."""
 
     revision: RevisionId
     number: int
@@ -30,22 +30,22 @@ class ReplicaLog:
 
 
 def log_path(place: Place, revision: RevisionId, number: int) -> Path:
-    """Where this replica writes."""
+    """Return the path of a replica's log file."""
     return place.logs / f"{revision}-{number}.log"
 
 
 def replica_logs(place: Place, revision: RevisionId | None = None) -> list[ReplicaLog]:
-    """The logs that there are, of one revision or of all, by revision and number."""
-    found: list[ReplicaLog] = []
+    """Return the existing logs of one revision, or of all revisions, sorted by revision and replica number."""
+    logs: list[ReplicaLog] = []
     for path in place.logs.glob("*.log"):
         match = _NAME.fullmatch(path.name)
         if match and revision in (None, match["revision"]):
-            found.append(ReplicaLog(RevisionId(match["revision"]), int(match["number"]), path))
-    return sorted(found, key=lambda one: (one.revision, one.number))
+            logs.append(ReplicaLog(RevisionId(match["revision"]), int(match["number"]), path))
+    return sorted(logs, key=lambda log: (log.revision, log.number))
 
 
 def tail(path: Path, lines: int) -> list[str]:
-    """The last so many lines, of at most the last 64 KiB; nothing when there is no file."""
+    """Return the last `lines` lines of a file, reading at most its last 64 KiB. A missing file has no lines."""
     try:
         with path.open("rb") as file:
             file.seek(max(file.seek(0, os.SEEK_END) - 65536, 0))
@@ -55,85 +55,85 @@ def tail(path: Path, lines: int) -> list[str]:
 
 
 def last_line(path: Path) -> str:
-    """The last line that is not blank, cleaned for a terminal and cut to 200 letters; empty when there is none."""
+    """Return a log's last non-blank line, or "". Control characters are removed, and it is cut to 200 characters."""
     written = [line for line in tail(path, 20) if line.strip()]
     return _UNPRINTABLE.sub("", written[-1]).strip()[:200] if written else ""
 
 
-def last_lines(path: Path, start: int, lines: int = 20, letters: int = 2000) -> str:
-    """The last lines that are not blank, written since the log had `start` bytes, as `last_line` cleans them."""
+def last_lines(path: Path, start: int, lines: int = 20, characters: int = 2000) -> str:
+    """Return the last non-blank lines of a log after byte offset `start`, with control characters removed."""
     with suppress(FileNotFoundError), path.open("rb") as file:
         size = file.seek(0, os.SEEK_END)
-        start = start if start <= size else 0  # it was cut
+        start = start if start <= size else 0  # the log was truncated
         file.seek(max(start, size - 65536))
         written = [_UNPRINTABLE.sub("", line).rstrip() for line in file.read().decode(errors="replace").splitlines()]
-        return "\n".join([line for line in written if line.strip()][-lines:])[-letters:]
+        return "\n".join([line for line in written if line.strip()][-lines:])[-characters:]
     return ""
 
 
 def older_log(path: Path) -> Path:
-    """Where a log's content goes when it is cut."""
+    """Return the path to which a log's content is moved when the log is rotated."""
     return path.with_name(path.name + ".1")
 
 
-def beside(path: Path) -> Path:
-    """The file that says when the lines of a log were written."""
+def times_path(path: Path) -> Path:
+    """Return the path of the file that holds the timestamps of a log's lines."""
     return path.with_name(path.name + ".times")
 
 
 def rotate(path: Path, limit: int = LIMIT_BYTES) -> bool:
-    """Moves a log that has grown over the limit to `PATH.1`, dropping the one that was there; whether it did.
+    """Move a log larger than `limit` bytes to `PATH.1`, replacing that file. Return True if the log was rotated.
 
-    The times of its lines go with it, and count for its size. The writer keeps its open file, so the log's content is
-    copied and cut; a line written in between may be lost.
+    The timestamp file is rotated with the log, and also triggers a rotation if it exceeds the limit. The writer keeps
+    the file open, so the log is copied and then truncated. A line written between these two steps may be lost.
     """
-    times = beside(path)
-    if not any(one.exists() and one.stat().st_size > limit for one in (path, times)):
+    times = times_path(path)
+    if not any(file.exists() and file.stat().st_size > limit for file in (path, times)):
         return False
     older = older_log(path)
     shutil.copyfile(path, older)
-    beside(older).unlink(missing_ok=True)
+    times_path(older).unlink(missing_ok=True)
     if times.exists():
-        times.rename(beside(older))
+        times.rename(times_path(older))
     os.truncate(path, 0)
     return True
 
 
 def remove(place: Place, revision: RevisionId) -> None:
-    """Deletes the logs of a revision."""
+    """Delete the logs of a revision."""
     for log in replica_logs(place, revision):
         for path in (log.path, older_log(log.path)):
             path.unlink(missing_ok=True)
-            beside(path).unlink(missing_ok=True)
+            times_path(path).unlink(missing_ok=True)
 
 
 async def follow(
     place: Place, revision: RevisionId | None = None, *, lines: int = 10, poll_s: float = 0.2
 ) -> AsyncIterator[tuple[ReplicaLog, str]]:
-    """The last `lines` of each log, and then every new line as it is written, for ever. New replicas join in."""
-    places: dict[Path, int] = {}
+    """Yield the last `lines` lines of each log, then every new line until cancelled. New replicas are included."""
+    offsets: dict[Path, int] = {}
     first = True
     while True:
         for log in replica_logs(place, revision):
-            if log.path not in places:
+            if log.path not in offsets:
                 for line in tail(log.path, lines) if first else ():
                     yield log, line
-                places[log.path] = log.path.stat().st_size if first else 0
-            for line in _new_lines(log.path, places):
+                offsets[log.path] = log.path.stat().st_size if first else 0
+            for line in _new_lines(log.path, offsets):
                 yield log, line
         first = False
         await asyncio.sleep(poll_s)
 
 
-def _new_lines(path: Path, places: dict[Path, int]) -> list[str]:
+def _new_lines(path: Path, offsets: dict[Path, int]) -> list[str]:
     try:
         with path.open("rb") as file:
-            if file.seek(0, os.SEEK_END) < places[path]:
-                places[path] = 0  # it was cut
-            file.seek(places[path])
+            if file.seek(0, os.SEEK_END) < offsets[path]:
+                offsets[path] = 0  # the log was truncated
+            file.seek(offsets[path])
             text = file.read()
     except FileNotFoundError:
         return []
-    whole = text[: text.rfind(b"\n") + 1]
-    places[path] += len(whole)
-    return whole.decode(errors="replace").splitlines()
+    complete = text[: text.rfind(b"\n") + 1]
+    offsets[path] += len(complete)
+    return complete.decode(errors="replace").splitlines()

@@ -1,4 +1,4 @@
-"""Where the local backend keeps a rollout: one private folder each, below one state directory."""
+"""The layout of the local backend's state directory, which has one private folder per rollout."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ from attrs import frozen
 
 
 def default_state_dir() -> Path:
-    """`$XDG_STATE_HOME/bluegreen`, else `~/.local/state/bluegreen`."""
+    """Return `$XDG_STATE_HOME/bluegreen`, or `~/.local/state/bluegreen` if that variable is not an absolute path."""
     base = os.environ.get("XDG_STATE_HOME", "")
     return (Path(base) if os.path.isabs(base) else Path.home() / ".local" / "state") / "bluegreen"
 
 
 @frozen
 class Place:
-    """The folder of one rollout: its database, its sockets, its logs. Only its owner may enter."""
+    """The location of one rollout's database, sockets and logs in the state directory. Only its owner has access."""
 
     state_dir: Path
     namespace: str
@@ -25,7 +25,7 @@ class Place:
 
     @property
     def folder(self) -> Path:
-        """`STATE_DIR/NAMESPACE.NAME`; letters that a file name cannot have are percent-encoded."""
+        """The rollout's folder, `STATE_DIR/NAMESPACE.NAME`. Characters unsafe in a file name are percent-encoded."""
         namespace = quote(self.namespace, safe="").replace(".", "%2E")
         return self.state_dir / f"{namespace}.{quote(self.name, safe='')}"
 
@@ -36,11 +36,11 @@ class Place:
 
     @property
     def logs(self) -> Path:
-        """The folder of what the replicas wrote."""
+        """The folder that holds the replicas' log files."""
         return self.folder / "logs"
 
     def create(self) -> None:
-        """Makes the folders, for their owner alone."""
+        """Create the rollout's folders, accessible only to their owner."""
         self.state_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
         self.folder.mkdir(mode=0o700, exist_ok=True)
         self.folder.chmod(0o700)
@@ -48,17 +48,17 @@ class Place:
 
 
 def place(state_dir: Path | str | None, name: str, namespace: str = "default") -> Place:
-    """The place of a rollout; `state_dir` None is the default one. Creates nothing."""
-    where = Path(state_dir) if state_dir is not None else default_state_dir()
-    return Place(where.absolute(), namespace, name)
+    """Return a rollout's location in the state directory, without creating it. `state_dir` None means the default."""
+    directory = Path(state_dir) if state_dir is not None else default_state_dir()
+    return Place(directory.absolute(), namespace, name)
 
 
 def list_rollouts(state_dir: Path | str | None = None) -> list[Place]:
-    """Every rollout that the state directory knows, by namespace and name."""
-    where = (Path(state_dir) if state_dir is not None else default_state_dir()).absolute()
-    found: list[Place] = []
-    for database in where.glob("*/state.db"):
+    """Return the location of every rollout in the state directory, sorted by namespace and name."""
+    directory = (Path(state_dir) if state_dir is not None else default_state_dir()).absolute()
+    places: list[Place] = []
+    for database in directory.glob("*/state.db"):
         namespace, dot, name = database.parent.name.partition(".")
         if dot:
-            found.append(Place(where, unquote(namespace), unquote(name)))
-    return sorted(found, key=lambda one: (one.namespace, one.name))
+            places.append(Place(directory, unquote(namespace), unquote(name)))
+    return sorted(places, key=lambda location: (location.namespace, location.name))

@@ -1,4 +1,4 @@
-"""The state of revisions and replicas, in SQLite: the next process that drives continues from it."""
+"""Stores the state of revisions and replicas in SQLite, so that the next supervisor can resume from it."""
 
 from __future__ import annotations
 
@@ -18,26 +18,29 @@ from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.errors import Conflict, RecordDamaged
 
-PORT_REST_S = 600.0
-"""A port is not given to another replica for so long: a request may still be on its way to the old one."""
+PORT_REUSE_DELAY_S = 600.0
+"""Seconds before a port may be reused by another replica. A request may still be on its way to the previous replica."""
 
 
 def now_s() -> float:
-    """Seconds on a clock that all processes share, and that nobody sets. It begins anew when the machine does."""
+    """Return the monotonic time in seconds. All processes share this clock. It cannot be set; a reboot resets it."""
     return time.monotonic()
 
 
 def age_s(moment: float) -> float:
-    """The seconds since a moment that is stored. One ahead of now is from before this boot, or from a version that
-    stored the time of day: it was long ago."""
+    """Return the seconds elapsed since a stored `now_s` value.
+
+    A value in the future is treated as infinitely old. It is from an earlier boot, or from a version of bluegreen that
+    stored wall-clock time.
+    """
     return now_s() - moment if moment <= now_s() else math.inf
 
 
 @frozen
 class RevisionRow:
-    """A revision, and all that is needed to start a replica of it again.
+    """A stored revision, with everything needed to start its replicas.
 
-    `wanted`: how many it should have. `was_ready`: some replica of it once was.
+    `wanted` is the desired number of replicas. `was_ready` is True if any of its replicas has ever been ready.
     """
 
     id: RevisionId
@@ -53,10 +56,14 @@ class RevisionRow:
 
 @frozen
 class ReplicaRow:
-    """A replica. Moments are those of `now_s`. `marker` without a pid: its start was never seen to end.
+    """A stored replica. All times are `now_s` values.
 
-    `started` begins with the boot in which it ran last. `ready_since` None: not ready. `next_start`: not before then is
-    it started again. `leaving`: it is being stopped. `output`: the last that it printed before it crashed.
+    - `marker` is set and `pid` is 0 if the replica was being started and its pid was never saved.
+    - `started` begins with the ID of the boot in which the replica last ran.
+    - `ready_since` is None while the replica is not ready.
+    - `next_start` is the earliest time for a restart.
+    - `leaving` is 1 while the replica is being stopped.
+    - `output` describes the replica's last crash, including its last output.
     """
 
     revision: RevisionId
@@ -75,62 +82,62 @@ class ReplicaRow:
 
     @property
     def address(self) -> str:
-        """Where it answers."""
+        """The `host:port` address on which the replica listens."""
         return f"127.0.0.1:{self.port}"
 
     @property
     def process(self) -> Process | None:
-        """Its process, dead or alive; None when none was written down."""
+        """The replica's process, which may have exited, or None if no pid is stored."""
         return Process(self.pid, self.started) if self.pid else None
 
     @property
     def runs(self) -> bool:
-        """Its process is there."""
+        """True if the replica's process is running."""
         return self.process is not None and alive(self.process)
 
     @property
     def of_this_boot(self) -> bool:
-        """It ran since the machine was switched on, so that its moments are those of the present clock."""
+        """True if the replica has run since the last reboot, so its stored times are comparable with `now_s`."""
         return self.started.partition(":")[0] == boot()
 
 
 class StateStore:
-    """The tables. Every method is one transaction, and takes a fraction of a millisecond."""
+    """Reads and writes the revision, replica and port tables. Each method is one transaction of under a millisecond."""
 
     def __init__(self, place: Place) -> None:
         self._connection = database.connect(place.database, durable=False)
 
     def close(self) -> None:
-        """Closes the database."""
+        """Close the database connection."""
         self._connection.close()
 
     def revisions(self) -> list[RevisionRow]:
-        """All revisions, oldest first."""
+        """Return all revisions, oldest first."""
         return [_revision(row) for row in self._connection.execute("SELECT * FROM revisions ORDER BY ordinal")]
 
     def revision(self, revision: RevisionId) -> RevisionRow | None:
-        """One revision, if it is known."""
+        """Return the revision's row, or None if it does not exist."""
         row = self._connection.execute("SELECT * FROM revisions WHERE id = ?", (revision,)).fetchone()
         return _revision(row) if row else None
 
     def replicas(self) -> list[ReplicaRow]:
-        """All replicas, those that are leaving included."""
+        """Return all replicas, including those that are being stopped."""
         return [_replica(row) for row in self._connection.execute("SELECT * FROM replicas ORDER BY revision, number")]
 
     def pools(self) -> dict[RevisionId, list[str]]:
-        """The addresses of the replicas that may have requests, by revision: they run, are ready, and are to stay."""
-        found: dict[RevisionId, list[str]] = {}
-        for one in self.replicas():
-            if one.ready_since is not None and not one.leaving and one.runs:
-                found.setdefault(one.revision, []).append(one.address)
-        return found
+        """Return, by revision, the addresses of the replicas that are running, ready and not being stopped."""
+        pools: dict[RevisionId, list[str]] = {}
+        for replica in self.replicas():
+            if replica.ready_since is not None and not replica.leaving and replica.runs:
+                pools.setdefault(replica.revision, []).append(replica.address)
+        return pools
 
     def revisions_by_address(self) -> dict[str, RevisionId]:
-        """The revision of each replica, by the replica's address."""
-        return {one.address: one.revision for one in self.replicas() if one.port}
+        """Return the revision of each replica, keyed by the replica's address."""
+        return {replica.address: replica.revision for replica in self.replicas() if replica.port}
 
     def replica(self, revision: RevisionId, number: int) -> ReplicaRow | None:
-        """One replica, if it is there."""
+        """Return the replica's row, or None if it does not exist."""
         sql = "SELECT * FROM replicas WHERE revision = ? AND number = ?"
         row = self._connection.execute(sql, (revision, number)).fetchone()
         return _replica(row) if row else None
@@ -144,7 +151,7 @@ class StateStore:
         port: int | None,
         folder: str,
     ) -> None:
-        """A new revision, without replicas; one that is known stays as it is."""
+        """Add a revision with no replicas. An existing revision is left unchanged."""
         self._connection.execute(
             "INSERT OR IGNORE INTO revisions (id, template, command, port, folder, wanted, version, was_ready)"
             " VALUES (?, ?, ?, ?, ?, 0, ?, 0)",
@@ -152,57 +159,60 @@ class StateStore:
         )
 
     def redeclare(self, revision: RevisionId, *, command: tuple[str, ...], port: int | None, folder: str) -> None:
-        """The next replica of the revision is started so. What crashed is tried anew, and at once."""
+        """Update how the revision's replicas are started. Reset their crash counts, so they restart immediately."""
         with self._transaction():
             sql = "UPDATE revisions SET command = ?, port = ?, folder = ? WHERE id = ?"
             self._connection.execute(sql, (json.dumps(command), port, folder, revision))
-            for one in self.replicas():
-                if one.revision == revision:
-                    self.update(one, crashes=0, next_start=0.0)
+            for replica in self.replicas():
+                if replica.revision == revision:
+                    self.update(replica, crashes=0, next_start=0.0)
 
     def mark_ready(self, revision: RevisionId) -> None:
-        """Some replica of the revision is ready."""
+        """Record that a replica of the revision has been ready."""
         self._connection.execute("UPDATE revisions SET was_ready = 1 WHERE id = ? AND NOT was_ready", (revision,))
 
     def ensure(self, revision: RevisionId, replicas: int) -> None:
-        """At least so many replicas, and always a new version. Raises `Conflict` when the revision is gone."""
+        """Scale the revision up to at least `replicas`, and always change its version.
+
+        Raises `Conflict` if the revision does not exist.
+        """
         with self._transaction():
             row = self.revision(revision)
             if row is None:
-                raise Conflict(f"revision {revision} is gone")
+                raise Conflict(f"revision {revision} no longer exists")
             wanted = max(row.wanted, replicas)
-            here = [one.number for one in self.replicas() if one.revision == revision]
-            staying = sum(not one.leaving for one in self.replicas() if one.revision == revision)
-            first = 1 + max(here, default=0)
+            numbers = [replica.number for replica in self.replicas() if replica.revision == revision]
+            staying = sum(not replica.leaving for replica in self.replicas() if replica.revision == revision)
+            first = 1 + max(numbers, default=0)
             for number in range(first, first + wanted - staying):
                 values = (revision, number, "is about to start")
                 self._connection.execute("INSERT INTO replicas (revision, number, reason) VALUES (?, ?, ?)", values)
-            self._want(revision, wanted)
+            self._set_desired(revision, wanted)
 
     def retire(self, revision: RevisionId, replicas: int, if_version: str) -> None:
-        """At most so many replicas; those that must go are marked, unready and young ones first."""
+        """Scale the revision down to at most `replicas`. Unready replicas are stopped first, then the newest."""
         with self._transaction():
             row = self._expect(revision, if_version)
-            staying = [one for one in self.replicas() if one.revision == revision and not one.leaving]
-            staying.sort(key=lambda one: (one.ready_since is None, one.number))
-            for one in staying[replicas:]:
-                self.update(one, leaving=1, ready_since=None, reason="is being stopped")
-            self._want(revision, min(row.wanted, replicas))
+            staying = [replica for replica in self.replicas() if replica.revision == revision and not replica.leaving]
+            staying.sort(key=lambda replica: (replica.ready_since is None, replica.number))
+            for replica in staying[replicas:]:
+                self.update(replica, leaving=1, ready_since=None, reason="is being stopped")
+            self._set_desired(revision, min(row.wanted, replicas))
 
     def forget(self, revision: RevisionId, if_version: str) -> None:
-        """Drops a revision that has no replicas left. Raises `Conflict` when it has, or its version differs."""
+        """Delete a revision. Raises `Conflict` if it still has replicas or its version differs from `if_version`."""
         with self._transaction():
             if self.revision(revision) is None:
                 return
             self._expect(revision, if_version)
-            if any(one.revision == revision for one in self.replicas()):
+            if any(replica.revision == revision for replica in self.replicas()):
                 raise Conflict(f"revision {revision} still has replicas")
             self._connection.execute("DELETE FROM revisions WHERE id = ?", (revision,))
 
     def update(self, replica: ReplicaRow, **values: float | str | None) -> None:
-        """Changes some columns of a replica's row; nothing when it is gone, or has these values already."""
-        now = self.replica(replica.revision, replica.number)
-        changes = {name: value for name, value in values.items() if now and getattr(now, name) != value}
+        """Update columns of a replica's row. Do nothing if the row no longer exists or already has these values."""
+        current = self.replica(replica.revision, replica.number)
+        changes = {name: value for name, value in values.items() if current and getattr(current, name) != value}
         if changes:
             assignments = ", ".join(f"{name} = ?" for name in changes)
             self._connection.execute(
@@ -211,14 +221,14 @@ class StateStore:
             )
 
     def remove(self, replica: ReplicaRow) -> None:
-        """The replica is no more."""
+        """Delete a replica's row."""
         sql = "DELETE FROM replicas WHERE revision = ? AND number = ?"
         self._connection.execute(sql, (replica.revision, replica.number))
 
     def use_port(self, port: int) -> bool:
-        """Writes down that a replica gets this port; False when one had it lately."""
+        """Record that a replica is using this port. Return False if another replica used it recently."""
         now = now_s()
-        self._connection.execute("DELETE FROM ports WHERE used_at NOT BETWEEN ? AND ?", (now - PORT_REST_S, now))
+        self._connection.execute("DELETE FROM ports WHERE used_at NOT BETWEEN ? AND ?", (now - PORT_REUSE_DELAY_S, now))
         return bool(self._connection.execute("INSERT OR IGNORE INTO ports VALUES (?, ?)", (port, now)).rowcount)
 
     def _expect(self, revision: RevisionId, version: str) -> RevisionRow:
@@ -227,7 +237,7 @@ class StateStore:
             raise Conflict(f"revision {revision} changed since it was read")
         return row
 
-    def _want(self, revision: RevisionId, replicas: int) -> None:
+    def _set_desired(self, revision: RevisionId, replicas: int) -> None:
         sql = "UPDATE revisions SET wanted = ?, version = ? WHERE id = ?"
         self._connection.execute(sql, (replicas, secrets.token_hex(8), revision))
 
@@ -243,7 +253,7 @@ class StateStore:
 
 
 def _revision(row: sqlite3.Row) -> RevisionRow:
-    with _whole("revision"):
+    with _parsing_row("revision"):
         return RevisionRow(
             id=RevisionId(row["id"]),
             ordinal=row["ordinal"],
@@ -258,14 +268,14 @@ def _revision(row: sqlite3.Row) -> RevisionRow:
 
 
 def _replica(row: sqlite3.Row) -> ReplicaRow:
-    with _whole("replica"):
-        return ReplicaRow(**{one.name: row[one.name] for one in fields(ReplicaRow)})
+    with _parsing_row("replica"):
+        return ReplicaRow(**{field.name: row[field.name] for field in fields(ReplicaRow)})
 
 
 @contextmanager
-def _whole(what: str) -> Generator[None]:
-    """A row that somebody else changed is no row of ours."""
+def _parsing_row(kind: str) -> Generator[None]:
+    """Raise `RecordDamaged` if parsing a row fails, which means that another program modified it."""
     try:
         yield
     except (IndexError, TypeError, ValueError, RecursionError) as error:
-        raise RecordDamaged(f"what is stored of a {what} cannot be read: {error}; nothing was done") from error
+        raise RecordDamaged(f"cannot read a stored {kind}: {error}; nothing was changed") from error

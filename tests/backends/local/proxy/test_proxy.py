@@ -112,7 +112,7 @@ async def test_a_file_edited_by_hand_shows_something_foreign_and_can_be_taken_ba
             await backend.routers[0].point(Slot.ACTIVE, state.id, if_version=before)
         seen = await backend.routers[0].observe()
         assert isinstance(seen.active, Foreign)
-        assert "edited by hand" in seen.note
+        assert "manually edited" in seen.note
         await point(backend, state.id)
         assert (await backend.routers[0].observe()).active == state.id
         async with http.get(active_url(rollout)) as reply:
@@ -153,7 +153,7 @@ async def test_a_proxy_killed_while_nobody_drives_is_said_to_be_down_and_comes_b
     caddy = proxy_of(state_dir)
     await end(caddy.running())
     async with local.connect(rollout, state_dir=state_dir, drive=False) as backend:
-        with pytest.raises(BackendError, match=r"the proxy in .* does not answer: it does not run"):
+        with pytest.raises(BackendError, match=r"the proxy in .* is not running"):
             await backend.routers[0].observe()
     async with local.connect(rollout, state_dir=state_dir) as backend:
         assert (await backend.routers[0].observe()).active == state.id
@@ -192,7 +192,7 @@ async def test_who_does_not_drive_looks_and_changes_nothing(state_dir: Path, mak
         async with local.connect(rollout, state_dir=state_dir, drive=False) as reader:
             seen = await reader.routers[0].observe()
             assert seen.active == state.id
-            with pytest.raises(BackendError, match="only the process that drives"):
+            with pytest.raises(BackendError, match="only the rollout's supervisor"):
                 await reader.routers[0].point(Slot.ACTIVE, state.id, if_version=seen.version)
         with pytest.raises(local.DriverBusy, match="driven by process"):
             async with local.connect(rollout, state_dir=state_dir):
@@ -215,7 +215,7 @@ async def test_more_replicas_than_the_proxy_leads_to_are_refused_before_anything
     state_dir: Path, make_rollout: MakeRollout
 ) -> None:
     assert local.check(make_rollout(replicas=60))[0] == []
-    with pytest.raises(SpecError, match=r"spec\.replicas.* 60 replicas at most, not to 61"):
+    with pytest.raises(SpecError, match=r"spec\.replicas.* at most 60 replicas, got 61"):
         async with local.connect(make_rollout(replicas=61), state_dir=state_dir):
             pass
     assert not state_dir.exists()
@@ -253,6 +253,6 @@ async def test_an_answer_that_breaks_off_is_an_error_in_words(tmp_path: Path, an
 
     caddy = Caddy(tmp_path)
     async with await asyncio.start_unix_server(break_off, tmp_path / "admin.sock"):
-        with pytest.raises(BackendError, match="in the middle of its answer"):
+        with pytest.raises(BackendError, match="incomplete response"):
             await caddy.in_flight()
     await caddy.close()

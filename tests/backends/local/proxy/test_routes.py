@@ -185,7 +185,7 @@ async def test_a_replica_that_goes_while_a_slot_is_pointed_at_it_is_out(
 async def test_a_file_that_cannot_be_written_is_an_error_in_words(start: StartProxy, servers: list[str]) -> None:
     proxy, _ = await start({REVISION: servers})
     (proxy.caddy.folder / "active.new").mkdir()
-    with pytest.raises(BackendError, match="active cannot be written: Is a directory"):
+    with pytest.raises(BackendError, match=r"cannot write .*/active: Is a directory"):
         await proxy.point(Slot.ACTIVE, REVISION, if_version=proxy.route(Slot.ACTIVE)[1])
 
 

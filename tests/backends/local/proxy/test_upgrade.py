@@ -100,7 +100,7 @@ async def test_before_a_driver_has_come_a_look_shows_what_the_old_proxies_do(
         assert running is not None
         await process.stop(running, 5)
         await front.close()
-        with pytest.raises(BackendError, match="front does not answer: it does not run"):
+        with pytest.raises(BackendError, match="front is not running"):
             await backend.routers[0].observe()
     assert left(state_dir) == {"front", "a", "b", "live"}, "a look takes nothing over"
 

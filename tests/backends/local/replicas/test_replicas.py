@@ -57,7 +57,7 @@ async def test_a_crash_loop_says_how_it_ends_when_it_goes_on_and_its_last_words(
 
         await eventually(looping)
         [reason] = (await backend.workloads.observe(rollout)).revisions[0].reasons
-        assert reason.startswith("replica 1 crash loop: exited 3, 3 times in a row, next start at ")
+        assert reason.startswith("replica 1 crash loop: exited with code 3, 3 times in a row, next start at ")
         assert reason.endswith("; last log line: no database")
         assert (await backend.workloads.observe(rollout)).revisions[0].available == 0
 
@@ -241,12 +241,14 @@ async def test_a_replica_that_never_gets_ready_says_what_its_probe_saw(
 
         async def said() -> bool:
             states = (await backend.workloads.observe(rollout)).revisions
-            return all("is not ready" in one.reasons[0] for one in states) and "answered 503" in states[0].reasons[0]
+            return (
+                all("is not ready" in one.reasons[0] for one in states) and "returned HTTP 503" in states[0].reasons[0]
+            )
 
         await eventually(said)
         slow, quiet = (await backend.workloads.observe(rollout)).revisions
         assert slow.reasons[0].startswith("replica 1 is not ready: GET http://127.0.0.1:")
-        assert "has to listen on the port that its PORT variable says" in quiet.reasons[0]
+        assert "must listen on the port in its PORT environment variable" in quiet.reasons[0]
 
 
 async def test_versions_fence_retire_and_forget_and_ensure_never_lowers(
@@ -290,7 +292,7 @@ async def test_ordinals_grow_and_are_never_given_twice(state_dir: Path, make_rol
         await workloads.forget(new.id, if_version=new.version)
         await workloads.ensure(second, new.id, 0)
         assert [one.ordinal for one in (await workloads.observe(first)).revisions] == [1, 3]
-        with pytest.raises(Conflict, match="the declared template makes another one"):
+        with pytest.raises(Conflict, match="the current template is a different revision"):
             await workloads.ensure(first, (await workloads.observe(make_rollout("v3"))).template, 1)
         broken = make_rollout("v4", container={"envFrom": [{"secretRef": {"name": "x"}}]})
         with pytest.raises(PermanentBackendError, match="envFrom"):

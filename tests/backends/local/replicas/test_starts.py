@@ -59,8 +59,8 @@ async def test_what_never_was_ready_cannot_start_after_three_tries_and_is_tried_
     async with local.connect(rollout, state_dir=state_dir) as backend:
         await begin(backend, rollout)
         state = await given_up(backend, rollout)
-        words = "times in a row; the last that it printed:\nconnecting to db\nno database"
-        assert state.cannot_start.startswith("replica 1 exited 3, ")
+        words = "times in a row; its last output:\nconnecting to db\nno database"
+        assert state.cannot_start.startswith("replica 1 exited with code 3, ")
         assert state.cannot_start.endswith(words), "of its last try alone"
         tries = rows(state_dir)[0].crashes
         assert tries >= 3
@@ -78,11 +78,14 @@ async def test_a_missing_program_and_a_missing_folder_are_named(state_dir: Path,
     lost = make_rollout("v1", container={"command": ["no-such-program"]})
     nowhere = make_rollout("v2", container={"workingDir": "/no/such/folder"})
     async with local.connect(lost, state_dir=state_dir) as backend:
-        for rollout, words in ((lost, "program no-such-program in its PATH"), (nowhere, "folder /no/such/folder, ")):
+        for rollout, words in (
+            (lost, "program no-such-program not found in its PATH"),
+            (nowhere, "working directory /no/such/folder does not exist, "),
+        ):
             await begin(backend, rollout)
             state = await given_up(backend, rollout)
-            assert f"cannot be started: there is no {words}" in state.cannot_start
-            assert f"cannot be started: there is no {words}" in state.reasons[0]
+            assert f"failed to start: {words}" in state.cannot_start
+            assert f"failed to start: {words}" in state.reasons[0]
 
 
 async def test_what_once_was_ready_is_never_said_to_be_unable_to_start(
@@ -211,7 +214,7 @@ def test_a_port_is_one_that_nobody_else_is_given(tmp_path: Path, monkeypatch: py
         where.create()
     shop, bank = stores = [StateStore(where) for where in places]
     port, reserved = reserve_port(places[0], shop)
-    monkeypatch.setattr(replica_ports, "_beyond_the_kernels", lambda: range(port, port + 1))
+    monkeypatch.setattr(replica_ports, "_ports_above_ephemeral_range", lambda: range(port, port + 1))
     other, also = reserve_port(places[1], bank)
     assert other != port, "another driver has given it away"
     reserved.close()
@@ -234,7 +237,7 @@ def test_a_port_is_one_that_nobody_else_is_given(tmp_path: Path, monkeypatch: py
 
 def test_ports_lie_beyond_those_that_the_kernel_gives_to_anybody() -> None:
     last = int(replica_ports.RANGE_FILE.read_text().split()[1])
-    assert all(port > last for port in replica_ports._beyond_the_kernels())
+    assert all(port > last for port in replica_ports._ports_above_ephemeral_range())
 
 
 def test_two_processes_may_bring_an_old_database_up_to_date_at_once(tmp_path: Path) -> None:

@@ -46,14 +46,14 @@ def here(tmp_path: Path) -> Launch:
 async def test_http_is_well_from_200_to_399(port: int, tmp_path: Path, status: int, well: bool) -> None:
     why = await perform(HttpGet(f"/{status}"), here(tmp_path), port, 2)
     assert (why == "") == well
-    assert well or why == f"GET http://127.0.0.1:{port}/{status}: answered {status}"
+    assert well or why == f"GET http://127.0.0.1:{port}/{status}: returned HTTP {status}"
 
 
 async def test_http_sends_its_headers_waits_so_long_and_says_who_refused(port: int, tmp_path: Path) -> None:
     assert await perform(HttpGet("/200", headers=(("X-Key", "right"),)), here(tmp_path), port, 2) == ""
     assert "403" in await perform(HttpGet("/200", headers=(("X-Key", "wrong"),)), here(tmp_path), port, 2)
     began = time.monotonic()
-    assert "no answer within 0.2 s" in await perform(HttpGet("/200?after=30"), here(tmp_path), port, 0.2)
+    assert "timed out after 0.2 s" in await perform(HttpGet("/200?after=30"), here(tmp_path), port, 0.2)
     assert time.monotonic() - began < 20
     assert "/200: " in await perform(HttpGet("200"), here(tmp_path), free_port(), 1)
 
@@ -75,7 +75,7 @@ async def test_exec_is_well_at_exit_code_0_in_the_replica_s_place_and_environmen
 async def test_exec_that_takes_too_long_is_killed_with_its_children(tmp_path: Path) -> None:
     script = "sleep 300 & echo $! > child; wait"
     why = await perform(Exec(("sh", "-c", script)), here(tmp_path), 1, 2)
-    assert why == "running sh: no answer within 2 s"
+    assert why == "running sh: timed out after 2 s"
     child = int((tmp_path / "child").read_text())
     await asyncio.sleep(1)
     state = Path(f"/proc/{child}/stat")

@@ -75,12 +75,12 @@ async def test_how_a_process_ended_is_told_once(shell: Start) -> None:
 @pytest.mark.parametrize(
     ("program", "folder", "words"),
     [
-        ("no-such-program", ".", "there is no program no-such-program in its PATH"),
-        ("./no-such-program", ".", "there is no program ./no-such-program in {here}"),
-        ("sh", "no-such-folder", "there is no folder {here}/no-such-folder"),
-        ("./plain", ".", "./plain may not be run"),
-        ("./nothing", ".", "./nothing is no program: a script begins with #! and what runs it"),
-        ("./lost", ".", "what runs ./lost is not there: its first line names it"),
+        ("no-such-program", ".", "program no-such-program not found in its PATH"),
+        ("./no-such-program", ".", "program ./no-such-program not found in {here}"),
+        ("sh", "no-such-folder", "working directory {here}/no-such-folder does not exist"),
+        ("./plain", ".", "./plain is not executable"),
+        ("./nothing", ".", "./nothing is not a valid executable: a script must start with a #! line"),
+        ("./lost", ".", "the interpreter in the #! line of ./lost does not exist"),
     ],
 )
 def test_what_is_missing_is_said_in_words(tmp_path: Path, program: str, folder: str, words: str) -> None:
@@ -95,7 +95,7 @@ def test_what_is_missing_is_said_in_words(tmp_path: Path, program: str, folder: 
 def test_an_output_that_cannot_be_written_is_named(tmp_path: Path) -> None:
     with pytest.raises(OSError) as failed:  # noqa: PT011  its words are what counts
         process.spawn(["true"], PATH, folder=tmp_path, log=tmp_path / "gone" / "log")
-    assert failed.value.strerror == f"its output cannot be written to {tmp_path}/gone/log: No such file or directory"
+    assert failed.value.strerror == f"cannot write its output to {tmp_path}/gone/log: No such file or directory"
 
 
 async def test_a_program_has_the_very_words_and_variables_that_it_was_given(tmp_path: Path) -> None:

@@ -71,42 +71,54 @@ def test_what_can_start_is_not_warned_of(home: Path, command: tuple[str, ...]) -
     [
         (
             ("no-such",),
-            "command.0: there is no program no-such in the PATH of a replica (install it, or write its whole path)",
+            "command.0: program no-such not found in the PATH of a replica (install it, or use its full path)",
         ),
-        (("good",), "command.0: there is no program good in the PATH of a replica (write ./good)"),
-        (("./gone",), "command.0: there is no program HOME/gone (make it, or write its path from HOME)"),
-        (("./closed",), "command.0: HOME/closed may not be run (type chmod +x HOME/closed)"),
-        (("./inner",), "command.0: there is no program HOME/inner (make it, or write its path from HOME)"),
-        (("./good", "-p", "$PORT"), "command.2: $PORT stays as it is: no shell reads this (write $(PORT))"),
-        (("./good", "--bind=:${PORT}"), "command.1: ${PORT} stays as it is: no shell reads this (write $(PORT))"),
-        (("$HOME/app",), "command.0: $HOME stays as it is: no shell reads this (write $(HOME))"),
-        (("sh", "./good", "$PORT"), "command.2: $PORT stays as it is: no shell reads this (write $(PORT))"),
-        (("python3", "api.py"), "command.1: there is no file HOME/api.py (make it, or write its path from HOME)"),
+        (("good",), "command.0: program good not found in the PATH of a replica (write ./good)"),
+        (("./gone",), "command.0: program HOME/gone not found (create it, or use a path relative to HOME)"),
+        (("./closed",), "command.0: HOME/closed is not executable (run chmod +x HOME/closed)"),
+        (("./inner",), "command.0: program HOME/inner not found (create it, or use a path relative to HOME)"),
+        (
+            ("./good", "-p", "$PORT"),
+            "command.2: $PORT is not expanded, because no shell runs this command (write $(PORT))",
+        ),
+        (
+            ("./good", "--bind=:${PORT}"),
+            "command.1: ${PORT} is not expanded, because no shell runs this command (write $(PORT))",
+        ),
+        (("$HOME/app",), "command.0: $HOME is not expanded, because no shell runs this command (write $(HOME))"),
+        (
+            ("sh", "./good", "$PORT"),
+            "command.2: $PORT is not expanded, because no shell runs this command (write $(PORT))",
+        ),
+        (("python3", "api.py"), "command.1: file HOME/api.py not found (create it, or use a path relative to HOME)"),
         (
             ("./windows",),
-            "command.0: HOME/windows has the line ends of Windows, which the system takes for a part of its first line"
-            " (save it with the line ends of Unix (LF))",
+            "command.0: HOME/windows has Windows line endings, so the carriage return becomes part of its #! line"
+            " (save it with Unix line endings (LF))",
         ),
         (
             ("./windows-env",),
-            "command.0: HOME/windows-env has the line ends of Windows, which the system takes for a part of its"
-            " first line (save it with the line ends of Unix (LF))",
+            "command.0: HOME/windows-env has Windows line endings, so the carriage return becomes part of its #! line"
+            " (save it with Unix line endings (LF))",
         ),
-        (("./lost",), "command.0: HOME/lost is run by /opt/no/python3, which is not there (write another first line)"),
+        (
+            ("./lost",),
+            "command.0: HOME/lost needs the interpreter /opt/no/python3, which does not exist (fix the #! line)",
+        ),
         (
             ("./lost-env",),
-            "command.0: HOME/lost-env is run by no-such-python, which is not in the PATH of a replica"
-            " (install it, or write its whole path into the first line)",
+            "command.0: HOME/lost-env needs the interpreter no-such-python, which is not in the PATH of a replica"
+            " (install it, or use its full path in the #! line)",
         ),
         (
             ("./marked",),
-            "command.0: HOME/marked does not say what runs it"
-            " (begin it with a line like #!/bin/sh, and with nothing before that)",
+            "command.0: HOME/marked has no #! line"
+            " (start the file with a line such as #!/bin/sh, with nothing before it)",
         ),
         (
             ("./bare",),
-            "command.0: HOME/bare does not say what runs it"
-            " (begin it with a line like #!/bin/sh, and with nothing before that)",
+            "command.0: HOME/bare has no #! line"
+            " (start the file with a line such as #!/bin/sh, with nothing before it)",
         ),
     ],
 )
@@ -118,19 +130,19 @@ def test_it_is_looked_up_as_the_replica_would(home: Path) -> None:
     """In the folder that it starts in, on the PATH that it is given, with its variables filled in."""
     assert warnings(home, "../good", workingDir="inner") == []
     assert warnings(home, "./good", workingDir="inner") == [
-        "command.0: there is no program HOME/inner/good (make it, or write its path from HOME/inner)"
+        "command.0: program HOME/inner/good not found (create it, or use a path relative to HOME/inner)"
     ]
     assert warnings(home, "good", env=[{"name": "PATH", "value": str(home)}]) == []
     assert warnings(home, "$(WHERE)/good", env=[{"name": "WHERE", "value": str(home)}]) == []
     assert warnings(home, "./good", args=["$WHERE"], env=[{"name": "WHERE", "value": "x"}]) == [
-        "args.0: $WHERE stays as it is: no shell reads this (write $(WHERE))"
+        "args.0: $WHERE is not expanded, because no shell runs this command (write $(WHERE))"
     ]
 
 
 def test_a_folder_that_is_not_there_is_told_alone(home: Path) -> None:
     assert warnings(home, "./good", workingDir="no/such") == [
-        "workingDir: there is no folder HOME/no/such, and no replica could start"
-        " (make it, or write another: it counts from HOME)"
+        "workingDir: working directory HOME/no/such does not exist, so no replica can start"
+        " (create it, or use another path, relative to HOME)"
     ]
 
 
@@ -168,10 +180,10 @@ def test_the_programs_of_probes_and_hooks_are_looked_for_too(home: Path) -> None
     probe = ("spec", "template", "spec", "containers", 0, "readinessProbe", "exec", "command")
     hook = ("spec", "hooks", "beforePreview", 1, "command")
     assert found == {
-        (*probe, 0): f"there is no program {home}/ready (make it, or write its path from {home})",
-        (*probe, 1): "$PORT stays as it is: no shell reads this (write $(PORT))",
-        (*hook, 0): "there is no program migrate in the PATH of hook migrate (install it, or write its whole path)",
-        (*hook, 1): "$LEVEL stays as it is: no shell reads this (write [sh, -c, 'PROGRAM ARGUMENT'])",
+        (*probe, 0): f"program {home}/ready not found (create it, or use a path relative to {home})",
+        (*probe, 1): "$PORT is not expanded, because no shell runs this command (write $(PORT))",
+        (*hook, 0): "program migrate not found in the PATH of hook migrate (install it, or use its full path)",
+        (*hook, 1): "$LEVEL is not expanded, because no shell runs this command (write [sh, -c, 'PROGRAM ARGUMENT'])",
     }
 
 
@@ -179,5 +191,5 @@ def test_a_manifest_is_linted_in_its_own_folder(home: Path) -> None:
     manifest = home / "shop.yaml"
     manifest.write_text((ROOT / "examples/minimal.yaml").read_text().replace("image: shop:v1", "command: [./gone]"))
     found = [one for one in read(manifest, check=check).warnings if "command" in one.path]
-    assert [one.message for one in found] == [f"there is no program {home}/gone"]
+    assert [one.message for one in found] == [f"program {home}/gone not found"]
     assert "command: [./gone]" in found[0].text

@@ -30,7 +30,7 @@ class Writer:
 
     def __init__(self, where: Place, monkeypatch: pytest.MonkeyPatch) -> None:
         self.where, self.keeper, self.monkeypatch = where, LogKeeper(where), monkeypatch
-        self.keeper.look()
+        self.keeper.poll()
 
     def write(self, second: float, revision: RevisionId, text: str) -> None:
         """Appends to the log of the revision's only replica."""
@@ -39,7 +39,7 @@ class Writer:
             file.write(text)
         with self.monkeypatch.context() as patched:
             patched.setattr(log_times.time, "time", lambda: moment)
-            self.keeper.look()
+            self.keeper.poll()
 
 
 @pytest.fixture
@@ -83,7 +83,7 @@ async def test_what_was_written_while_nobody_drove_has_the_file_s_time_about(whe
         assert told(found) == [(1, "seen"), (50, "unseen")]
         assert [line.about for line in found] == [False, True]
         writer.keeper = LogKeeper(where)
-        writer.keeper.look()
+        writer.keeper.poll()
     writer.write(60, OLD, "seen again\n")
     found = await read(where)
     assert told(found)[1:] == [(50, "unseen"), (60, "seen again")]
@@ -95,7 +95,7 @@ async def test_times_stay_with_their_lines_when_a_log_is_cut(where: Place, write
     writer.write(1, OLD, "one\n")
     writer.write(2, OLD, "two\n")
     assert rotate(path, limit=5)
-    writer.keeper.look()
+    writer.keeper.poll()
     writer.write(3, OLD, "three\n")
     assert told(await read(where)) == [(1, "one"), (2, "two"), (3, "three")]
     assert told(await read(where, lines=2)) == [(2, "two"), (3, "three")]
@@ -128,7 +128,7 @@ async def test_new_lines_are_followed_across_a_cut_each_once(where: Place, write
     await asyncio.sleep(0.6)
     writer.write(3, OLD, "line\nbefore the cut\n")
     assert rotate(path, limit=5)
-    writer.keeper.look()
+    writer.keeper.poll()
     writer.write(4, NEW, "another\n")
     writer.write(5, OLD, "after\n")
     await sees("last", "half a line", "before the cut", "another", "after")
