@@ -28,7 +28,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from bluegreen import deprecated_names
-from bluegreen.backends.local.proxy import caddy
+from bluegreen.backends.local.proxy import executable
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.proxy.routes import MARKER_HEADER, REPLICAS_MAX
 from bluegreen.backends.local.records import LocalRecords
@@ -127,7 +127,7 @@ async def connect(
 
     - `SpecError`, with every problem that prevents the rollout from running locally.
     - `DriverBusy`, if another supervisor is running the rollout.
-    - `PermanentBackendError`, if Caddy is not installed or a listen address is in use.
+    - `PermanentBackendError`, if no usable Caddy is found, BLUEGREEN_CADDY is unusable, or a listen address is in use.
     """
     location = place(state_dir, rollout.name, rollout.namespace)
     with ExitStack() as cleanup:
@@ -145,7 +145,7 @@ async def connect(
         local_plan, findings = preflight.plan(rollout)
         if local_plan is None or _replica_limit_problems(rollout):
             raise SpecError([*findings.problems, *_replica_limit_problems(rollout)])
-        caddy.binary()
+        await asyncio.to_thread(executable.choose, location.folder)  # fail before anything is created
         location.create()
         cleanup.enter_context(DriverLock(location))
         workloads, records, proxy = _open_state(location, rollout, cleanup)

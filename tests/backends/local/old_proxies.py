@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from bluegreen.backends.local.proxy.caddy import Caddy
+from bluegreen.backends.local.proxy.caddy import Caddy, binary
 from bluegreen.core.snapshot import Slot
 from bluegreen.core.spec import RevisionId
 
@@ -29,7 +29,7 @@ async def start_old_proxies(
     _edit(folder / "front" / "caddy.json", lambda servers: _listen(servers, listen))
     found = [Caddy(folder / name) for name in ("a", "b", "front")]
     for one in found:
-        await one.start()
+        await one.start(binary())
     return found
 
 

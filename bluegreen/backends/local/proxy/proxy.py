@@ -14,6 +14,7 @@ import os
 from collections.abc import Callable, Collection, Mapping, Sequence
 from pathlib import Path
 
+from bluegreen.backends.local.proxy import executable
 from bluegreen.backends.local.proxy.caddy import Caddy
 from bluegreen.backends.local.proxy.routes import SlotRoute, caddy_config, read_route
 from bluegreen.backends.local.proxy.upgrade import GRACE_S, OldProxies
@@ -167,13 +168,14 @@ class Proxy:
             elif not version:
                 await self._replace(slot, SlotRoute.new(shown, self._pools().get(shown, ()) if shown else ()), version)
         await self.refresh()
+        program = await asyncio.to_thread(executable.choose_and_store, self.caddy.folder.parent)
         desired = caddy_config(listen, trusted_proxies)
         if self._process is not None and not process.alive(self._process):
             process.exit_code(self._process)
         self._process = self.caddy.running()
         if self._process is None:
             self.caddy.save_config(desired)
-            self._process = await self.caddy.start()
+            self._process = await self.caddy.start(program)
         elif await self.caddy.config() != desired:
             self.caddy.save_config(desired)
             await self.caddy.replace(desired)
