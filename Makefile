@@ -39,13 +39,15 @@ searches: $(READY) ## all properties with all their examples, and the long searc
 	@echo "== the long searches for whatever can go wrong"
 	@$(PYTEST) -n 4 -m "(search or property or hypothesis) and not (servers or cluster)"
 
-servers: $(READY) ## the tests with Prometheus, InfluxDB, Graphite, HAProxy and nginx, which come from Debian
+servers: $(READY) ## the tests with Prometheus, InfluxDB, Graphite, HAProxy, nginx, Traefik and Caddy, from Debian and conda-forge
 	@.ci/debian
-	@echo "== tests with servers from Debian"
+	@$(BIN)/python -m tests.cluster.conda
+	@echo "== tests with servers from Debian and conda-forge"
 	@$(PYTEST) -n 4 -m servers
 
 programs: $(READY) ## build what the test cluster consists of: some minutes of Go, once
 	@.ci/debian
+	@$(BIN)/python -m tests.cluster.conda traefik
 	@$(BIN)/python -m tests.cluster build
 
 cluster: programs ## the tests on a real Kubernetes and Istio, as root

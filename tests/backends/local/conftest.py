@@ -16,6 +16,7 @@ from bluegreen.backends.local.proxy.caddy import Caddy
 from bluegreen.backends.local.runtime.process import Process, adopt, kill
 from bluegreen.core.spec import BlueGreen, LocalSpec, Rollout, RolloutPolicy
 from tests.backends.local.support import APP, MakeRollout
+from tests.cluster import conda
 from tests.metrics.servers.running import free_port
 
 
@@ -37,6 +38,13 @@ def state_dir(tmp_path: Path) -> Iterator[Path]:
     with suppress(ChildProcessError):
         while os.waitpid(-1, os.WNOHANG) != (0, 0):
             pass
+
+
+@pytest.fixture(params=["default", pytest.param("conda-forge", marks=[pytest.mark.real, pytest.mark.servers])])
+def each_caddy(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Run a test with the Caddy that the backend chooses, and again with conda-forge's under `make servers`."""
+    if request.param == "conda-forge":
+        monkeypatch.setenv("BLUEGREEN_CADDY", conda.required("caddy"))
 
 
 @pytest.fixture

@@ -16,7 +16,10 @@ from tests.metrics.servers.running import eventually
 from tests.support.load import load
 
 pytestmark = pytest.mark.real
-PROXIES = [NginxProxy, EnvoyProxy, TraefikProxy, pytest.param(DebianNginxProxy, marks=pytest.mark.servers)]
+PROXIES = [
+    EnvoyProxy,
+    *(pytest.param(kind, marks=pytest.mark.servers) for kind in (NginxProxy, TraefikProxy, DebianNginxProxy)),
+]
 CUT = ("ServerDisconnectedError", "ClientOSError", "ClientConnectionResetError")
 
 

@@ -20,6 +20,7 @@ A = Target(RevisionId("aaa"), ("10.0.0.7:80", "[::1]:80"))
 
 
 @pytest.mark.real
+@pytest.mark.servers
 async def test_a_configuration_that_is_refused_holds_a_write_up(tmp_path) -> None:
     async with NginxProxy(tmp_path).running() as made:
         before, main = made.file.read_text(), tmp_path / "nginx.conf"
@@ -36,6 +37,7 @@ async def test_a_configuration_that_is_refused_holds_a_write_up(tmp_path) -> Non
 
 
 @pytest.mark.real
+@pytest.mark.servers
 async def test_a_reload_that_cuts_connections_is_told_once(tmp_path, caplog) -> None:
     async with NginxProxy(tmp_path).running() as made:
         main = tmp_path / "nginx.conf"
@@ -61,6 +63,7 @@ async def test_debians_nginx_is_told_to_be_too_old_to_keep_connections(tmp_path,
 
 
 @pytest.mark.real
+@pytest.mark.servers
 async def test_a_write_of_which_nginx_was_never_told_is_made_again(tmp_path) -> None:
     """Its writer died in between."""
     async with NginxProxy(tmp_path).running() as made:

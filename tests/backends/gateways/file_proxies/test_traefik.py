@@ -31,6 +31,7 @@ async def follows(edge) -> None:
 
 
 @pytest.mark.real
+@pytest.mark.servers
 async def test_with_its_own_throttle_it_has_converged_only_when_the_new_revision_answers(tmp_path) -> None:
     proxy = TraefikProxy(tmp_path)
     proxy.throttle = "2s"
@@ -43,6 +44,7 @@ async def test_with_its_own_throttle_it_has_converged_only_when_the_new_revision
 
 
 @pytest.mark.real
+@pytest.mark.servers
 async def test_a_mistake_in_another_file_holds_the_switch_up_and_leaves_traffic_as_it_is(tmp_path) -> None:
     async with replicas("aaa") as old, replicas("bbb") as new, TraefikProxy(tmp_path).running() as made:
         edge, other = made.router(settleSeconds=0), made.file.with_name("other.yaml")
@@ -59,6 +61,7 @@ async def test_a_mistake_in_another_file_holds_the_switch_up_and_leaves_traffic_
 
 
 @pytest.mark.real
+@pytest.mark.servers
 async def test_what_a_person_wrote_into_the_file_is_not_lost(tmp_path) -> None:
     async with TraefikProxy(tmp_path).running() as made:
         for more in (
@@ -75,6 +78,7 @@ async def test_what_a_person_wrote_into_the_file_is_not_lost(tmp_path) -> None:
 
 
 @pytest.mark.real
+@pytest.mark.servers
 async def test_a_file_that_traefik_does_not_read_is_not_written(tmp_path) -> None:
     async with TraefikProxy(tmp_path).running() as made:
         (elsewhere := tmp_path / "cart.yaml").write_text(before := FIRST.replace("shop", "cart"))
@@ -84,6 +88,7 @@ async def test_a_file_that_traefik_does_not_read_is_not_written(tmp_path) -> Non
 
 
 @pytest.mark.real
+@pytest.mark.servers
 async def test_an_address_without_the_api_is_told(tmp_path) -> None:
     async with TraefikProxy(tmp_path).running() as made:
         with pytest.raises(PermanentBackendError, match="answered 404, and not as Traefik's API does"):

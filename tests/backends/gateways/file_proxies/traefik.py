@@ -1,6 +1,5 @@
-"""Traefik, as its Python package has it."""
+"""Traefik, from conda-forge."""
 
-import sys
 from pathlib import Path
 from typing import Any, ClassVar
 
@@ -9,6 +8,7 @@ import yaml
 from bluegreen.backends.gateways.traefik import Traefik
 from bluegreen.core.snapshot import Slot
 from tests.backends.gateways.file_proxies.proxy import Proxy, fenced
+from tests.cluster import conda
 from tests.metrics.servers.running import Server
 
 OFFLINE = "global: {checkNewVersion: false, sendAnonymousUsage: false}\n"
@@ -46,7 +46,7 @@ class TraefikProxy(Proxy):
             "Duration: 0s": f"Duration: {self.throttle}",
         }
         (self.folder / "traefik.yaml").write_text(OFFLINE + self.here(manual_file("traefik.yaml"), **places))
-        command = [str(Path(sys.executable).with_name("traefik")), f"--configFile={self.folder}/traefik.yaml"]
+        command = [conda.required("traefik"), f"--configFile={self.folder}/traefik.yaml"]
         return Server(command, f"http://127.0.0.1:{self.admin}/api/http/services/shop_active@file", self.folder)
 
     def edited(self, text: str, slot: Slot, pool: str) -> str:

@@ -5,7 +5,7 @@ import pytest
 from bluegreen.backends import local
 from tests.backends.local.support import active_url, available, point, start
 
-pytestmark = pytest.mark.real
+pytestmark = [pytest.mark.real, pytest.mark.usefixtures("each_caddy")]
 
 
 async def test_a_request_that_crashes_the_program_ends_one_replica_and_not_one_after_the_other(

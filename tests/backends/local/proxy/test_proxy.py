@@ -14,7 +14,7 @@ from bluegreen.core.spec import Rollout
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError, SpecError
 from tests.backends.local.support import MakeRollout, active_url, end, eventually, point, start
 
-pytestmark = pytest.mark.real
+pytestmark = [pytest.mark.real, pytest.mark.usefixtures("each_caddy")]
 
 
 def preview_url(rollout: Rollout) -> str:

@@ -17,7 +17,7 @@ from bluegreen.errors import BackendError
 from tests.backends.local.support import eventually
 from tests.metrics.servers.running import free_port
 
-pytestmark = pytest.mark.real
+pytestmark = [pytest.mark.real, pytest.mark.usefixtures("each_caddy")]
 REVISION = RevisionId("5d8f7c2ab1")
 Pools = dict[RevisionId, list[str]]
 StartProxy = Callable[..., Awaitable[tuple[Proxy, Mapping[Slot, str]]]]

@@ -14,6 +14,7 @@ SWITCHES = 100
 
 @pytest.mark.search
 @pytest.mark.real
+@pytest.mark.usefixtures("each_caddy")
 @pytest.mark.timeout(600)
 async def test_a_hundred_switches_at_300_requests_a_second_fail_none(
     state_dir: Path, make_rollout: MakeRollout

@@ -1,0 +1,76 @@
+"""Programs that tests take from conda-forge, because Debian has no build of them that is new enough.
+
+    python -m tests.cluster.conda [PROGRAM ...]    install these programs, or all, once, into the user's cache
+
+If a program cannot be installed, the command explains why and succeeds. The tests that need the program then skip.
+"""
+
+# ruff: noqa: T201
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+from tests.cluster.programs import Missing, kept, once
+from tests.cluster.skipping import skipping
+
+PACKAGES: Final[Mapping[str, tuple[str, str]]] = {
+    "caddy": ("caddy=2.11.2", "bin/caddy"),  # the oldest version that the local backend supports
+    "nginx": ("nginx=1.31.1", "sbin/nginx"),  # bin/nginx is a wrapper script that adds options
+    "traefik": ("traefik=3.7.1", "bin/traefik"),
+}
+"""Each program's package, and the path of its executable in the environment."""
+
+
+def find(program: str) -> Path:
+    """Return the path of an installed program. Raises `Missing`, with the remedy, if it is not installed."""
+    path = _prefix(program) / PACKAGES[program][1]
+    if not path.is_file():
+        command = f"{sys.executable} -m tests.cluster.conda {program}"
+        raise Missing(f"{program} from conda-forge is not installed: install micromamba, then run {command}")
+    return path
+
+
+def required(program: str) -> str:
+    """Return a program's path, or skip the test. Fail under `make test`, which must need nothing but Python."""
+    if os.environ.get("BLUEGREEN_NO_SERVERS"):
+        pytest.fail(f"{program} comes from conda-forge: mark this test `servers`")
+    with skipping():
+        return str(find(program))
+
+
+def install(programs: Iterable[str]) -> None:
+    """Install the programs that are not installed yet, and print the reason for each one that cannot be."""
+    for program in programs:
+        try:
+            once(_prefix(program), lambda prefix, package=PACKAGES[program][0]: _create(prefix, package))
+        except Missing as missing:
+            print(f"Cannot install {program}, so the tests that need it will skip: {missing}")
+
+
+def _prefix(program: str) -> Path:
+    return kept(f"conda-{program}", PACKAGES[program][0])
+
+
+def _create(prefix: Path, package: str) -> None:
+    micromamba = shutil.which("micromamba")
+    if micromamba is None:
+        raise Missing("micromamba is not on PATH")
+    print(f"== installing from conda-forge: {package}", flush=True)
+    prefix.rmdir()  # micromamba creates the folder itself
+    options = ["--yes", "--quiet", "--prefix", str(prefix), "--override-channels", "--channel", "conda-forge"]
+    result = subprocess.run([micromamba, "create", *options, package], capture_output=True, text=True, check=False)
+    if result.returncode != 0:
+        raise Missing(f"micromamba failed: {(result.stdout + result.stderr)[-2000:].strip()}")
+
+
+if __name__ == "__main__":
+    install(sys.argv[1:] or PACKAGES)
