@@ -21,6 +21,8 @@ _APPEND: Final = os.O_WRONLY | os.O_CREAT | os.O_APPEND
 _SETSIGDEF = 0x04
 _SETSIGMASK = 0x08
 _SETSID = 0x80
+_OpaqueStruct = ctypes.c_long * 128
+"""Storage for a C structure that only the C library accesses. The largest, `posix_spawnattr_t`, is 336 bytes."""
 
 
 @frozen
@@ -102,10 +104,17 @@ def _for_display(path: bytes) -> str:
 
 
 def _posix_spawn(path: bytes, argv: list[bytes], env: Mapping[bytes, bytes], folder: bytes, log: bytes) -> int:
-    """Like `os.posix_spawn`, but also set the working directory. No Python code runs in the new process."""
+    """Like `os.posix_spawn`, but also set the working directory. No Python code runs in the new process.
+
+    This calls the C library directly, because the standard library has no safe equivalent:
+
+    - `subprocess.Popen` passes ignored and blocked signals on to the program, which may then ignore SIGTERM. Only
+      `preexec_fn` can reset them, and it can deadlock in a process that has threads.
+    - `os.posix_spawn` cannot set the working directory, and `os.chdir` affects every thread.
+    - A wrapper program would hide the error of a failed exec. A shell would also change the environment.
+    """
     libc = ctypes.CDLL(None)
-    # Larger than these structures are in any C library.
-    actions, attributes, signals = ((ctypes.c_long * 128)() for _ in range(3))
+    actions, attributes, signals = (_OpaqueStruct() for _ in range(3))
     pid = ctypes.c_int()
 
     def call(name: str, *args: object) -> None:

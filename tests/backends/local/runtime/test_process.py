@@ -1,6 +1,7 @@
 """Processes in sessions of their own: started, known again, stopped whole."""
 
 import asyncio
+import ctypes
 import json
 import os
 import signal
@@ -14,6 +15,7 @@ import pytest
 
 from bluegreen.backends.local.runtime import process
 from bluegreen.backends.local.runtime.process import Process
+from bluegreen.io import processes
 
 PATH = {"PATH": "/usr/bin:/bin"}
 Start = Callable[[str], Process]
@@ -200,3 +202,11 @@ async def test_a_process_has_ended_only_with_its_last_thread() -> None:
             assert process.adopt(child.pid) is not None
         finally:
             child.kill()
+
+
+@pytest.mark.parametrize("initializer", ["posix_spawn_file_actions_init", "posix_spawnattr_init", "sigemptyset"])
+def test_the_c_library_stays_within_the_storage_for_its_structures(initializer: str) -> None:
+    size = ctypes.sizeof(processes._OpaqueStruct)
+    storage = ctypes.create_string_buffer(b"\xaa" * 8 * size)
+    assert getattr(ctypes.CDLL(None), initializer)(storage) == 0
+    assert 0 < len(storage.raw[:-1].rstrip(b"\xaa")) <= size
