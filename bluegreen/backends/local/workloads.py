@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import textwrap
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final, TypedDict
 
@@ -113,8 +114,20 @@ class LocalWorkloads:
             addresses=tuple(sorted(replica.address for replica in available)),
             template=row.template,
             reasons=tuple(f"replica {replica.number} {replica.reason}" for replica in replicas if replica.reason),
-            cannot_start=f"replica {failed[0].number} {failed[0].output}" if failed else "",
+            cannot_start=_crash_report(failed[0]) if failed else "",
         )
+
+
+def _crash_report(replica: ReplicaRow) -> str:
+    """Describe a replica's last crash: the cause, then its last output indented, then advice on a line of its own.
+
+    The engine appends the rollout's state to this text, so the text must not end with a line of the replica's output.
+    """
+    cause, _, output = replica.output.partition("\n")
+    lines = [f"replica {replica.number} {cause}"]
+    if output:
+        lines += [textwrap.indent(output, "    "), "Run `bluegreen logs` for the full output"]
+    return "\n".join(lines)
 
 
 def _launch_settings(rollout: Rollout, local_plan: LocalPlan) -> LaunchSettings:

@@ -59,7 +59,12 @@ async def test_what_never_was_ready_cannot_start_after_three_tries_and_is_tried_
     async with local.connect(rollout, state_dir=state_dir) as backend:
         await begin(backend, rollout)
         state = await given_up(backend, rollout)
-        words = "times in a row; its last output:\nconnecting to db\nno database"
+        words = (
+            "times in a row; its last output:\n"
+            "    connecting to db\n"
+            "    no database\n"
+            "Run `bluegreen logs` for the full output"
+        )
         assert state.cannot_start.startswith("replica 1 exited with code 3, ")
         assert state.cannot_start.endswith(words), "of its last try alone"
         tries = rows(state_dir)[0].crashes
@@ -85,6 +90,7 @@ async def test_a_missing_program_and_a_missing_folder_are_named(state_dir: Path,
             await begin(backend, rollout)
             state = await given_up(backend, rollout)
             assert f"failed to start: {words}" in state.cannot_start
+            assert state.cannot_start.endswith("times in a row, with no output")
             assert f"failed to start: {words}" in state.reasons[0]
 
 
