@@ -70,11 +70,11 @@ mutants: $(READY) ## show that each planted bug is noticed, and by which test
 	@$(BIN)/python -m tests.mutants --jobs 2
 
 explore: $(READY) ## every interleaving of engines, crashes and faults, a million states; and another with the controller's drafts
-	@$(BIN)/python -m bluegreen.testing.explorer
-	@$(BIN)/python -m bluegreen.testing.explorer --drafts
+	@$(BIN)/python -m tests.testing.explorer
+	@$(BIN)/python -m tests.testing.explorer --drafts
 
 soak: $(READY) ## random runs with all faults (SECONDS=600, or RUNS=10000; SEED=n plays one again)
-	@$(BIN)/python -m bluegreen.testing.soak $(if $(SECONDS),--seconds $(SECONDS)) $(if $(RUNS),--runs $(RUNS)) \
+	@$(BIN)/python -m tests.testing.soak $(if $(SECONDS),--seconds $(SECONDS)) $(if $(RUNS),--runs $(RUNS)) \
 	  $(if $(SEED),$(if $(SECONDS)$(RUNS),--seed,--replay) $(SEED))
 
 format: $(READY) ## let ruff write the style it checks

@@ -75,8 +75,11 @@ def _sleep_s(hook: Part) -> int:
 def no_readiness(context: Surroundings) -> Iterator[Hit]:
     """Find serving containers that count as ready without any probe."""
     serving = _serving_containers(context)
-    if serving and not context.rollout.min_ready_seconds and not context.pod.at("spec", "readinessGates").value:
-        probes = [container.at(name).value for container in serving for name in ("readinessProbe", "startupProbe")]
+    # The local backend ignores readiness gates and startup probes.
+    gated = context.cluster and context.pod.at("spec", "readinessGates").value
+    names = ("readinessProbe", "startupProbe") if context.cluster else ("readinessProbe",)
+    if serving and not context.rollout.min_ready_seconds and not gated:
+        probes = [container.at(name).value for container in serving for name in names]
         if not any(probes):
             yield Hit(serving[0])
 

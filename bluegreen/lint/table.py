@@ -31,10 +31,11 @@ RULES: Final = (
     Rule(
         "no-readiness",
         "the probes of the serving containers; skipped if minReadySeconds is set",
-        "the pods have no readinessProbe, so a pod counts as available as soon as it starts, even if it cannot serve "
-        "requests",
+        "there is no readinessProbe, so a replica counts as available once it starts (on one machine: once its port is "
+        "open), even if it cannot serve requests",
         "add a readinessProbe that succeeds once the application can serve requests",
         pods.no_readiness,
+        everywhere=True,
     ),
     Rule(
         "moving-tag",

@@ -113,6 +113,8 @@ def test_warnings_and_notes_come_with_the_problems() -> None:
         "        dbPassword: hunter2: x",
         '        apiToken: "hunter2',
         "        command: app --password=hunter2",
+        "        secretKeyRef: hunter2",
+        "        secretKeyRef: {name: db, value: hunter2}",
         "        env: [{name: SECRET, value: 0123_hunter2}, {name: PIN, value: 0_1_2_3}]",
     ],
 )
@@ -120,6 +122,11 @@ def test_no_secret_is_repeated(line: str) -> None:
     said = said_of(MINIMAL.replace("        image: shop:v1\n", f"        image: shop:v1\n{line}\n"))
     assert "hunter2" not in said
     assert "0_1_2_3" not in said
+
+
+def test_the_name_of_a_secret_is_shown():
+    line = "        env: [{name: A, valueFrom: {secretKeyRef: {name: db, key: url}}, vlaue: x}]"
+    assert line in said_of(MINIMAL.replace("        image: shop:v1\n", f"        image: shop:v1\n{line}\n"))
 
 
 def test_a_password_in_a_url_is_not_repeated() -> None:
