@@ -1,4 +1,4 @@
-"""WebhookHooks as steps of a release: a POST under an idempotency key, which another server makes happen once."""
+"""Webhook hooks: a release step that sends a POST with an idempotency key, so that the server can run it only once."""
 
 from __future__ import annotations
 
@@ -9,38 +9,35 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any, Final
 
-from aiohttp import (
-    ClientConnectorError,
-    ClientError,
-    ClientHttpProxyError,
-    ClientResponse,
-    ClientSession,
-    ClientTimeout,
-    DummyCookieJar,
-)
 from attrs import evolve, frozen
 from yarl import URL
 
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError
-from bluegreen.io.proxy_environment import PROXY_LOGIN, proxy_for, route_to
-from bluegreen.io.retry_after import retry_after_s
+from bluegreen.io.http_client import HttpClient, HttpFailure, HttpFailureKind, ServerResponse, response_timeout
+from bluegreen.io.proxy_environment import PROXY_LOGIN, route_to
 
 REQUEST_S: Final = 30.0
-"""So long one request may take."""
+"""Timeout for one request, in seconds."""
 AGAIN_S: Final = 2.0
-"""How soon a server that still works on it is asked again, unless its Retry-After says when."""
-_PASSING: Final = frozenset({408, 425, 429})
-"""Answers of the kind 4xx that say nothing against the request itself."""
-RELEASE = ("rollout", "namespace", "revision", "stable", "attempt", "hook")
-_REFUSAL_MAX: Final = 2**16
-"""So much of a refusal is read, to see whether it is about the idempotency key."""
+"""Polling interval while the server is still processing the hook, in seconds. A `Retry-After` header overrides it."""
+_TRANSIENT_STATUSES: Final = frozenset({408, 425, 429})
+"""The 4xx statuses that do not mean that the request itself is wrong."""
+_NEVER_SENT: Final = (
+    HttpFailureKind.NOT_CONNECTED,
+    HttpFailureKind.UNTRUSTED_CERTIFICATE,
+    HttpFailureKind.PROXY_REFUSED,
+)
+"""The kinds of failure in which the request cannot have reached the server."""
+_RELEASE_FIELDS = ("rollout", "namespace", "revision", "stable", "attempt", "hook")
+_ERROR_BODY_MAX: Final = 2**16
+"""Maximum number of bytes of an HTTP 400 response that are searched for a mention of the idempotency key."""
 
 
 @frozen
 class _Call:
-    """`quoted`: the idempotency key is sent as a string of a structured field."""
+    """A webhook request. `quoted` means that the idempotency key is sent as a quoted structured-field string."""
 
     url: URL
     headers: Mapping[str, str]
@@ -50,53 +47,50 @@ class _Call:
 
     @property
     def where(self) -> str:
-        """The server, and the proxy before it: the rest of an address may be secret."""
+        """The host and port of the server and of its proxy, for messages. The rest of the URL may be secret."""
         return route_to(self.url)
 
     def sent_headers(self) -> dict[str, str]:
-        """All of them."""
+        """Return all request headers, including `Idempotency-Key`."""
         key = f'"{self.idempotency_key}"' if self.quoted else self.idempotency_key
         return {**self.headers, "Idempotency-Key": key}
 
-
-@frozen
-class _HookAnswer:
-    """`again_s`: what its Retry-After says. `refuses_key`: it is the form of the idempotency key that is refused."""
-
-    status: int
-    again_s: float | None = None
-    location: str = ""
-    refuses_key: bool = False
+    def key_rejected(self, response: ServerResponse) -> bool:
+        """Return True if the server rejected the request because the idempotency key was not quoted."""
+        if self.quoted or response.status != 400:
+            return False
+        return b"idempotency" in response.body.lower() or "idempotency" in response.headers.get("Link", "").lower()
 
 
 class WebhookHooks:
-    """Calls under way, each by its key. After a crash they are called again with the same idempotency key.
+    """Runs webhook hooks and tracks each call by its key. After a crash, a call repeats with the same idempotency key.
 
-    That key is sent bare: most servers compare its text, so that another form of it would be another step. The IETF's
-    draft wants a quoted string; a server that insists says so before it does anything, and is sent one then.
+    The idempotency key is sent without quotes. Most servers compare it as text, so another form of the same key would
+    run the step again. The IETF draft requires a quoted string. A server that enforces this rejects the request before
+    it does any work, and the key is then sent in quotes.
     """
 
     def __init__(self) -> None:
         self._unseen: set[str] = set()
-        """The idempotency keys that no server can have seen yet."""
+        """The idempotency keys that cannot have reached a server yet."""
         self._quoted: set[str] = set()
-        """Those that a server takes in quotes alone."""
+        """The idempotency keys that a server accepts only in quotes."""
         self._not_before: dict[str, float] = {}
-        """When a server wants to be asked again, by the idempotency key and the loop's clock."""
+        """The earliest time for the next request with each idempotency key, on the event loop's clock."""
         self._calls: dict[Key, asyncio.Task[Outcome]] = {}
         self._cancelled: dict[Key, Outcome] = {}
-        self._http: ClientSession | None = None
+        self._client = HttpClient()
 
     async def start(self, key: Key, hook: Mapping[str, JSON]) -> None:
-        """Begins to call, unless it has been called under this key. Raises `PermanentBackendError` for what is none."""
+        """Start the call, unless one was started under this key. Raises `PermanentBackendError` for an invalid hook."""
         if key not in self._calls:
-            call = _call(hook)
+            call = _parse_call(hook)
             if key.number == 0 and not hook.get("resumed"):
                 self._unseen.add(call.idempotency_key)
             self._calls[key] = asyncio.create_task(self._run(key, call), name=f"webhook {key.run}")
 
     async def poll(self, key: Key) -> Outcome | None:
-        """What the server came to, None as long as it works on it. The value is `{"status": 200}`."""
+        """Return the call's outcome, or None while it is running. A success has a value like `{"status": 200}`."""
         if key not in self._calls:
             raise BackendError("no step was started under this key")
         task = self._calls[key]
@@ -108,25 +102,24 @@ class WebhookHooks:
         return task.result()
 
     async def cancel(self, key: Key) -> None:
-        """Waits no longer for the server, which is not told: there is no common way to."""
+        """Stop waiting for the server. The server is not notified, because there is no standard way to do that."""
         if task := self._calls.get(key):
             task.cancel()
             await asyncio.wait([task])
 
     async def close(self) -> None:
-        """Ends the calls and closes the connections."""
+        """Cancel all calls and close the connections."""
         for task in self._calls.values():
             task.cancel()
         await asyncio.gather(*self._calls.values(), return_exceptions=True)
-        if self._http is not None:
-            await self._http.close()
+        await self._client.close()
 
     async def _run(self, key: Key, call: _Call) -> Outcome:
         started_at = datetime.now(UTC)
         value: JSON = None
         try:
-            begins = key.number == 0 or call.idempotency_key in self._unseen
-            value = await self._ask_until_final(call, begins=begins)
+            first_try = key.number == 0 or call.idempotency_key in self._unseen
+            value = await self._call_until_final(call, may_requote=first_try)
             error = ""
             retry = True
         except BackendError as failed:
@@ -134,11 +127,11 @@ class WebhookHooks:
             retry = not failed.permanent
         return Outcome(key, started_at, datetime.now(UTC), value=value, error=error, retry=retry)
 
-    async def _ask_until_final(self, call: _Call, *, begins: bool) -> JSON:
-        """Asks until the answer is final, and returns what it was. Raises `BackendError` for all but a success.
+    async def _call_until_final(self, call: _Call, *, may_requote: bool) -> JSON:
+        """Repeat the request until the response is final, and return its value. Raises `BackendError` on failure.
 
-        `begins`: the server may still refuse the key's form. One that took it once is never sent another: that would
-        be another step.
+        `may_requote` allows sending the key again in quotes if the server rejects its form. Once a server has accepted
+        one form, it must never get the other, because it would run the step again.
         """
         method = "POST"
         url = call.url
@@ -147,103 +140,87 @@ class WebhookHooks:
         await asyncio.sleep(self._not_before.pop(call.idempotency_key, 0) - clock.time())
         while True:
             repeated = method == "POST" and call.idempotency_key not in self._unseen
-            answer = await self._ask(method, url, call)
-            if begins and answer.refuses_key:
+            response = await self._send(method, url, call)
+            if may_requote and call.key_rejected(response):
                 self._quoted.add(call.idempotency_key)
                 call = evolve(call, quoted=True)
-                begins = False
+                may_requote = False
                 continue
-            begins = False
-            if answer.status == 202:
-                there = _same_server(call.url, answer.location)
-                method, url = ("GET", there) if there else ("POST", call.url)
-            elif not (answer.status == 409 and repeated):  # else the first request is still being processed
-                if answer.again_s is not None:
-                    self._not_before[call.idempotency_key] = clock.time() + answer.again_s
-                return _check_status(answer.status, call, repeated=repeated)
-            await asyncio.sleep(AGAIN_S if answer.again_s is None else answer.again_s)
+            may_requote = False
+            delay_s = response.retry_after_s
+            if response.status == 202:
+                status_url = _same_origin_url(call.url, response.headers.get("Location", ""))
+                method, url = ("GET", status_url) if status_url else ("POST", call.url)
+            elif not (response.status == 409 and repeated):  # 409: the first request is still being processed
+                if delay_s is not None:
+                    self._not_before[call.idempotency_key] = clock.time() + delay_s
+                return _check_status(response.status, call, repeated=repeated)
+            await asyncio.sleep(AGAIN_S if delay_s is None else delay_s)
 
-    async def _ask(self, method: str, url: URL, call: _Call) -> _HookAnswer:
-        """One answer. Its errors name the server and nothing else of the request."""
+    async def _send(self, method: str, url: URL, call: _Call) -> ServerResponse:
+        """Send one request, and record whether the server may have seen the idempotency key."""
+        key_seen = True
         try:
-            return await self._send(method, url, call)
-        except TimeoutError:
-            raise BackendError(f"{call.where} did not answer within {REQUEST_S:g} s") from None
-        except ClientConnectorError as error:
-            raise BackendError(f"cannot connect to {call.where}: {error.strerror or 'no answer'}") from None
-        except (ClientError, OSError) as error:
-            raise BackendError(f"{call.where} broke off: {type(error).__name__}") from None
-        except ValueError:
-            raise PermanentBackendError(
-                f"no request to {call.where} can be made", remedy="mend the url or the headers"
-            ) from None
-
-    async def _send(self, method: str, url: URL, call: _Call) -> _HookAnswer:
-        """One answer. Notes when the server may have seen the idempotency key."""
-        if self._http is None:
-            self._http = ClientSession(timeout=ClientTimeout(total=REQUEST_S), cookie_jar=DummyCookieJar())
-        body = call.body if method == "POST" else None
-        headers = call.sent_headers()
-        try:
-            async with self._http.request(
-                method, url, data=body, headers=headers, allow_redirects=False, proxy=proxy_for(url)
-            ) as answer:
-                found = await _read(answer, call)
-        except ClientHttpProxyError as refused:
-            return _HookAnswer(refused.status)
-        except ClientConnectorError:
+            async with response_timeout(call.where, REQUEST_S):
+                response = await self._client.send(
+                    method,
+                    url,
+                    place=call.where,
+                    body_max=_ERROR_BODY_MAX,
+                    body_statuses=() if call.quoted else (400,),
+                    first_chunk_only=True,
+                    data=call.body if method == "POST" else None,
+                    headers=call.sent_headers(),
+                )
+            key_seen = not call.key_rejected(response)
+            return response
+        except HttpFailure as failure:
+            key_seen = failure.kind not in _NEVER_SENT
+            if failure.kind is HttpFailureKind.PROXY_REFUSED:
+                return ServerResponse(failure.proxy_status, call.where, b"", {})
+            if failure.kind is HttpFailureKind.INVALID_REQUEST:
+                raise PermanentBackendError(str(failure), remedy="correct the hook's url or headers") from None
             raise
-        except BaseException:
-            self._unseen.discard(call.idempotency_key)
-            raise
-        if not found.refuses_key:
-            self._unseen.discard(call.idempotency_key)
-        return found
-
-
-async def _read(answer: ClientResponse, call: _Call) -> _HookAnswer:
-    about_key = False
-    if answer.status == 400 and not call.quoted:
-        said = await answer.content.read(_REFUSAL_MAX) + answer.headers.get("Link", "").encode()
-        about_key = b"idempotency" in said.lower()
-    again_s = retry_after_s(answer.headers.get("Retry-After", ""))
-    return _HookAnswer(answer.status, again_s, answer.headers.get("Location", ""), about_key)
+        finally:
+            if key_seen:
+                self._unseen.discard(call.idempotency_key)
 
 
 def _check_status(status: int, call: _Call, *, repeated: bool) -> JSON:
     if 200 <= status < 300:
         return {"status": status}
-    said = f"{call.where} answered {status}"
+    message = f"{call.where} returned HTTP {status}"
     if 300 <= status < 400:
-        raise PermanentBackendError(f"{said}, and redirects are not followed", remedy="write the address it leads to")
+        remedy = "use the address that it redirects to"
+        raise PermanentBackendError(f"{message}, and redirects are not followed", remedy=remedy)
     if status == 407:
-        raise PermanentBackendError(said, remedy=PROXY_LOGIN)
+        raise PermanentBackendError(message, remedy=PROXY_LOGIN)
     if status == 422 and repeated:
-        remedy = "if its body was edited since the step began, retry: another attempt has another Idempotency-Key"
-        raise PermanentBackendError(said, remedy=remedy)
-    if 400 <= status < 500 and status not in _PASSING:
-        raise PermanentBackendError(said, remedy="mend the hook or the server, then retry")
-    raise BackendError(said)
+        remedy = "if the hook's body was edited after the step started, retry: a new attempt has a new Idempotency-Key"
+        raise PermanentBackendError(message, remedy=remedy)
+    if 400 <= status < 500 and status not in _TRANSIENT_STATUSES:
+        raise PermanentBackendError(message, remedy="fix the hook or the server, then retry")
+    raise BackendError(message)
 
 
-def _same_server(url: URL, location: str) -> URL | None:
-    """Where the answer will be, if that is on the same server: the headers may be secrets, and are for it alone."""
+def _same_origin_url(url: URL, location: str) -> URL | None:
+    """Resolve a `Location` header. Return None for another origin, which must not get the hook's secret headers."""
     try:
-        there = url.join(URL(location)) if location else None
-        return there if there is not None and there.origin() == url.origin() else None
+        target = url.join(URL(location)) if location else None
+        return target if target is not None and target.origin() == url.origin() else None
     except ValueError:
         return None
 
 
-def idempotency_key(about: Mapping[str, Any]) -> str:
-    """The same for the same rollout, revision, attempt and hook, however often it is tried."""
+def idempotency_key(release: Mapping[str, Any]) -> str:
+    """Return a key that is the same for every try of one hook in one rollout, revision and attempt."""
     names = ("namespace", "rollout", "revision", "attempt", "hook")
-    text = json.dumps([about.get(name) for name in names])
+    text = json.dumps([release.get(name) for name in names])
     return hashlib.sha256(text.encode()).hexdigest()[:32]
 
 
-def _call(hook: Mapping[str, JSON]) -> _Call:
-    about = hook.get("release") or {}
+def _parse_call(hook: Mapping[str, JSON]) -> _Call:
+    release = hook.get("release") or {}
     body = hook.get("body") or {}
     headers = hook.get("headers") or {}
     try:
@@ -251,18 +228,18 @@ def _call(hook: Mapping[str, JSON]) -> _Call:
     except ValueError:
         url = URL()
     if url.scheme not in ("http", "https") or not url.host:
-        raise PermanentBackendError("a webhook has no address", remedy="url is http://... or https://...")
+        raise PermanentBackendError("the webhook has no valid URL", remedy="set url to http://... or https://...")
     if not isinstance(headers, Mapping):
-        raise PermanentBackendError("a webhook's headers are a mapping", remedy="write NAME: value")
+        raise PermanentBackendError("the webhook's headers must be a mapping", remedy="write each as NAME: value")
     if hook.get("method", "POST") != "POST":
-        raise PermanentBackendError("a webhook is sent with POST", remedy="leave method out")
-    own = {"Content-Type": "application/json", "User-Agent": "bluegreen"}
-    lower = {name.lower() for name in own} | {"idempotency-key"}
-    sent = {**{name: str(one) for name, one in headers.items() if name.lower() not in lower}, **own}
+        raise PermanentBackendError("a webhook is always sent with POST", remedy="remove the method field")
+    fixed_headers = {"Content-Type": "application/json", "User-Agent": "bluegreen"}
+    reserved = {name.lower() for name in fixed_headers} | {"idempotency-key"}
+    custom_headers = {name: str(value) for name, value in headers.items() if name.lower() not in reserved}
     try:
-        more = body if isinstance(body, Mapping) else {"body": body}
-        said = {**{name: about.get(name) for name in RELEASE}, **more}
-        text = json.dumps(said, allow_nan=False)
+        custom_fields = body if isinstance(body, Mapping) else {"body": body}
+        payload = {**{name: release.get(name) for name in _RELEASE_FIELDS}, **custom_fields}
+        text = json.dumps(payload, allow_nan=False)
     except (TypeError, ValueError):
-        raise PermanentBackendError("a webhook's body is no JSON", remedy="leave NaN and infinity out") from None
-    return _Call(url, sent, text.encode(), idempotency_key(about))
+        raise PermanentBackendError("the webhook's body is not valid JSON", remedy="remove NaN and infinity") from None
+    return _Call(url, {**custom_headers, **fixed_headers}, text.encode(), idempotency_key(release))

@@ -26,7 +26,7 @@ def wire() -> Iterator[Wire]:
     """One server for all of them; nobody waits long to ask it again."""
     with pytest.MonkeyPatch.context() as patch, Wire().serving() as wire:
         patch.setattr(webhook, "AGAIN_S", 0.0)
-        patch.setattr(webhook, "retry_after_s", lambda _said: None)
+        patch.setattr("bluegreen.io.http_client.retry_after_s", lambda _said: None)
         yield wire
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from typing import Any
 
 import pytest
@@ -11,7 +10,7 @@ from hypothesis import strategies as st
 
 from bluegreen.errors import BackendError
 from bluegreen.metrics.fields import parse_query
-from bluegreen.metrics.scrape import _read, _text, _values
+from bluegreen.metrics.scrape import _read, _values
 from bluegreen.metrics.scrape.series import Pair, samples
 from tests.fuzz.bounds import bounded
 from tests.fuzz.shapes import damaged
@@ -61,16 +60,11 @@ def pages(draw: st.DrawFn) -> bytes:
     return page
 
 
-async def chunked(page: bytes) -> Any:
-    """The page as it comes from a connection."""
-    yield page
-
-
 def numbers(before: bytes, after: bytes) -> dict[str, float | None] | None:
     """The value of each series between two pages; None when one of them is no page."""
     with bounded():
         try:
-            first, second = (samples(asyncio.run(_text(chunked(one)))) for one in (before, after))
+            first, second = (samples(one.decode()) for one in (before, after))
         except ValueError:
             return None  # which the provider says in words of its own
         try:
@@ -120,5 +114,5 @@ def test_a_page_as_it_should_be_has_its_numbers() -> None:
 def test_the_verdict_can_fail(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("bluegreen.metrics.scrape.BackendError", ValueError)
     page = ODD_PAGES["a bucket whose bound is no number"]
-    with pytest.raises(ValueError, match="is no number"):
+    with pytest.raises(ValueError, match="is not a number"):
         numbers(page, page)

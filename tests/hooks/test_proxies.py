@@ -83,9 +83,9 @@ async def test_this_machine_and_no_proxy_are_asked_directly(
 @pytest.mark.parametrize(
     ("status", "url", "said", "retry"),
     [
-        (407, "http://tickets.example/", "answered 407 (write its user and password", False),
-        (407, "https://tickets.example/", "answered 407 (write its user and password", False),
-        (502, "https://tickets.example/", "answered 502", True),
+        (407, "http://tickets.example/", "returned HTTP 407 (write its user and password", False),
+        (407, "https://tickets.example/", "returned HTTP 407 (write its user and password", False),
+        (502, "https://tickets.example/", "returned HTTP 502", True),
     ],
 )
 async def test_what_a_proxy_refuses_is_told_as_its_own(
@@ -113,6 +113,6 @@ async def test_the_gateway_takes_the_proxy_too(monkeypatch: pytest.MonkeyPatch) 
             await router.observe()
         async with forward_proxy({}, refuses=407) as proxy:
             monkeypatch.setenv("HTTP_PROXY", f"127.0.0.1:{proxy.port}")
-            with pytest.raises(PermanentBackendError, match="answered 407"):
+            with pytest.raises(PermanentBackendError, match="returned HTTP 407"):
                 await router.observe()
     await router.close()

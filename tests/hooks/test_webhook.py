@@ -86,7 +86,7 @@ async def test_an_answer_of_the_kind_2xx_is_done(status: int) -> None:
 )
 async def test_what_the_server_refuses_is_not_tried_again_and_what_may_pass_is(status: int, retry: bool) -> None:
     ended = await answered(status)
-    assert f"answered {status}" in ended.error
+    assert f"returned HTTP {status}" in ended.error
     assert ended.retry is retry
     assert SECRET not in ended.error
 
@@ -131,7 +131,7 @@ async def test_an_accepted_step_that_fails_later_has_failed(steps: LocalHooks) -
     accepted = web.Response(status=202, headers={"Location": "/jobs/7", "Retry-After": "0"})
     async with serving(in_turn(accepted, web.Response(status=410))) as server:
         ended = await run(steps, call(server.url))
-    assert ("answered 410" in ended.error, ended.retry) == (True, False)
+    assert ("returned HTTP 410" in ended.error, ended.retry) == (True, False)
 
 
 async def test_a_server_that_is_asked_to_wait_for_is_waited_for(steps: LocalHooks) -> None:
@@ -150,7 +150,8 @@ async def test_a_server_that_is_not_there_may_come(steps: LocalHooks) -> None:
         held.bind(("127.0.0.1", 0))
         ended = await run(steps, call(f"http://u:{SECRET}@127.0.0.1:{held.getsockname()[1]}/{SECRET}"))
     assert ended.retry
-    assert ended.error.startswith("cannot connect to 127.0.0.1:")
+    assert ended.error.startswith("127.0.0.1:")
+    assert " cannot be reached: " in ended.error
     assert SECRET not in ended.error
 
 
@@ -159,7 +160,7 @@ async def test_a_server_that_says_nothing_is_given_up(steps: LocalHooks, monkeyp
     async with serving(in_turn(30.0)) as server:
         ended = await run(steps, call(server.url))
     assert ended.retry
-    assert "did not answer within 0.3 s" in ended.error
+    assert "did not respond within 0.3 s" in ended.error
 
 
 @pytest.mark.parametrize(
@@ -177,7 +178,10 @@ async def test_half_an_answer_or_garbage_may_pass(steps: LocalHooks, said: bytes
         port = server.sockets[0].getsockname()[1]
         ended = await run(steps, call(f"http://127.0.0.1:{port}/{SECRET}", headers={"Authorization": SECRET}))
     assert ended.retry
-    assert ended.error.startswith(f"127.0.0.1:{port} broke off")
+    reason = (
+        "sent a response that is not valid HTTP" if b"\r\n" in said else "closed the connection before it responded"
+    )
+    assert ended.error == f"127.0.0.1:{port} {reason}"
     assert SECRET not in ended.error
 
 

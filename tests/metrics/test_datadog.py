@@ -108,7 +108,9 @@ async def test_one_series_of_many_is_never_judged_for_all(server: tuple[str, Fak
 
 async def test_what_datadog_refuses_is_said_in_its_words(server: tuple[str, FakeDatadog]) -> None:
     async with provider(secret("datadog", server[0])) as made:
-        with pytest.raises(PermanentBackendError, match=r"answered 400: Functions are not supported .* payload\. \("):
+        with pytest.raises(
+            PermanentBackendError, match=r"returned HTTP 400: Functions are not supported .* payload\. \("
+        ):
             await made.measure({**V2, "query": f"{ERRORS} / {REQUESTS}"})
 
 
@@ -126,7 +128,7 @@ async def test_the_secret_is_that_of_the_query_or_the_environment_or_datadog(
         assert await made.measure({"query": ERRORS}) == 6
         monkeypatch.setenv("DD_API_KEY", "another")
         assert await made.measure(named) == 6
-        with pytest.raises(PermanentBackendError, match="answered 403: Forbidden") as refused:
+        with pytest.raises(PermanentBackendError, match="returned HTTP 403: Forbidden") as refused:
             await made.measure({"query": ERRORS})
     assert APP_KEY not in str(refused.value)
 
@@ -142,7 +144,7 @@ async def test_an_engine_lets_it_read_its_secret_and_masks_it(server: tuple[str,
         tasks.start(Measure(Key(RevisionId("r"), 1, "check", "errors", 1), "datadog", {"query": APP_KEY}, 20))
         refused = await outcomes.get()
     await made.close()
-    assert "answered 400" in refused.error
+    assert "returned HTTP 400" in refused.error
     assert APP_KEY not in repr(refused)
 
 
@@ -150,11 +152,11 @@ async def test_a_limit_says_when_to_ask_again(server: tuple[str, FakeDatadog]) -
     base, datadog = server
     datadog.limited_s = 3000
     async with provider(secret("datadog", base)) as made:
-        with pytest.raises(BackendError, match="answered 429: Rate limit of 100 requests") as limited:
+        with pytest.raises(BackendError, match="returned HTTP 429: Rate limit of 100 requests") as limited:
             await made.measure({"query": ERRORS})
         assert (limited.value.retry_after_s, limited.value.permanent) == (3000, False)
         datadog.broken = True
-        with pytest.raises(BackendError, match="answered 500") as broken:
+        with pytest.raises(BackendError, match="returned HTTP 500") as broken:
             await made.measure({"query": ERRORS})
     assert broken.value.retry_after_s is None  # every answer says when the limit is reset
 

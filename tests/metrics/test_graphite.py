@@ -100,7 +100,7 @@ class TestBesideTheRealOne:
 
     async def test_a_bad_query_says_what_the_server_says_about_it(self, server: str, measuring: Measuring) -> None:
         outcome = await asked(measuring, server, "target=nosuch(shop.success)")
-        assert "answered 400" in outcome.error
+        assert "returned HTTP 400" in outcome.error
         assert "unknown function: nosuch" in outcome.error
         assert not outcome.retry
 

@@ -64,7 +64,7 @@ async def test_this_machine_and_what_no_proxy_names_are_asked_directly(monkeypat
         monkeypatch.setenv("HTTP_PROXY", f"http://{address}")
         await measured(f"http://{server}/")
         monkeypatch.setenv("NO_PROXY", ".invalid")
-        with pytest.raises(BackendError, match="cannot be found"):
+        with pytest.raises(BackendError, match=r"DNS lookup of metrics\.example\.invalid failed"):
             await measured(SERVER)
     assert (len(asked), len(direct)) == (0, 1)
 
@@ -77,8 +77,8 @@ async def test_an_error_names_the_proxy_and_not_its_password(monkeypatch: pytest
     assert "s3cret" not in str(caught.value)
     async with proxy([], status=407) as address:
         monkeypatch.setenv("HTTP_PROXY", f"http://{address}")
-        with pytest.raises(BackendError, match="password into HTTP_PROXY"):
+        with pytest.raises(BackendError, match="password to HTTP_PROXY"):
             await measured(SERVER)
         monkeypatch.setenv("HTTPS_PROXY", f"http://{address}")
-        with pytest.raises(BackendError, match=r"the proxy on the way to metrics\.example\.invalid:443 answered 40"):
+        with pytest.raises(BackendError, match=r"the proxy for metrics\.example\.invalid:443 returned HTTP 40"):
             await measured("https://metrics.example.invalid/")

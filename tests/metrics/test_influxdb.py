@@ -115,7 +115,7 @@ class TestBesideTheRealOne:
 
     async def test_a_bad_query_is_an_error_for_a_person(self, server: str, measuring: Measuring) -> None:
         outcome = await asked(measuring, server, "SELECT FROM")
-        assert "answered 400: error parsing query" in outcome.error
+        assert "returned HTTP 400: error parsing query" in outcome.error
         assert not outcome.retry
 
     async def test_a_database_that_is_not_there_is_an_error_and_not_no_data(
@@ -144,7 +144,7 @@ class TestBesideTheRealOne:
 
     async def test_a_wrong_password_is_an_error_for_a_person(self, server: str, measuring: Measuring) -> None:
         outcome = await asked(measuring, server, "SELECT success FROM http", password="not-it")
-        assert "answered 401" in outcome.error
+        assert "returned HTTP 401" in outcome.error
         assert "not-it" not in outcome.error
         assert not outcome.retry
 

@@ -100,14 +100,14 @@ async def test_an_empty_range_is_no_data(server: str, measuring: Measuring) -> N
 
 async def test_a_bad_query_says_what_the_server_says_about_it(server: str, measuring: Measuring) -> None:
     outcome = await asked(measuring, server, "sum(shop_success")
-    assert "answered 4" in outcome.error
+    assert "returned HTTP 4" in outcome.error
     assert "pars" in outcome.error
     assert outcome.value is None
 
 
 async def test_a_path_in_front_of_the_interface_is_kept(server: str, measuring: Measuring) -> None:
     outcome = await asked(measuring, f"{server}/nowhere/", "vector(1)")
-    assert "answered" in outcome.error
+    assert "returned HTTP" in outcome.error
     assert outcome.value is None
     outcome = await asked(measuring, f"{server}/", "vector(1)")
     assert outcome.value == [1.0]

@@ -108,7 +108,7 @@ async def test_ca_cert_is_trusted_beside_the_system_s_and_ca_instead(
         certify(tmp_path, "other"),
     )
     assert await measuring.value("prometheus", {**query, "caCert": another}) == [1.0]
-    assert "not trusted" in (await measuring.outcome("prometheus", {**query, "ca": another})).error
+    assert "untrusted TLS certificate" in (await measuring.outcome("prometheus", {**query, "ca": another})).error
 
 
 async def test_so_does_a_password_in_the_address(guarded: Guarded, measuring: Measuring) -> None:
@@ -138,7 +138,7 @@ async def test_a_certificate_need_not_be_checked(guarded: Guarded, measuring: Me
 async def test_a_certificate_of_nobody_is_refused_for_good(guarded: Guarded, measuring: Measuring) -> None:
     query = {"address": guarded.address, "query": "vector(1)", "authentication": BASIC}
     outcome = await measuring.outcome("prometheus", query)
-    assert "certificate that is not trusted" in outcome.error
+    assert "has an untrusted TLS certificate" in outcome.error
     assert not outcome.retry
 
 
@@ -146,14 +146,14 @@ async def test_a_wrong_password_is_an_error_for_a_person(guarded: Guarded, measu
     basic = {"basic": {"username": "reader", "password": "{{args.wrong}}"}}
     query = {"address": guarded.address, "query": "vector(1)", "authentication": basic, "insecure": True}
     outcome = await measuring.outcome("prometheus", query)
-    assert "answered 401" in outcome.error
+    assert "returned HTTP 401" in outcome.error
     assert not outcome.retry
 
 
 async def test_plain_words_to_a_server_that_speaks_tls_are_an_error(guarded: Guarded, measuring: Measuring) -> None:
     query = {"address": guarded.address.replace("https", "http"), "query": "vector(1)"}
     outcome = await measuring.outcome("prometheus", query)
-    assert "answered 400" in outcome.error
+    assert "returned HTTP 400" in outcome.error
 
 
 class Gate:
@@ -242,7 +242,7 @@ async def test_a_bearer_token_goes_in_a_header_and_an_echo_of_it_is_hidden(
     assert found.asked[0].headers["X-Scope-OrgID"] == "shop"
     found.valid = "another"
     outcome = await measuring.outcome("prometheus", query)
-    assert outcome.error.startswith(f"{url.removeprefix('http://')} answered 401: not ***")
+    assert outcome.error.startswith(f"{url.removeprefix('http://')} returned HTTP 401: not ***")
 
 
 async def test_where_only_get_passes_the_query_is_asked_with_get(measuring: Measuring) -> None:
@@ -283,7 +283,7 @@ async def test_who_would_answer_in_part_is_told_not_to(parameter: str, measuring
 
     async with serving(web.post("/api/v1/query", query)) as address:
         outcome = await measuring.outcome("prometheus", {"address": f"http://{address}", "query": "up"})
-    assert "answered 503: store-2 is down" in outcome.error
+    assert "returned HTTP 503: store-2 is down" in outcome.error
     assert outcome.retry
 
 
@@ -366,5 +366,5 @@ async def test_a_post_that_may_do_something_is_not_sent_twice(measuring: Measuri
         query = {"url": f"http://{address}/", "method": "POST", "body": "once", "jsonPath": "{$.status}"}
         assert await measuring.value("web", query) == "success"
         outcome = await measuring.outcome("web", query)
-        assert "broke off before it answered" in outcome.error
+        assert "closed the connection before it responded" in outcome.error
         assert len(asked) == 2

@@ -129,15 +129,15 @@ async def bench(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPat
 
 
 EXPECTED = {
-    Fault.STALL: ("gave no answer within 0.5 s", True),
-    Fault.HALF: ("broke off in the middle of its answer", True),
-    Fault.DROP: ("broke off before it answered", True),
-    Fault.ECHO_500: ("answered 500", True),
-    Fault.ECHO_401: ("answered 401", False),
-    Fault.BUSY: ("answered 429: slow down", True),
-    Fault.GARBAGE: ("answered something that is not HTTP", True),
-    Fault.HTML: ("not JSON: Please log in", True),
-    Fault.HUGE: ("answered more than 1024 KiB", False),
+    Fault.STALL: ("did not respond within 0.5 s", True),
+    Fault.HALF: ("sent an incomplete response", True),
+    Fault.DROP: ("closed the connection before it responded", True),
+    Fault.ECHO_500: ("returned HTTP 500", True),
+    Fault.ECHO_401: ("returned HTTP 401", False),
+    Fault.BUSY: ("returned HTTP 429: slow down", True),
+    Fault.GARBAGE: ("sent a response that is not valid HTTP", True),
+    Fault.HTML: ("invalid JSON: Please log in", True),
+    Fault.HUGE: ("returned more than 1024 KiB", False),
     Fault.ELSEWHERE: ("redirects to another server, example.invalid:80", False),
 }
 

@@ -141,7 +141,9 @@ async def test_a_native_histogram_has_no_buckets_in_a_text_and_is_no_lack_of_dat
             await scraped(replicas, {"p99": {"quantile": 0.99, "of": "took"}})
 
 
-@pytest.mark.parametrize(("to", "said"), [("/metrics/", ""), ("/metrics", "circle"), ("http://other/", "another")])
+@pytest.mark.parametrize(
+    ("to", "said"), [("/metrics/", ""), ("/metrics", "too many times"), ("http://other/", "another")]
+)
 async def test_a_replica_may_redirect_to_itself_alone(to: str, said: str) -> None:
     async def handler(request: web.Request) -> web.Response:
         if request.path == "/metrics/":
@@ -199,7 +201,7 @@ async def test_a_replica_that_goes_while_it_is_read_is_left_out() -> None:
 async def test_a_replica_that_is_there_and_cannot_be_read_is_an_error(pages: Sequence[str | int]) -> None:
     replicas = Replicas()
     async with replicas.one(PAGE % (1, 1)), replicas.one(*pages) as bad:
-        with pytest.raises(BackendError, match=f"{bad} answered"):
+        with pytest.raises(BackendError, match=f"{bad} returned"):
             await scraped(replicas, {"a": {"rate": "requests_total"}})
 
 

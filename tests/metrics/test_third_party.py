@@ -168,7 +168,7 @@ def test_the_provider_in_the_manual_reads_its_key_and_nobody_sees_it(stock_serve
     assert json.loads(right.stdout)["phase"] == "Successful"
     key.write_text(WRONG_KEY)
     wrong = measure()
-    assert "answered 401: nobody has the key ***" in wrong.stdout
+    assert "returned HTTP 401: nobody has the key ***" in wrong.stdout
     for one in (right, wrong):
         assert KEY not in one.stdout + one.stderr
         assert WRONG_KEY not in one.stdout + one.stderr

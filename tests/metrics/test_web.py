@@ -81,7 +81,7 @@ class TestBesideAService:
     async def test_what_is_no_json_is_text_as_long_as_nobody_wants_a_path_in_it(self, provider: Web) -> None:
         async with answering(web.Response(text="<h1>all fine</h1>", content_type="text/html")) as address:
             assert await provider.measure({"url": f"http://{address}/"}) == "<h1>all fine</h1>"
-            with pytest.raises(BackendError, match="not JSON: all fine") as caught:
+            with pytest.raises(BackendError, match="invalid JSON: all fine") as caught:
                 await provider.measure({"url": f"http://{address}/", "jsonPath": "{$.ok}"})
             assert not caught.value.permanent
 
@@ -127,7 +127,7 @@ class TestBesideAService:
     )
     async def test_a_status_other_than_2xx_is_an_error(self, status: int, permanent: bool, provider: Web) -> None:
         async with answering(web.Response(status=status, headers={"Retry-After": "7"})) as address:
-            with pytest.raises(BackendError, match=f"{address} answered {status}") as caught:
+            with pytest.raises(BackendError, match=f"{address} returned HTTP {status}") as caught:
                 await provider.measure({"url": f"http://{address}/?secret=in-the-url"})
         assert caught.value.permanent is permanent
         assert caught.value.retry_after_s == (None if permanent else 7)
@@ -146,7 +146,7 @@ class TestBesideAService:
             return web.Response()
 
         async with answering(never) as address, asyncio.timeout(20):
-            with pytest.raises(BackendError, match=r"no answer within 0\.2 s"):
+            with pytest.raises(BackendError, match=r"did not respond within 0\.2 s"):
                 await provider.measure({"url": f"http://{address}/", "timeoutSeconds": "0.2"})
 
     async def test_an_answer_that_trickles_for_ever_is_cut_off_by_time(self, provider: Web) -> None:
@@ -158,7 +158,7 @@ class TestBesideAService:
                 await asyncio.sleep(0.05)
 
         async with answering(trickle) as address, asyncio.timeout(20):
-            with pytest.raises(BackendError, match="no answer within 1 s"):
+            with pytest.raises(BackendError, match="did not respond within 1 s"):
                 await provider.measure({"url": f"http://{address}/", "timeoutSeconds": 1})
 
     @pytest.mark.parametrize("packed", [False, True])
@@ -198,7 +198,7 @@ class TestBesideAService:
 
     async def test_a_circle_of_redirects_comes_to_an_end(self, provider: Web) -> None:
         async with answering(web.Response(status=307, headers={"Location": "/round"})) as address:
-            with pytest.raises(PermanentBackendError, match="in a circle"):
+            with pytest.raises(PermanentBackendError, match="redirects too many times"):
                 await provider.measure({"url": f"http://{address}/"})
 
     async def test_a_post_is_not_made_a_get_by_a_redirect(self, provider: Web) -> None:
@@ -216,7 +216,7 @@ class TestBesideAService:
         async with answering(repeat) as address, Measuring({"token": secret}) as measuring:
             query = {"url": f"http://{address}/", "method": "POST", "jsonBody": {"token": "{{args.token}}"}}
             outcome = await measuring.outcome("web", query)
-        assert "answered 500: xxx" in outcome.error
+        assert "returned HTTP 500: xxx" in outcome.error
         assert secret[:4] not in outcome.error
 
     async def test_a_header_with_a_line_break_is_refused_without_showing_it(self, provider: Web) -> None:
@@ -252,12 +252,14 @@ class TestBesideAService:
 
     async def test_a_server_that_does_not_speak_tls_is_an_error(self, provider: Web) -> None:
         async with answering() as address:
-            with pytest.raises(BackendError, match=f"{address} does not speak TLS as it should") as caught:
+            with pytest.raises(BackendError, match=f"{address} cannot be reached: the TLS handshake failed") as caught:
                 await provider.measure({"url": f"https://{address}/"})
         assert not caught.value.permanent
 
     async def test_a_host_that_is_not_there_is_named(self, provider: Web) -> None:
-        with pytest.raises(BackendError, match=r"nowhere\.invalid:80 cannot be found") as caught:
+        with pytest.raises(
+            BackendError, match=r"nowhere\.invalid:80 cannot be reached: DNS lookup of nowhere\.invalid failed"
+        ) as caught:
             await provider.measure({"url": "http://user:hidden-password@nowhere.invalid/path?key=hidden"})
         assert "hidden" not in str(caught.value)
         assert not caught.value.permanent

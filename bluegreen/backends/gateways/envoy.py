@@ -74,10 +74,11 @@ class Envoy(FileRouter):
         return {slot: one["cluster_type"]["typed_config"]["clusters"][0] for slot, one in there.items() if one}
 
     async def _ask(self, path: str) -> Any:
-        answer = await self._api.ask("GET", path, headers={})
-        if not answer.ok or not isinstance(answer.body, dict):
-            raise BackendError(f"{self._api.place} answered {answer.status}, and not as Envoy's admin API does")
-        return answer.body
+        response = await self._api.request("GET", path, headers={})
+        document = response.json_or_none()
+        if not response.ok or not isinstance(document, dict):
+            raise BackendError(f"{response.place} returned HTTP {response.status} without a valid admin API response")
+        return document
 
 
 def _cluster(name: str, addresses: tuple[str, ...]) -> dict[str, Any]:

@@ -24,12 +24,13 @@ from urllib.parse import quote
 
 from attrs import frozen
 
-from bluegreen.backends.gateways.common.http import ApiAnswer, JsonApi, short_words
+from bluegreen.backends.gateways.common.http import JsonApi, safe_excerpt
 from bluegreen.backends.gateways.common.options import OptionReader, read_secret
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import NOTHING, Foreign, Nothing, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError
+from bluegreen.io.http_client import ServerResponse
 
 ANSWER_S: Final = 4.0
 CLAIM_S: Final = 60
@@ -190,25 +191,27 @@ class Kong:
         if self._token is not None:
             token = await read_secret(self._secrets, self._token, "which Kong's Admin API is asked with")
             headers[self._header] = token
-        answer = await self._api.ask(method, path, body, headers=headers)
-        if answer.status == 404 and (missing or method == "DELETE"):
+        response = await self._api.request(method, path, body, headers=headers)
+        if response.status == 404 and (missing or method == "DELETE"):
             return None
-        if not answer.ok or (answer.body is None and method != "DELETE"):
-            self._refuse(answer, token)
-        return answer.body
+        document = response.json_or_none()
+        if not response.ok or (document is None and method != "DELETE"):
+            self._raise_for(response, token)
+        return document
 
-    def _refuse(self, answer: ApiAnswer, token: str) -> NoReturn:
-        said = f"{self._api.place} answered {answer.status}"
-        if answer.status == 409:  # the name is somebody else's
-            raise Conflict(f"{said}: somebody else writes")
-        if answer.status in (401, 403):
-            raise PermanentBackendError(said, remedy="write token: the Secret with which the Admin API lets you in")
-        if 400 <= answer.status < 500 and answer.status not in (404, 408, 429):
-            words = short_words(answer.body.get("message") if isinstance(answer.body, dict) else "", token)
+    def _raise_for(self, response: ServerResponse, token: str) -> NoReturn:
+        message = f"{response.place} returned HTTP {response.status}"
+        if response.status == 409:  # another writer has taken the name
+            raise Conflict(f"{message}: another process is writing")
+        if response.status in (401, 403):
+            raise PermanentBackendError(message, remedy="set token to a Secret that holds a valid Admin API token")
+        if 400 <= response.status < 500 and response.status not in (404, 408, 429):
+            document = response.json_or_none()
+            detail = safe_excerpt(document.get("message") if isinstance(document, dict) else "", token)
             raise PermanentBackendError(
-                f"{said}: {words}", remedy="correct the router's options, or the service in Kong"
+                f"{message}: {detail}", remedy="correct the router's options, or the service in Kong"
             )
-        raise BackendError(said, retry_after_s=answer.again_s)
+        raise BackendError(message, retry_after_s=response.retry_after_s)
 
 
 @frozen

@@ -20,7 +20,7 @@ from typing import Final
 from attrs import frozen
 
 from bluegreen.backends.gateways.common.file_router import ANSWER_S, FileRouter, FileRoutes, InForce
-from bluegreen.backends.gateways.common.http import JsonApi, short_words
+from bluegreen.backends.gateways.common.http import JsonApi, safe_excerpt
 from bluegreen.backends.gateways.common.options import OptionReader
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import Slot
@@ -75,12 +75,13 @@ class Nginx(FileRouter):
 
     async def in_force(self) -> InForce:
         """What the workers return that accept connections now."""
-        answer = await self._api.ask("GET", "", headers={})
-        if not answer.ok or not isinstance(answer.body, list):
-            message = f"{self._api.place} answered {answer.status}, and not its status"
-            remedy = f"write there: location = /.bluegreen {{ return 200 ${self._label}_status; }}"
+        response = await self._api.request("GET", "", headers={})
+        status = response.json_or_none()
+        if not response.ok or not isinstance(status, list):
+            message = f"{response.place} returned HTTP {response.status} without the routing status"
+            remedy = f"add this to that server block: location = /.bluegreen {{ return 200 ${self._label}_status; }}"
             raise PermanentBackendError(message, remedy=remedy)
-        return InForce(tuple(map(str, answer.body)))
+        return InForce(tuple(map(str, status)))
 
     async def check(self) -> None:
         """Tests the whole configuration as it stands, and warns of one that cuts connections."""
@@ -97,7 +98,7 @@ class Nginx(FileRouter):
         if done.returncode:
             why = next((line for line in said.splitlines() if "[emerg]" in line), said)
             raise PermanentBackendError(
-                f"nginx refuses its configuration, and nothing was written: {short_words(why)}",
+                f"nginx refuses its configuration, and nothing was written: {safe_excerpt(why)}",
                 remedy="correct it, and try with nginx -t",
             )
         if not self._warned and (words := _cuts_connections(said, done.stdout.decode(errors="replace"))):

@@ -74,17 +74,18 @@ class Traefik(FileRouter):
 
     async def _slot(self, slot: Slot) -> tuple[str, int]:
         name = f"{self._label}_{slot}@file"
-        answer = await self._api.ask("GET", f"/api/http/services/{name}", headers={})
-        if answer.status == 404 and isinstance(answer.body, dict):
-            todo = f"let its file provider watch {self._file.parent}; its log says which file there it cannot read"
-            raise BackendError(f"{self._api.place} has no service {name} ({todo})")
-        if not answer.ok or not isinstance(answer.body, dict):
-            message = f"{self._api.place} answered {answer.status}, and not as Traefik's API does"
-            raise (BackendError(message) if answer.status >= 500 else PermanentBackendError(message, remedy=_API_ON))
+        response = await self._api.request("GET", f"/api/http/services/{name}", headers={})
+        service = response.json_or_none()
+        if response.status == 404 and isinstance(service, dict):
+            remedy = f"make its file provider watch {self._file.parent}, and check its log for unreadable files there"
+            raise BackendError(f"{response.place} has no service {name} ({remedy})")
+        if not response.ok or not isinstance(service, dict):
+            message = f"{response.place} returned HTTP {response.status} without a valid Traefik API response"
+            raise BackendError(message) if response.status >= 500 else PermanentBackendError(message, remedy=_API_ON)
         try:
-            return _only_service(answer.body)
+            return _only_service(service)
         except (ValueError, LookupError, TypeError):
-            return "", 0  # another file has a service of this name, or a person's edit is still in force
+            return "", 0  # another file defines a service with this name, or a manual edit is still in effect
 
 
 def _only_service(service: Mapping[str, Any]) -> tuple[str, int]:

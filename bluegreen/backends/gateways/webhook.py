@@ -1,10 +1,10 @@
-"""The router `webhook`, for layers without an adapter: a server of your own moves the traffic, asked over HTTP.
+"""The `webhook` router, for gateways without an adapter. It calls your own HTTP server, which moves the traffic.
 
-    GET url     what the slots show, as JSON
+    GET url     returns the revision that each slot routes to, as JSON
     POST url    {"prepare": {REVISION: [ADDRESS, ...]}}, or {"point": SLOT, "revision": REVISION, "version": VERSION}
-                where the REVISION null stands for nobody, which only the preview is ever pointed at
+                A null REVISION means no revision. It is only ever sent for the preview slot.
 
-Each request is signed. docs/gateways.md has the protocol, and a server that speaks it.
+Every request is signed. docs/gateways.md describes the protocol and has an example server.
 """
 
 from __future__ import annotations
@@ -18,43 +18,40 @@ import time
 from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Any, Final
 
-from aiohttp import (
-    ClientConnectorError,
-    ClientError,
-    ClientHttpProxyError,
-    ClientSession,
-    ClientTimeout,
-    DummyCookieJar,
-    TCPConnector,
-)
-from attrs import frozen
 from yarl import URL
 
+from bluegreen.backends.gateways.common.http import safe_excerpt
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import NOTHING, Foreign, Nothing, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError, Problem, SpecError, did_you_mean
-from bluegreen.io.proxy_environment import PROXY_LOGIN, proxy_for, route_to
-from bluegreen.io.retry_after import retry_after_s
+from bluegreen.io.http_client import HttpClient, HttpFailure, HttpFailureKind, ServerResponse, response_timeout
+from bluegreen.io.proxy_environment import PROXY_LOGIN, route_to
 
 TIMESTAMP: Final = "X-Bluegreen-Timestamp"
-"""The header that says when a request was signed: seconds since 1970."""
+"""The header with the time at which the request was signed, in Unix seconds."""
 SIGNATURE: Final = "X-Bluegreen-Signature"
-"""The header that holds the HMAC-SHA256, in hexadecimal digits, of the timestamp, a dot, and the body."""
+"""The header with the hexadecimal HMAC-SHA256 of the timestamp, a dot and the body."""
 REQUEST_S: Final = 4.0
-"""So long one request may take."""
-SHOWS_S = 8.0
-AGAIN_S = 0.2
-"""So long, and so often, it is looked whether what was accepted (202) shows."""
+"""Timeout for one request, in seconds."""
+APPLY_TIMEOUT_S = 8.0
+"""How long to wait until a change that the server accepted with HTTP 202 is applied, in seconds."""
+POLL_S = 0.2
+"""Polling interval while waiting for an accepted change, in seconds."""
 BODY_MAX: Final = 2**20
-WORDS_MAX: Final = 200
+"""Maximum size of a response body, in bytes."""
+VERSION_MAX: Final = 200
+"""Maximum length of the `version` that the server reports, in characters."""
 _OPTIONS: Final[Mapping[str, None]] = {"url": None, "secret": None}
 _REVISION: Final = re.compile(r"[A-Za-z0-9_.-]{1,63}")
-_PASSING: Final = frozenset({404, 408, 425, 429})
+_TRANSIENT_STATUSES: Final = frozenset({404, 408, 425, 429})
 
 
 class Webhook:
-    """Its options: `url`, and `secret`, which signs: `{valueFrom: {secretKeyRef: {name: ..., key: ...}}}`."""
+    """A router that delegates to an HTTP server at the option `url`.
+
+    The option `secret` is the signing key, written as `{valueFrom: {secretKeyRef: {name: ..., key: ...}}}`.
+    """
 
     def __init__(self, layer: RouterContext) -> None:
         if problems := [*_problems(layer.options)]:
@@ -63,94 +60,75 @@ class Webhook:
         self._url = URL(layer.options["url"])
         self._ref: dict[str, str] = layer.options["secret"]["valueFrom"]["secretKeyRef"]
         self._secrets = layer.secrets
-        self._about = {"rollout": layer.rollout.name, "namespace": layer.rollout.namespace}
-        self._http: ClientSession | None = None
+        self._identity = {"rollout": layer.rollout.name, "namespace": layer.rollout.namespace}
+        self._client = HttpClient(keep_alive=False)
 
     async def close(self) -> None:
-        """Ends what is left of its connections."""
-        session = self._http
-        self._http = None
-        if session is not None:
-            await session.close()
+        """Close any open connections."""
+        await self._client.close()
 
     async def observe(self) -> RouterState:
-        answer = await self._ask("GET")
+        response = await self._request("GET")
         try:
-            return _state(json.loads(answer.body))
+            return _parse_state(json.loads(response.body))
         except (ValueError, RecursionError) as error:
-            why = str(error) if type(error) is ValueError else "that is no JSON"
-            raise BackendError(f"{self._place} does not say what its slots show: {why}") from None
+            reason = str(error) if type(error) is ValueError else "the body is not valid JSON"
+            raise BackendError(f"{self._place} returned an invalid routing state: {reason}") from None
 
     async def prepare(self, targets: Collection[Target]) -> None:
-        wanted = frozenset(targets)
-        answer = await self._ask("POST", {"prepare": {one.revision: list(one.addresses) for one in targets}})
-        if answer.status == 202:
-            await self._until(lambda state: state.prepared is None or wanted <= state.prepared)
+        desired = frozenset(targets)
+        addresses = {target.revision: list(target.addresses) for target in targets}
+        response = await self._request("POST", {"prepare": addresses})
+        if response.status == 202:
+            await self._wait_until(lambda state: state.prepared is None or desired <= state.prepared)
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
         name = None if isinstance(revision, Nothing) else revision
         try:
-            answer = await self._ask("POST", {"point": slot.value, "revision": name, "version": if_version})
-        except PermanentBackendError as refusal:
-            if name is None:  # an older server may not know of it: no release has to wait for a person then
-                raise BackendError(str(refusal)) from refusal
+            response = await self._request("POST", {"point": slot.value, "revision": name, "version": if_version})
+        except PermanentBackendError as error:
+            if name is None:  # an older server may not support null, and that must not block a release
+                raise BackendError(str(error)) from error
             raise
-        if answer.status == 202:
-            state = await self._until(lambda state: state.version != if_version)
+        if response.status == 202:
+            state = await self._wait_until(lambda state: state.version != if_version)
             if (state.active if slot is Slot.ACTIVE else state.preview) != revision:
-                raise Conflict(f"{self._place} accepted this, and then showed something else")
+                raise Conflict(f"{self._place} accepted the change, but then reported a different revision")
 
-    async def _until(self, shows: Callable[[RouterState], bool]) -> RouterState:
-        """The first look at which what was accepted shows."""
+    async def _wait_until(self, is_applied: Callable[[RouterState], bool]) -> RouterState:
+        """Poll the server until it has applied an accepted change, and return that state."""
         try:
-            async with asyncio.timeout(SHOWS_S):
+            async with asyncio.timeout(APPLY_TIMEOUT_S):
                 while True:
-                    if shows(state := await self.observe()):
+                    if is_applied(state := await self.observe()):
                         return state
-                    await asyncio.sleep(AGAIN_S)
+                    await asyncio.sleep(POLL_S)
         except TimeoutError:
-            raise BackendError(f"{self._place} accepted this, and does not show it after {SHOWS_S:g} s") from None
+            message = f"{self._place} accepted the change, but did not apply it within {APPLY_TIMEOUT_S:g} s"
+            raise BackendError(message) from None
 
     @property
     def _place(self) -> str:
-        """The server, and the proxy before it: nothing else of their addresses."""
+        """The host and port of the server and of its proxy, for messages."""
         return route_to(self._url)
 
-    async def _ask(self, method: str, what: Mapping[str, JSON] | None = None) -> _Answer:
-        """An answer that is a success. Raises `Conflict` for 409 and 412, and `BackendError` for every other."""
-        body = json.dumps({**self._about, **what}).encode() if what else b""
+    async def _request(self, method: str, payload: Mapping[str, JSON] | None = None) -> ServerResponse:
+        """Send a signed request. Raises `Conflict` for HTTP 409 and 412, and `BackendError` for any other failure."""
+        body = json.dumps({**self._identity, **payload}).encode() if payload else b""
         secret = await self._secret()
+        headers = _signed_headers(secret, body)
         try:
-            answer = await self._sent(method, body, _signed(secret, body))
-        except TimeoutError:
-            raise BackendError(f"{self._place} did not answer within {REQUEST_S:g} s") from None
-        except ClientHttpProxyError as refused:
-            answer = _Answer(refused.status, b"")
-        except ClientConnectorError as error:
-            raise BackendError(f"{self._place} cannot be reached: {error.strerror or 'no connection'}") from None
-        except (ClientError, OSError) as error:
-            raise BackendError(f"{self._place} broke off: {type(error).__name__}") from None
-        if answer.status not in (200, 202, 204):
-            raise _refusal(self._place, answer, secret)
-        return answer
-
-    async def _sent(self, method: str, body: bytes, headers: Mapping[str, str]) -> _Answer:
-        if self._http is None:
-            # A kept connection may be closed by the server just when a write is sent.
-            connector = TCPConnector(force_close=True)
-            self._http = ClientSession(
-                connector=connector, timeout=ClientTimeout(total=REQUEST_S), cookie_jar=DummyCookieJar()
-            )
-        async with self._http.request(
-            method, self._url, data=body or None, headers=headers, allow_redirects=False, proxy=proxy_for(self._url)
-        ) as reply:
-            found = bytearray()
-            async for part in reply.content.iter_any():
-                found += part
-                if len(found) > BODY_MAX:
-                    reply.close()
-                    raise BackendError(f"{self._place} answered more than {BODY_MAX // 1024} KiB")
-            return _Answer(reply.status, bytes(found), retry_after_s(reply.headers.get("Retry-After", "")))
+            async with response_timeout(self._place, REQUEST_S):
+                response = await self._client.send(
+                    method, self._url, place=self._place, body_max=BODY_MAX, data=body or None, headers=headers
+                )
+        except HttpFailure as failure:
+            if failure.kind is not HttpFailureKind.PROXY_REFUSED:
+                raise
+            response = ServerResponse(failure.proxy_status, self._place, b"", {})
+        if response.status not in (200, 202, 204):
+            raise _status_error(response, secret)
+        return response
 
     async def _secret(self) -> str:
         if self._secrets is None:
@@ -159,89 +137,82 @@ class Webhook:
         return await self._secrets.read(self._ref["name"], self._ref["key"])
 
 
-@frozen
-class _Answer:
-    status: int
-    body: bytes
-    again_s: float | None = None
-    """What its Retry-After says."""
-
-
-def _signed(secret: str, body: bytes) -> dict[str, str]:
+def _signed_headers(secret: str, body: bytes) -> dict[str, str]:
     now = str(int(time.time()))
     signature = hmac.new(secret.encode(), f"{now}.".encode() + body, hashlib.sha256).hexdigest()
     return {"Content-Type": "application/json", "User-Agent": "bluegreen", TIMESTAMP: now, SIGNATURE: signature}
 
 
-def _refusal(place: str, answer: _Answer, secret: str) -> BackendError:
-    """What a status means; with the server's own `error`, if it has one, and no secret in it."""
-    said = f"{place} answered {answer.status}"
+def _status_error(response: ServerResponse, secret: str) -> BackendError:
+    """Return the error for a failed response. It includes the server's `error` field, unless that has the secret."""
+    message = f"{response.place} returned HTTP {response.status}"
     try:
-        words = _words(json.loads(answer.body)["error"])
-    except (ValueError, RecursionError, KeyError, TypeError):
-        words = ""
-    if words and secret not in words:
-        said += f": {words}"
-    match answer.status:
+        detail = _one_line(response.json_or_none()["error"])
+    except (ValueError, KeyError, TypeError):
+        detail = ""
+    if detail and secret not in detail:
+        message += f": {detail}"
+    match response.status:
         case 409 | 412:
-            return Conflict(f"{said}: it changed since it was read")
+            return Conflict(f"{message}: the routing state changed since it was read")
         case 401 | 403:
-            return PermanentBackendError(said, remedy="give both sides the same secret, and clocks that agree")
+            return PermanentBackendError(message, remedy="use the same secret on both sides, and check their clocks")
         case 407:
-            return PermanentBackendError(said, remedy=PROXY_LOGIN)
+            return PermanentBackendError(message, remedy=PROXY_LOGIN)
         case status if 300 <= status < 400:
-            return PermanentBackendError(said, remedy="redirects are not followed: write the address it leads to")
-        case status if 400 <= status < 500 and status not in _PASSING:
-            return PermanentBackendError(said, remedy="mend the server, or its url")
+            return PermanentBackendError(message, remedy="redirects are not followed: set url to the final address")
+        case status if 400 <= status < 500 and status not in _TRANSIENT_STATUSES:
+            return PermanentBackendError(message, remedy="fix the server, or correct the router's url")
         case _:
-            return BackendError(said, retry_after_s=answer.again_s)
+            return BackendError(message, retry_after_s=response.retry_after_s)
 
 
-def _state(found: Any) -> RouterState:
-    """What an answer says. Raises `ValueError`, with what is wrong in words."""
-    if not isinstance(found, dict):
-        raise ValueError("a mapping is needed")
-    prepared = _prepared(found["prepared"]) if found.get("prepared") is not None else None
-    version = found.get("version")
-    if not isinstance(version, str) or not 0 < len(version) <= WORDS_MAX or not version.isprintable():
-        raise ValueError(f"`version` has to be a text of 1 to {WORDS_MAX} characters, on one line")
-    flags = {name: found.get(name, True) for name in ("converged", "drained")}
-    if not all(isinstance(one, bool) for one in flags.values()):
-        raise ValueError("`converged` and `drained` are true or false")
+def _parse_state(document: Any) -> RouterState:
+    """Parse the response to a GET. Raises `ValueError` with a message that can be shown to the user."""
+    if not isinstance(document, dict):
+        raise ValueError("expected a mapping")
+    prepared = _parse_prepared(document["prepared"]) if document.get("prepared") is not None else None
+    version = document.get("version")
+    if not isinstance(version, str) or not 0 < len(version) <= VERSION_MAX or not version.isprintable():
+        raise ValueError(f"`version` must be a single-line string of 1 to {VERSION_MAX} characters")
+    flags = {name: document.get(name, True) for name in ("converged", "drained")}
+    if not all(isinstance(flag, bool) for flag in flags.values()):
+        raise ValueError("`converged` and `drained` must be true or false")
     return RouterState(
-        active=_shown(found, "active", prepared),
+        active=_parse_slot(document, "active", prepared),
         version=version,
-        preview=_shown(found, "preview", prepared) if "preview" in found else None,
+        preview=_parse_slot(document, "preview", prepared) if "preview" in document else None,
         prepared=prepared,
-        note=_words(found.get("note") or ""),
+        note=_one_line(document.get("note") or ""),
         **flags,
     )
 
 
-def _shown(found: Mapping[str, Any], slot: str, prepared: Collection[Target] | None) -> Shown:
-    """What is named and was never prepared is somebody else's."""
-    value = found.get(slot, 0)
+def _parse_slot(document: Mapping[str, Any], slot: str, prepared: Collection[Target] | None) -> Shown:
+    """Return what a slot routes to. A name that was never prepared is `Foreign`."""
+    value = document.get(slot, 0)
     if value is None:
         return NOTHING
     if not isinstance(value, str) or not value:
-        raise ValueError(f"`{slot}` has to be a revision, or null")
-    known = prepared is None or value in {one.revision for one in prepared}
-    return RevisionId(value) if known and _REVISION.fullmatch(value) else Foreign(_words(value))
+        raise ValueError(f"`{slot}` must be a revision or null")
+    known = prepared is None or value in {target.revision for target in prepared}
+    return RevisionId(value) if known and _REVISION.fullmatch(value) else Foreign(_one_line(value))
 
 
-def _prepared(found: Any) -> frozenset[Target]:
-    if not isinstance(found, dict) or not all(
-        isinstance(addresses, list) and all(isinstance(one, str) for one in addresses) for addresses in found.values()
+def _parse_prepared(prepared: Any) -> frozenset[Target]:
+    if not isinstance(prepared, dict) or not all(
+        isinstance(addresses, list) and all(isinstance(address, str) for address in addresses)
+        for addresses in prepared.values()
     ):
-        raise ValueError("`prepared` has to be a mapping of revisions to lists of addresses")
-    return frozenset(Target(RevisionId(one), tuple(sorted(addresses))) for one, addresses in found.items())
+        raise ValueError("`prepared` must be a mapping of revisions to lists of addresses")
+    return frozenset(Target(RevisionId(name), tuple(sorted(addresses))) for name, addresses in prepared.items())
 
 
-def _words(said: Any) -> str:
-    """A server's own words, as one short line."""
-    if not isinstance(said, str):
-        raise ValueError("`note` has to be a text")
-    return "".join(one if one.isprintable() else " " for one in said[:WORDS_MAX]).strip()
+def _one_line(text: Any) -> str:
+    """Return a string from the server as one short line. Raises `ValueError` for any other type."""
+    if not isinstance(text, str):
+        raise ValueError("`note` must be a string")
+    return safe_excerpt(text)
 
 
 def _problems(options: Mapping[str, JSON]) -> Iterator[Problem]:

@@ -1,4 +1,4 @@
-"""One session, and one way to ask."""
+"""HTTP requests for metric queries. Adds OAuth2, redirects, one retry and secret masking to the shared client."""
 
 from __future__ import annotations
 
@@ -9,40 +9,34 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 from urllib.parse import quote_plus
 
-from aiohttp import (
-    ClientConnectorError,
-    ClientError,
-    ClientOSError,
-    ClientResponse,
-    ClientSession,
-    ClientTimeout,
-    DummyCookieJar,
-    ServerDisconnectedError,
-)
 from attrs import evolve, field, frozen
 from yarl import URL
 
 from bluegreen import deprecated_names
 from bluegreen.errors import BackendError, PermanentBackendError
-from bluegreen.io.proxy_environment import proxy_for
+from bluegreen.io.http_client import HttpClient, HttpFailure, HttpFailureKind, ServerResponse, response_timeout
 from bluegreen.metrics.http.access import Access, OAuth2, basic_of, masked
-from bluegreen.metrics.http.failures import connection_error, excerpt, json_error, place_of, status_error
+from bluegreen.metrics.http.failures import excerpt, place_of, request_error, status_error
 
 BODY_MAX: Final = 1024 * 1024
-"""An answer has so many bytes at most, unpacked."""
+"""Maximum size of a response body after decompression, in bytes."""
 _REDIRECTS_MAX: Final = 5
-_MOVED: Final = (301, 302, 303, 307, 308)
-_MARGIN_S: Final = 10.0
-"""A token is not used in its last seconds."""
-_LASTS_S: Final = 300.0
-"""A token that does not say how long it lasts is taken to last so long."""
-_LASTS_MAX_S: Final = 1e9
-"""One that says it lasts longer does not say."""
+_REDIRECT_STATUSES: Final = (301, 302, 303, 307, 308)
+_TOKEN_MARGIN_S: Final = 10.0
+"""An OAuth2 token is replaced this many seconds before it expires."""
+_TOKEN_LIFETIME_S: Final = 300.0
+"""Assumed lifetime of an OAuth2 token without a valid `expires_in`, in seconds."""
+_TOKEN_LIFETIME_MAX_S: Final = 1e9
+"""Largest `expires_in` that counts as valid, in seconds."""
 
 
 @frozen
 class HttpRequest:
-    """What is asked. `repeatable`: asking twice does no harm, and is done once when a kept connection breaks off."""
+    """An HTTP request for a metric query.
+
+    `repeatable` means that the request is safe to send twice. It is then retried once if the server drops the
+    connection, which can happen to a keep-alive connection at any time.
+    """
 
     url: URL = field(repr=False)
     method: str = "GET"
@@ -53,202 +47,176 @@ class HttpRequest:
     repeatable: bool = True
 
     def secrets(self) -> Iterator[str]:
-        """What of it may be a secret, and is not shown: what stands before the host, and the values behind `?`."""
+        """Yield the values to mask in messages: the URL's password, query and form values, and the body."""
         yield self.url.password or ""
         yield from self.url.query.values()
-        for given in (self.params, self.form):
-            yield from (given or {}).values()
+        for parameters in (self.params, self.form):
+            yield from (parameters or {}).values()
         if self.body:
             yield self.body.decode(errors="replace")
 
 
 @deprecated_names.members(said="text", words="excerpt")
 @frozen
-class Reply:
-    """An answer of 2xx (or another, where the caller looks itself), read to its end. `place`: host and port."""
+class Reply(ServerResponse):
+    """A complete response to a metric query. `place` is the server's `host:port`, and `hide` lists secrets to mask."""
 
-    status: int
-    place: str
-    body: bytes
-    headers: Mapping[str, str]
     _hide: tuple[str, ...] = field(default=(), repr=False, alias="hide")
 
-    @property
-    def ok(self) -> bool:
-        """Whether the server did as asked."""
-        return 200 <= self.status < 300
-
     def json(self) -> Any:
-        """The body as JSON, NaN and infinity allowed. Raises `BackendError`: half a proxy's page may be gone later."""
+        """Return the body parsed as JSON. NaN and infinity are allowed.
+
+        Invalid JSON raises a transient `BackendError`, because the body may be a temporary error page from a proxy.
+        """
         try:
             return json.loads(self.body)
         except (ValueError, RecursionError) as error:
-            raise json_error(self.place, self.text) from error
+            raise BackendError(f"{self.place} returned invalid JSON: {excerpt(self.text) or 'empty body'}") from error
 
     def refused(self) -> BackendError:
-        """What a status other than 2xx means to the engine, in words for a person."""
+        """Return the permanent or transient error to raise if this response reports a failure."""
         return status_error(self.status, self.place, self.text, self.headers)
 
     @property
     def text(self) -> str:
-        """The body as text, without the secrets of the request."""
+        """The body as text, with the request's secrets masked."""
         return masked(self.body.decode(errors="replace"), iter(self._hide))
 
     def excerpt(self, said: str) -> str:
-        """A part of what the server said itself, fit to be shown: short, and without the secrets of the request."""
+        """Return the server's message `said` as one short line, with the request's secrets masked."""
         return excerpt(masked(said, iter(self._hide)))
 
 
 @deprecated_names.members(ask="request")
 class Http:
-    """The session of one provider: made with the first request, ended by `close`.
+    """The HTTP client of one metric provider. The first request opens its session, and `close` closes it.
 
-    `hosts` says where to find here what a URL calls `host:port`; whoever answers there is asked by that name all the
-    same. For all others the proxy of the environment is used, if it names one.
+    `hosts` maps a `host:port` in a URL to the address to connect to. The `Host` header and the TLS server name keep the
+    original name. Requests to all other hosts use the proxy from the environment, if one is set.
     """
 
     def __init__(self, hosts: Mapping[str, str] | None = None) -> None:
         self._hosts = dict(hosts or {})
-        self._session: ClientSession | None = None
+        self._client = HttpClient()
         self._tokens: dict[OAuth2, tuple[str, float]] = {}
         self._locks: dict[OAuth2, asyncio.Lock] = {}
 
     async def close(self) -> None:
-        """Ends the session and its connections. Closing what was never used is no error."""
-        session = self._session
-        self._session = None
-        if session is not None:
-            await session.close()
+        """Close all connections. It is safe to call this on a client that was never used."""
+        await self._client.close()
 
     async def request(self, request: HttpRequest, access: Access) -> Reply:
-        """The answer, whatever its status. Redirects are followed within the host only.
+        """Send a request and return the response, whatever its status. Only redirects to the same host are followed.
 
-        Raises `BackendError` when there is none in time or in full, `PermanentBackendError` for a certificate that is
-        not trusted, an answer that is too large and a redirect that is not followed.
+        Raises `BackendError` if no complete response arrives in time. Raises `PermanentBackendError` for an untrusted
+        certificate, a response that is too large, or a redirect that is not followed.
         """
         place = place_of(request.url)
         try:
-            async with asyncio.timeout(request.timeout_s):
-                reply = await self._with_token(request, access)
+            async with response_timeout(place, request.timeout_s):
+                reply = await self._send_with_token(request, access)
                 if reply.status == 401 and access.oauth2 and self._tokens.pop(access.oauth2, None):
-                    reply = await self._with_token(request, access)  # the token may have been withdrawn
+                    reply = await self._send_with_token(request, access)  # the token may have been revoked
                 return reply
-        except TimeoutError as error:
-            raise BackendError(f"{place} gave no answer within {request.timeout_s:g} s") from error
-        except (ClientError, OSError, ValueError) as error:
-            raise connection_error(place, error) from None  # its text may hold the URL
+        except HttpFailure as failure:
+            raise request_error(place, failure) from None
+        except ValueError as error:  # such as an invalid `Location` header; the message may contain the URL
+            raise BackendError(f"the request to {place} failed: {type(error).__name__}") from None
 
-    async def _with_token(self, request: HttpRequest, access: Access) -> Reply:
-        """The answer to a request that carries its token."""
+    async def _send_with_token(self, request: HttpRequest, access: Access) -> Reply:
         if access.oauth2 is None:
-            return await self._following_redirects(request, access)
+            return await self._follow_redirects(request, access)
         token = await self._token(access.oauth2, access)
-        return await self._following_redirects(request, access.also("Authorization", f"Bearer {token}"))
+        return await self._follow_redirects(request, access.also("Authorization", f"Bearer {token}"))
 
-    async def _following_redirects(self, request: HttpRequest, access: Access) -> Reply:
+    async def _follow_redirects(self, request: HttpRequest, access: Access) -> Reply:
         place = place_of(request.url)
-        at = request.url
+        url = request.url
         for _ in range(_REDIRECTS_MAX + 1):
-            reply = await self._with_retry(evolve(request, url=at), access)
-            if reply.status not in _MOVED:
+            reply = await self._send_with_retry(evolve(request, url=url), access)
+            if reply.status not in _REDIRECT_STATUSES:
                 return reply
-            to = at.join(URL(reply.headers.get("Location", "")))
-            upgraded = to.host == at.host and (at.scheme, to.scheme) == ("http", "https")
-            if to.origin() != at.origin() and not (upgraded and at.is_default_port() and to.is_default_port()):
+            target = url.join(URL(reply.headers.get("Location", "")))
+            upgraded = target.host == url.host and (url.scheme, target.scheme) == ("http", "https")
+            if target.origin() != url.origin() and not (
+                upgraded and url.is_default_port() and target.is_default_port()
+            ):
                 raise PermanentBackendError(
-                    f"{place} redirects to another server, {place_of(to)}",
-                    remedy="write that server's address if it is to be trusted",
+                    f"{place} redirects to another server, {place_of(target)}",
+                    remedy="if you trust that server, use its address in the query",
                 )
             if request.method != "GET" and reply.status not in (307, 308):
-                message = f"{place} redirects a {request.method} with {reply.status}, which would make a GET of it"
-                raise PermanentBackendError(message, remedy="write the address to which it redirects")
-            at = to
-            request = evolve(request, params=None)  # they are part of where it leads
-        raise PermanentBackendError(f"{place} redirects in a circle", remedy="write another address")
+                message = f"{place} redirects a {request.method} with HTTP {reply.status}, which turns it into a GET"
+                raise PermanentBackendError(message, remedy="use the address that it redirects to")
+            url = target
+            request = evolve(request, params=None)  # the redirect target already includes them
+        raise PermanentBackendError(f"{place} redirects too many times", remedy="use another address")
 
-    async def _with_retry(self, request: HttpRequest, access: Access) -> Reply:
-        for again in (request.repeatable, False):
-            try:
-                return await self._send(request, access)
-            except (ServerDisconnectedError, ClientOSError) as error:  # a kept connection that the server had closed
-                if not again or isinstance(error, ClientConnectorError):
-                    raise
-        raise AssertionError("unreachable")
+    async def _send_with_retry(self, request: HttpRequest, access: Access) -> Reply:
+        try:
+            return await self._send(request, access)
+        except HttpFailure as failure:
+            if not request.repeatable or failure.kind is not HttpFailureKind.DISCONNECTED:
+                raise
+        return await self._send(request, access)  # the server may have closed an idle keep-alive connection
 
     async def _send(self, request: HttpRequest, access: Access) -> Reply:
-        if self._session is None:
-            self._session = ClientSession(cookie_jar=DummyCookieJar(), timeout=ClientTimeout())
         url = request.url
-        name = None
+        server_name = None
         if url.user is not None:
             if "Authorization" not in access.headers:
                 access = access.also("Authorization", basic_of(url.user, url.password or ""))
             url = url.with_user(None)
-        if here := self._hosts.get(f"{url.host}:{url.port}"):
+        if mapped_address := self._hosts.get(f"{url.host}:{url.port}"):
             access = access.also("Host", url.authority)
-            name = url.host
-            host, _, port = here.rpartition(":")
+            server_name = url.host
+            host, _, port = mapped_address.rpartition(":")
             url = url.with_host(host.strip("[]")).with_port(int(port))
-        async with self._session.request(
+        response = await self._client.send(
             request.method,
             url,
+            place=place_of(request.url),
+            body_max=BODY_MAX,
+            use_proxy=not mapped_address,
             params=request.params,
             data=request.form or request.body,
             headers=access.headers,
             skip_auto_headers=() if request.form else ("Content-Type",),
             ssl=access.tls,
-            server_hostname=name if url.scheme == "https" else None,
-            proxy=None if here else proxy_for(url),
-            allow_redirects=False,
-        ) as answer:
-            body = await _read_bounded(answer)
-            hide = (*access.secrets(), *request.secrets())
-            return Reply(answer.status, place_of(url), body, answer.headers, hide=hide)
+            server_hostname=server_name if url.scheme == "https" else None,
+        )
+        secrets = (*access.secrets(), *request.secrets())
+        return Reply(response.status, place_of(url), response.body, response.headers, hide=secrets)
 
     async def _token(self, oauth2: OAuth2, access: Access) -> str:
-        """A token, kept until shortly before its end."""
+        """Return an OAuth2 access token, which is cached until shortly before it expires."""
         async with self._locks.setdefault(oauth2, asyncio.Lock()):
-            token, until = self._tokens.get(oauth2, ("", 0.0))
-            if time.monotonic() < until:
-                return token
+            cached_token, valid_until = self._tokens.get(oauth2, ("", 0.0))
+            if time.monotonic() < valid_until:
+                return cached_token
             reply = await self._request_token(oauth2, access)
             if not reply.ok:
                 raise status_error(reply.status, f"the token server {reply.place}", reply.text, reply.headers)
-            found = reply.json()
-            given = found.get("access_token") if isinstance(found, dict) else None
-            if not isinstance(given, str) or not given:
-                raise BackendError(f"the token server {reply.place} gave no access_token")
-            lasts_s = found.get("expires_in")
-            lasts_s = lasts_s if isinstance(lasts_s, int | float) and 0 <= lasts_s <= _LASTS_MAX_S else _LASTS_S
-            self._tokens[oauth2] = (given, time.monotonic() + lasts_s - _MARGIN_S)
-            return given
+            grant = reply.json()
+            token = grant.get("access_token") if isinstance(grant, dict) else None
+            if not isinstance(token, str) or not token:
+                raise BackendError(f"the token server {reply.place} returned no access_token")
+            lifetime_s = grant.get("expires_in")
+            if not (isinstance(lifetime_s, int | float) and 0 <= lifetime_s <= _TOKEN_LIFETIME_MAX_S):
+                lifetime_s = _TOKEN_LIFETIME_S
+            self._tokens[oauth2] = (token, time.monotonic() + lifetime_s - _TOKEN_MARGIN_S)
+            return token
 
     async def _request_token(self, oauth2: OAuth2, access: Access) -> Reply:
-        """Who asks stands in a header, as the RFC prefers; where a server does not take that, in the form."""
+        """Request a token with the credentials in a header, as RFC 6749 prefers. If that fails, send them as a form."""
         form = {"grant_type": "client_credentials"}
         if oauth2.scopes:
             form["scope"] = " ".join(oauth2.scopes)
         request = HttpRequest(oauth2.token_url, "POST", form=form)
-        nameless = Access({"User-Agent": "bluegreen"}, oauth2, access.tls)
-        named = basic_of(quote_plus(oauth2.client_id), quote_plus(oauth2.client_secret))
-        reply = await self._with_retry(request, nameless.also("Authorization", named))
+        anonymous = Access({"User-Agent": "bluegreen"}, oauth2, access.tls)
+        authorization = basic_of(quote_plus(oauth2.client_id), quote_plus(oauth2.client_secret))
+        reply = await self._send_with_retry(request, anonymous.also("Authorization", authorization))
         if reply.status in (400, 401):
             form |= {"client_id": oauth2.client_id, "client_secret": oauth2.client_secret}
-            reply = await self._with_retry(evolve(request, form=form), nameless)
+            reply = await self._send_with_retry(evolve(request, form=form), anonymous)
         return reply
-
-
-async def _read_bounded(answer: ClientResponse) -> bytes:
-    """The whole body, as long as it keeps within its bound."""
-    parts = list[bytes]()
-    size = 0
-    async for part in answer.content.iter_any():
-        size += len(part)
-        if size > BODY_MAX:
-            answer.close()
-            raise PermanentBackendError(
-                f"{place_of(answer.url)} answered more than {BODY_MAX // 1024} KiB",
-                remedy="ask for less: aggregate, or shorten the range",
-            )
-        parts.append(part)
-    return b"".join(parts)

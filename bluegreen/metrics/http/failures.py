@@ -1,7 +1,7 @@
-"""What went wrong between us and a server, in words for a person: the host, the status, what the server says itself.
+"""Error messages for failed metric queries, with the host, the status and the server's own message.
 
-Nothing here shows a header or a URL's other parts. Where a server's words are cut short, they are cut between words,
-so that of a secret in them the whole is left, which the engine knows and hides, or nothing.
+No message contains a header or any other part of a URL. A server's message is truncated between words. A secret in it
+is therefore either dropped or left complete, so that the engine can recognise and mask it.
 """
 
 from __future__ import annotations
@@ -11,36 +11,32 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from aiohttp import (
-    ClientConnectorCertificateError,
-    ClientConnectorDNSError,
-    ClientConnectorError,
-    ClientHttpProxyError,
-    ClientPayloadError,
-    ClientProxyConnectionError,
-    ClientResponseError,
-    ClientSSLError,
-    InvalidURL,
-    ServerDisconnectedError,
-)
 from yarl import URL
 
 from bluegreen.errors import BackendError, PermanentBackendError
+from bluegreen.io.http_client import HttpFailure, HttpFailureKind
 from bluegreen.io.retry_after import retry_after_s
 
-SAID_MAX: Final = 200
-"""So many characters of a server's own words are shown."""
-_PASSING: Final = frozenset({404, 408, 409, 421, 422, 423, 424, 425, 429})
-"""Of 4xx, these may pass: a route that is not there yet, a server that is busy, a query that these data do not fit."""
-_REMEDIES: Final[Mapping[int, str]] = {
-    401: "check the credentials, and the secret that they come from",
-    403: "let these credentials read it, or use others",
-    407: "write the proxy's user and password into HTTP_PROXY",
+EXCERPT_MAX: Final = 200
+"""Maximum number of characters of a server's own message that an error includes."""
+_TRANSIENT_STATUSES: Final = frozenset({404, 408, 409, 421, 422, 423, 424, 425, 429})
+"""The 4xx statuses that are transient: the route may not exist yet, the server may be busy, or the query may fail only
+on the current data."""
+_STATUS_REMEDIES: Final[Mapping[int, str]] = {
+    401: "check the credentials and the secret that they come from",
+    403: "give these credentials read access, or use other credentials",
+    407: "add the proxy's user name and password to HTTP_PROXY",
 }
+_FAILURE_REMEDIES: Final[Mapping[HttpFailureKind, str]] = {
+    HttpFailureKind.UNTRUSTED_CERTIFICATE: "set ca to the certificate of its CA, or set insecure: true",
+    HttpFailureKind.INVALID_URL: "use a URL that starts with http:// or https://",
+    HttpFailureKind.TOO_LARGE: "request less data: aggregate, or shorten the range",
+}
+"""The kinds of failure that are permanent for a metric query, each with its remedy."""
 
 
 def place_of(url: URL) -> str:
-    """A URL's host and port, and nothing else of it."""
+    """Return a URL's `host:port` for use in messages. The other parts of a URL may contain secrets."""
     if not url.host:
         return "the address"
     host = f"[{url.host}]" if ":" in url.host else url.host
@@ -48,72 +44,46 @@ def place_of(url: URL) -> str:
 
 
 def status_error(status: int, place: str, said: str, headers: Mapping[str, str]) -> BackendError:
-    """What a status other than 2xx means: most of 4xx will not pass by itself, everything else may."""
-    words = excerpt(said)
-    message = f"{place} answered {status}" + (f": {words}" if words else "")
-    if 400 <= status < 500 and status not in _PASSING:
-        return PermanentBackendError(message, remedy=_REMEDIES.get(status, "correct the query"))
+    """Return the error for a response whose status is not 2xx. `place` names the server, and `said` is the body.
+
+    Most 4xx statuses give a permanent error. All other statuses give a transient one.
+    """
+    detail = excerpt(said)
+    message = f"{place} returned HTTP {status}" + (f": {detail}" if detail else "")
+    if 400 <= status < 500 and status not in _TRANSIENT_STATUSES:
+        return PermanentBackendError(message, remedy=_STATUS_REMEDIES.get(status, "correct the query"))
     return BackendError(message, retry_after_s=retry_after_s(headers.get("Retry-After", "")))
 
 
-def json_error(place: str, said: str) -> BackendError:
-    """An answer that should have been JSON."""
-    return BackendError(f"{place} answered something that is not JSON: {excerpt(said) or 'nothing'}")
+def request_error(place: str, failure: HttpFailure) -> BackendError:
+    """Return the permanent or transient error for a request that got no usable response."""
+    if failure.kind is HttpFailureKind.PROXY_REFUSED:
+        return status_error(failure.proxy_status, f"the proxy for {place}", "", {})
+    if remedy := _FAILURE_REMEDIES.get(failure.kind):
+        return PermanentBackendError(str(failure), remedy=remedy)
+    return BackendError(str(failure))
 
 
-def connection_error(place: str, error: Exception) -> BackendError:
-    """What an exception of the connection means."""
-    match error:
-        case ClientConnectorCertificateError():
-            remedy = "give its authority's certificate as ca, or set insecure: true"
-            return PermanentBackendError(f"{place} shows a certificate that is not trusted", remedy=remedy)
-        case InvalidURL():
-            return PermanentBackendError("the address is no URL", remedy="write one with http:// or https://")
-        case ClientHttpProxyError() | ClientProxyConnectionError():
-            return _proxy_error(place, error)
-        case ClientConnectorDNSError():
-            return BackendError(f"{error.host}:{error.port} cannot be found: no such host")
-        case ClientSSLError():
-            return BackendError(f"{place} does not speak TLS as it should")
-        case ClientConnectorError():
-            return BackendError(f"{place} cannot be reached: {error.os_error.strerror or 'no connection'}")
-        case ClientPayloadError():
-            return BackendError(f"{place} broke off in the middle of its answer")
-        case ServerDisconnectedError() | OSError():
-            return BackendError(f"{place} broke off before it answered")
-        case ClientResponseError():
-            return BackendError(f"{place} answered something that is not HTTP")
-        case _:
-            return BackendError(f"{place} cannot be asked: {type(error).__name__}")
+def excerpt(body: str) -> str:
+    """Return the error message in a response body as one short line. Without such a message, use the whole body."""
+    line = " ".join(re.sub(r"<[^>]*>", " ", _error_in(body)).split())
+    line = "".join(char if char.isprintable() else "?" for char in line)
+    if len(line) <= EXCERPT_MAX:
+        return line
+    return f"{line[: EXCERPT_MAX + 1].rpartition(' ')[0]}…"
 
 
-def _proxy_error(place: str, error: ClientHttpProxyError | ClientProxyConnectionError) -> BackendError:
-    """No way through the proxy that the environment names."""
-    if isinstance(error, ClientHttpProxyError):
-        return status_error(error.status, f"the proxy on the way to {place}", "", {})
-    return BackendError(f"{place} cannot be reached: no connection to the proxy {error.host}:{error.port}")
-
-
-def excerpt(said: str) -> str:
-    """A server's own words: its error, if it names one, as one short line."""
-    words = " ".join(re.sub(r"<[^>]*>", " ", _error_in(said)).split())
-    words = "".join(char if char.isprintable() else "?" for char in words)
-    if len(words) <= SAID_MAX:
-        return words
-    return f"{words[: SAID_MAX + 1].rpartition(' ')[0]}…"
-
-
-def _error_in(said: str) -> str:
+def _error_in(body: str) -> str:
     try:
-        found = json.loads(said)
+        document = json.loads(body)
     except (ValueError, RecursionError):
-        return said
-    if isinstance(found, dict):
-        found = found["error"] if isinstance(found.get("error"), dict) else found
+        return body
+    if isinstance(document, dict):
+        document = document["error"] if isinstance(document.get("error"), dict) else document
         for key in ("error_description", "error", "message", "detail"):
-            if isinstance(found.get(key), str):
-                return str(found[key])
-        several = found.get("errors")
-        if isinstance(several, list) and several and all(isinstance(one, str) for one in several):
-            return "; ".join(several)
-    return said
+            if isinstance(document.get(key), str):
+                return str(document[key])
+        errors = document.get("errors")
+        if isinstance(errors, list) and errors and all(isinstance(error, str) for error in errors):
+            return "; ".join(errors)
+    return body

@@ -1,4 +1,4 @@
-"""What a revision's replicas say of themselves: rates and quantiles from their own /metrics, with no other server.
+"""The `scrape` provider: rates and quantiles from the /metrics pages of a revision's replicas, without Prometheus.
 
 provider:
   scrape:
@@ -17,12 +17,12 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from aiohttp import ClientError, ClientSession, ClientTimeout, DummyCookieJar
 from attrs import frozen
 from yarl import URL
 
 from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.errors import BackendError, Problem
+from bluegreen.io.http_client import HttpClient, response_timeout
 from bluegreen.metrics.context import Context
 from bluegreen.metrics.fields import Fields, parse_query, problems_of
 from bluegreen.metrics.scrape.series import Gauge, Pair, Quantile, Rate, Sample, Selector, Series, samples, selector
@@ -31,13 +31,13 @@ from bluegreen.ports import NoData
 __all__ = ["Scrape"]
 
 BODY_MAX: Final = 16 * 1024 * 1024
-"""One replica's /metrics may have so many bytes."""
+"""Maximum size of one replica's /metrics page, in bytes."""
 SERIES_MAX: Final = 100
 INTERVAL_MAX_S: Final = 600
 TIMEOUT_MAX_S: Final = 60
 REDIRECTS_MAX: Final = 3
-_MOVED: Final = (301, 302, 303, 307, 308)
-_ACCEPTED: Final = {"Accept": "text/plain;version=0.0.4"}
+_REDIRECT_STATUSES: Final = (301, 302, 303, 307, 308)
+_HEADERS: Final = {"Accept": "text/plain;version=0.0.4", "User-Agent": "bluegreen-scrape"}
 
 
 @frozen
@@ -51,168 +51,147 @@ class _ScrapeQuery:
 
 
 @frozen
-class _Read:
-    """One answer: when it came (seconds of the loop), and what it said."""
+class _Scraped:
+    """The samples from one scrape of a replica, and the time of the response on the event loop's clock."""
 
     at: float
     samples: Sequence[Sample]
 
 
 class Scrape:
-    """Reads /metrics of all replicas of a revision twice, and makes one number of each series.
+    """A metric provider that scrapes all replicas of a revision twice and computes one number for each series.
 
-    The result is a map with the value of each series by its name; null for one that nothing matches, or that observed
-    nothing. When that holds for all of them, there is no data. A counter that fell began anew. A replica that goes in
-    between is left out; one that is there and cannot be read is an error: what it hides may be what is looked for.
+    The result maps each series name to its value. The value is null if no sample matches, or if a histogram observed
+    nothing. If all values are null, the result is no data. A counter that decreased is treated as reset.
+
+    A replica that goes away between the scrapes is ignored. A replica that still exists but cannot be scraped is an
+    error, because it may be the replica that has the problem.
     """
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._session: ClientSession | None = None
+        self._client = HttpClient()
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON | NoData:
-        """Takes `interval`, and as long as the replicas take to answer twice.
+        """Scrape the replicas twice, `interval` apart, and return the value of each series.
 
-        Raises `PermanentBackendError` for a query that cannot be used, `BackendError` when a replica cannot be read, or
-        there is none.
+        Raises `PermanentBackendError` for an invalid query. Raises `BackendError` if a replica cannot be scraped, or if
+        the revision has no replicas.
         """
-        asked = parse_query("scrape", query, _read)
-        pairs = await self._read_twice(asked)
-        found = _values(asked, pairs)
-        return NoData() if all(value is None for value in found.values()) else found
+        parsed = parse_query("scrape", query, _read)
+        pairs = await self._scrape_twice(parsed)
+        values = _values(parsed, pairs)
+        return NoData() if all(value is None for value in values.values()) else values
 
     async def close(self) -> None:
-        """Closes the connections."""
-        if self._session is not None:
-            session = self._session
-            self._session = None
-            await session.close()
+        """Close the connections."""
+        await self._client.close()
 
     @staticmethod
     def check(query: Mapping[str, JSON]) -> Sequence[Problem]:
-        """What is wrong with a query."""
+        """Validate a query and return its problems."""
         return problems_of(query, _read)
 
     @staticmethod
     def takes_s(query: Mapping[str, JSON]) -> float:
-        """How many seconds one measurement takes at most; what is left to an argument counts with its limit."""
+        """Return the longest time a measurement can take, in seconds. A placeholder counts as the field's maximum."""
         fields = Fields(query, filled=False)
-        asked = _read(fields)
-        interval_s = INTERVAL_MAX_S if fields.has_placeholder("interval") else asked.interval_s
-        return interval_s + 2 * (TIMEOUT_MAX_S if fields.has_placeholder("timeout") else asked.timeout_s)
+        parsed = _read(fields)
+        interval_s = INTERVAL_MAX_S if fields.has_placeholder("interval") else parsed.interval_s
+        return interval_s + 2 * (TIMEOUT_MAX_S if fields.has_placeholder("timeout") else parsed.timeout_s)
 
-    async def _read_twice(self, asked: _ScrapeQuery) -> list[Pair]:
-        """Every replica that was there from the first reading to the second."""
-        first = await self._read_all(asked, await self._context.addresses(asked.revision))
-        await asyncio.sleep(asked.interval_s)
-        here = await self._context.addresses(asked.revision)
-        second = await self._read_all(asked, [address for address in first if address in here])
-        if any(isinstance(one, BackendError) for one in second.values()):
-            here = await self._context.addresses(asked.revision)
+    async def _scrape_twice(self, query: _ScrapeQuery) -> list[Pair]:
+        """Return both scrapes of every replica that existed from the first scrape to the second."""
+        first = await self._scrape_all(query, await self._context.addresses(query.revision))
+        await asyncio.sleep(query.interval_s)
+        current = await self._context.addresses(query.revision)
+        second = await self._scrape_all(query, [address for address in first if address in current])
+        if any(isinstance(result, BackendError) for result in second.values()):
+            current = await self._context.addresses(query.revision)
         pairs: list[Pair] = []
         for address, after in second.items():
-            if address not in here:
+            if address not in current:
                 continue
             before = first[address]
-            for read in (before, after):
-                if isinstance(read, BackendError):
-                    raise read
-            if isinstance(before, _Read) and isinstance(after, _Read):
+            for result in (before, after):
+                if isinstance(result, BackendError):
+                    raise result
+            if isinstance(before, _Scraped) and isinstance(after, _Scraped):
                 pairs.append(Pair(before.samples, after.samples, max(after.at - before.at, 0.001)))
         if not pairs:
-            raise BackendError("no replica of the revision was there for both readings of scrape")
+            raise BackendError("no replica of the revision was available for both scrapes")
         return pairs
 
-    async def _read_all(self, asked: _ScrapeQuery, addresses: Sequence[str]) -> dict[str, _Read | BackendError]:
-        answers = await asyncio.gather(*(self._read_one(asked, address) for address in addresses))
-        return dict(zip(addresses, answers, strict=True))
+    async def _scrape_all(self, query: _ScrapeQuery, addresses: Sequence[str]) -> dict[str, _Scraped | BackendError]:
+        results = await asyncio.gather(*(self._scrape(query, address) for address in addresses))
+        return dict(zip(addresses, results, strict=True))
 
-    async def _read_one(self, asked: _ScrapeQuery, address: str) -> _Read | BackendError:
-        if self._session is None:
-            self._session = ClientSession(
-                cookie_jar=DummyCookieJar(), headers={"User-Agent": "bluegreen-scrape"}, timeout=ClientTimeout()
-            )
-        url = URL(f"http://{address}{asked.path}")
-        url = url.with_port(asked.port) if asked.port else url
-        where = f"the replica {address}"
+    async def _scrape(self, query: _ScrapeQuery, address: str) -> _Scraped | BackendError:
+        url = URL(f"http://{address}{query.path}")
+        url = url.with_port(query.port) if query.port else url
+        place = f"the replica {address}"
         try:
-            async with asyncio.timeout(asked.timeout_s):
-                text = await _page(self._session, url)
+            async with response_timeout(place, query.timeout_s):
+                page = await self._fetch_page(url, place)
                 at = asyncio.get_running_loop().time()
-            return _Read(at, await asyncio.to_thread(samples, text))
+            return _Scraped(at, await asyncio.to_thread(samples, page.decode()))
         except BackendError as error:
-            return BackendError(f"{where} {error}")
-        except TimeoutError:
-            return BackendError(f"{where} did not show its metrics within {asked.timeout_s:g} s")
-        except (ClientError, OSError) as error:
-            return BackendError(f"{where} cannot be asked for its metrics: {type(error).__name__}")
+            return error
         except ValueError:
-            return BackendError(f"{where} answered something that is not Prometheus's text format")
+            return BackendError(f"{place} returned a page that is not in the Prometheus text format")
+
+    async def _fetch_page(self, url: URL, place: str) -> bytes:
+        """Return a replica's metrics page. Redirects within the replica, such as to /metrics/, are followed."""
+        for _ in range(1 + REDIRECTS_MAX):
+            response = await self._client.send(
+                "GET", url, place=place, body_max=BODY_MAX, body_statuses=(200,), use_proxy=False, headers=_HEADERS
+            )
+            if response.status == 200:
+                return response.body
+            if response.status not in _REDIRECT_STATUSES:
+                raise BackendError(f"{place} returned HTTP {response.status} instead of its metrics")
+            target = url.join(URL(response.headers.get("Location", "")))
+            if target.origin() != url.origin():
+                raise BackendError(f"{place} redirects to another server with HTTP {response.status}")
+            url = target
+        raise BackendError(f"{place} redirects too many times")
 
 
-def _values(asked: _ScrapeQuery, pairs: Sequence[Pair]) -> dict[str, float | None]:
+def _values(query: _ScrapeQuery, pairs: Sequence[Pair]) -> dict[str, float | None]:
     try:
-        return {name: series.value(pairs) for name, series in asked.series.items()}
+        return {name: series.value(pairs) for name, series in query.series.items()}
     except ValueError:
-        raise BackendError("a replica shows a bucket whose bound (le) is no number") from None
-
-
-async def _page(session: ClientSession, url: URL) -> str:
-    """What a replica shows there, or where it leads to on itself: from /metrics to /metrics/, for instance.
-
-    Raises `BackendError`, which says what it did instead, and `ValueError` for what is no text.
-    """
-    for _ in range(1 + REDIRECTS_MAX):
-        async with session.get(url, headers=_ACCEPTED, allow_redirects=False) as reply:
-            if reply.status == 200:
-                return await _text(reply.content.iter_chunked(65536))
-            if reply.status not in _MOVED:
-                raise BackendError(f"answered {reply.status} instead of its metrics")
-            to = url.join(URL(reply.headers.get("Location", "")))
-            if to.origin() != url.origin():
-                raise BackendError(f"answered {reply.status}, and redirects to another server instead of its metrics")
-            url = to
-    raise BackendError("answered with redirects in a circle instead of its metrics")
-
-
-async def _text(chunks: object) -> str:
-    """The body; `ValueError` when it is too large, or no UTF-8."""
-    body = bytearray()
-    async for chunk in chunks:  # type: ignore[attr-defined]
-        body += chunk
-        if len(body) > BODY_MAX:
-            raise ValueError
-    return body.decode()
+        raise BackendError("a replica exposes a histogram bucket whose bound (le) is not a number") from None
 
 
 def _read(fields: Fields) -> _ScrapeQuery:
     path = fields.text("path", "/metrics")
     if not path.startswith("/") or path.startswith("//") or "\\" in path or "#" in path:
-        fields.wrong("a path begins with one / and has neither \\ nor #", "write it like /metrics", "path")
-    series = {name: _series(one) for name, one in fields.mappings_by_name("series", most=SERIES_MAX).items()}
-    read = _ScrapeQuery(
+        fields.wrong("a path must start with a single / and contain no \\ or #", "for example, /metrics", "path")
+    series = {name: _series(entry) for name, entry in fields.mappings_by_name("series", most=SERIES_MAX).items()}
+    query = _ScrapeQuery(
         RevisionId(fields.text("revision", wanted=True)),
         path,
         fields.integer("port", 0, least=1, most=65535),
         fields.seconds("interval", 5, least=0.01, most=INTERVAL_MAX_S),
         fields.seconds("timeout", 5, most=TIMEOUT_MAX_S),
-        {name: one for name, one in series.items() if one is not None},
+        {name: entry for name, entry in series.items() if entry is not None},
     )
     fields.refuse_unknown()
-    return read
+    return query
 
 
 def _series(fields: Fields) -> Series | None:
     kinds = [kind for kind in ("rate", "gauge", "quantile") if kind in fields]
     if len(kinds) != 1:
-        remedy = "write {rate: METRIC}, {gauge: METRIC} or {quantile: 0.99, of: METRIC}"
-        fields.wrong("one of rate, gauge and quantile is needed", remedy)
+        remedy = "use {rate: METRIC}, {gauge: METRIC} or {quantile: 0.99, of: METRIC}"
+        fields.wrong("expected exactly one of rate, gauge and quantile", remedy)
         return None
     if kinds == ["quantile"]:
         quantile = fields.number("quantile", 0.99, least=0, most=1)
         of = _selector(fields, "of")
         fields.refuse_unknown()
-        return Quantile(quantile, _of_buckets(of)) if of else None
+        return Quantile(quantile, _bucket_selector(of)) if of else None
     of = _selector(fields, kinds[0])
     fields.refuse_unknown()
     return None if of is None else Rate(of) if kinds == ["rate"] else Gauge(of)
@@ -225,9 +204,9 @@ def _selector(fields: Fields, key: str) -> Selector | None:
     try:
         return selector(text)
     except ValueError as error:
-        fields.wrong(str(error), 'write it like http_requests_total{code="500"}', key)
+        fields.wrong(str(error), 'for example, http_requests_total{code="500"}', key)
         return None
 
 
-def _of_buckets(of: Selector) -> Selector:
+def _bucket_selector(of: Selector) -> Selector:
     return of if of.name.endswith("_bucket") else Selector(f"{of.name}_bucket", of.matchers)

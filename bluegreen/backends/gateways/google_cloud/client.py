@@ -7,11 +7,12 @@ import json
 import uuid
 from typing import Any, Final, NoReturn
 
-from bluegreen.backends.gateways.common.http import ApiAnswer, JsonApi, short_words
+from bluegreen.backends.gateways.common.http import JsonApi, safe_excerpt
 from bluegreen.backends.gateways.common.options import read_secret
 from bluegreen.backends.gateways.common.throttle import Throttle
 from bluegreen.backends.gateways.google_cloud.options import GoogleCloudOptions
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError
+from bluegreen.io.http_client import ServerResponse
 from bluegreen.ports import Secrets
 
 ANSWER_S: Final = 4.0
@@ -61,7 +62,7 @@ class ComputeClient:
         done = await self._finish(begun, path)
         begun.result()  # raises if it was refused at once
         if errors := done.get("error", {}).get("errors"):
-            self._refuse(int(done.get("httpErrorStatusCode", 400)), errors[0].get("code", ""), errors[0])
+            self._raise_for_error(int(done.get("httpErrorStatusCode", 400)), errors[0].get("code", ""), errors[0])
 
     async def finish_changes(self, of: str = "") -> None:
         """Waits for operations whose caller was cancelled or gave up, on the object `of` or on all: Google goes on with
@@ -95,37 +96,41 @@ class ComputeClient:
     async def _ask(self, method: str, path: str, body: object = None, timeout_s: float | None = None) -> Any:
         token = await self._token()
         headers = {"Authorization": f"Bearer {token}"}
-        answer = await self._api.ask(method, path, body, headers=headers, timeout_s=timeout_s)
-        if not answer.ok or not isinstance(answer.body, dict):
-            self._refused(answer, token)
+        response = await self._api.request(method, path, body, headers=headers, timeout_s=timeout_s)
+        document = response.json_or_none()
+        if not response.ok or not isinstance(document, dict):
+            self._raise_for_response(response, document, token)
         self.throttle.answered()
-        return answer.body
+        return document
 
-    def _refused(self, answer: ApiAnswer, token: str) -> NoReturn:
-        error = answer.body.get("error") if isinstance(answer.body, dict) else None
-        if answer.ok or not isinstance(error, dict):
-            raise BackendError(f"{self._api.place} answered {answer.status} without a word of Google's")
-        reasons = [one.get("reason", "") for one in error.get("errors", ()) if isinstance(one, dict)]
-        if answer.status == 401:
+    def _raise_for_response(self, response: ServerResponse, document: Any, token: str) -> NoReturn:
+        error = document.get("error") if isinstance(document, dict) else None
+        if response.ok or not isinstance(error, dict):
+            raise BackendError(f"{response.place} returned HTTP {response.status} without a valid API response")
+        reasons = [entry.get("reason", "") for entry in error.get("errors", ()) if isinstance(entry, dict)]
+        if response.status == 401:
             self._credentials = None
-        self._refuse(answer.status, reasons[0] if reasons else "", error, answer.again_s, token)
+        self._raise_for_error(response.status, reasons[0] if reasons else "", error, response.retry_after_s, token)
 
-    def _refuse(self, status: int, reason: str, error: Any, again_s: float | None = None, token: str = "") -> NoReturn:
-        """Raises what a refusal means. A 403 for a quota passes; others are for a person."""
-        said = f"Google Cloud answered {status} {reason}".strip()
+    def _raise_for_error(
+        self, status: int, reason: str, error: Any, retry_after_s: float | None = None, token: str = ""
+    ) -> NoReturn:
+        """Raise the exception for an API error. HTTP 403 is transient for an exceeded quota, otherwise permanent."""
+        message = f"Google Cloud returned HTTP {status} {reason}".strip()
         if reason in _QUOTA or status == 429:
-            raise self.throttle.refused(again_s or QUOTA_S)
+            raise self.throttle.refused(retry_after_s or QUOTA_S)
         if status == 412:
             raise Conflict("the URL map changed since it was read")
         if reason in _NOT_READY:
-            raise Conflict("somebody else's change is under way")
+            raise Conflict("another change to the load balancer is in progress")
         if status >= 500 or status == 408:
-            raise BackendError(said, retry_after_s=again_s)
+            raise BackendError(message, retry_after_s=retry_after_s)
         if status in (401, 403):
-            remedy = "give these credentials what docs/gateways.md lists for Google Cloud"
-            raise PermanentBackendError(said, remedy=remedy)
-        words = short_words(error.get("message"), token)
-        raise PermanentBackendError(f"{said}: {words}", remedy="correct the router's options, or what they name")
+            remedy = "grant these credentials the permissions that docs/gateways.md lists for Google Cloud"
+            raise PermanentBackendError(message, remedy=remedy)
+        detail = safe_excerpt(error.get("message"), token)
+        remedy = "correct the router's options, or the resources that they name"
+        raise PermanentBackendError(f"{message}: {detail}", remedy=remedy)
 
     async def _token(self) -> str:
         """A token that holds for a while. google-auth is not asynchronous, and gets a thread."""

@@ -78,7 +78,7 @@ async def test_what_a_person_wrote_into_the_file_is_not_lost(tmp_path) -> None:
 async def test_a_file_that_traefik_does_not_read_is_not_written(tmp_path) -> None:
     async with TraefikProxy(tmp_path).running() as made:
         (elsewhere := tmp_path / "cart.yaml").write_text(before := FIRST.replace("shop", "cart"))
-        with pytest.raises(BackendError, match=r"has no service cart_\w+@file \(let its file provider watch /"):
+        with pytest.raises(BackendError, match=r"has no service cart_\w+@file \(make its file provider watch /"):
             await made.router(file=str(elsewhere)).prepare([A])
         assert elsewhere.read_text() == before
 
@@ -86,7 +86,7 @@ async def test_a_file_that_traefik_does_not_read_is_not_written(tmp_path) -> Non
 @pytest.mark.real
 async def test_an_address_without_the_api_is_told(tmp_path) -> None:
     async with TraefikProxy(tmp_path).running() as made:
-        with pytest.raises(PermanentBackendError, match="answered 404, and not as Traefik's API does"):
+        with pytest.raises(PermanentBackendError, match="returned HTTP 404 without a valid Traefik API response"):
             await made.router(api=f"http://127.0.0.1:{made.admin}/elsewhere").observe()
 
 

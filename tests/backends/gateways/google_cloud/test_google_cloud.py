@@ -113,7 +113,7 @@ async def test_a_403_for_a_quota_passes_and_another_is_for_a_person() -> None:
             await router.observe()
         assert len(edge.google.calls) == asked
         edge.google.refuse["compute.urlMaps.get"] = (403, "forbidden")
-        with pytest.raises(PermanentBackendError, match=r"answered 403 forbidden \(give these credentials"):
+        with pytest.raises(PermanentBackendError, match=r"returned HTTP 403 forbidden \(grant these credentials"):
             await edge.router().observe()
 
 

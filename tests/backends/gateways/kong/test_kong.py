@@ -109,7 +109,7 @@ async def test_refusals_say_what_to_do_and_no_secret() -> None:
     async with kong() as made:
         with pytest.raises(PermanentBackendError, match=r"Kong has no service shops \(make it"):
             await made.router(service="shops").observe()
-        with pytest.raises(PermanentBackendError, match=r"answered 401 \(write token") as refused:
+        with pytest.raises(PermanentBackendError, match=r"returned HTTP 401 \(set token") as refused:
             await made.router(tokenHeader="apikey").observe()
         assert TOKEN not in str(refused.value)
 

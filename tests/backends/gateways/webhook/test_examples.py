@@ -172,7 +172,7 @@ async def test_apigee_leads_to_the_replicas_of_the_live_revision() -> None:
             google.servers["shop-2"]["description"] = ""
             assert (await router.observe()).active == Foreign("several revisions")
             google.down = True
-            with pytest.raises(BackendError, match="answered 502"):
+            with pytest.raises(BackendError, match="returned HTTP 502"):
                 await router.observe()
             google.down = False
             await switch(router, b)

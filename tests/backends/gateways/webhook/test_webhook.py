@@ -150,7 +150,7 @@ async def test_a_refused_write_says_who_refused_it_and_why(
     told.status, told.headers = status, {"Location": "/shop"}
     error = await fails_in_words(router.point(Slot.ACTIVE, B, if_version="1"), "point", SECRET)
     assert type(error) is kind
-    assert str(error).startswith(f"127.0.0.1:{told.port} answered {status}: the moon is full")
+    assert str(error).startswith(f"127.0.0.1:{told.port} returned HTTP {status}: the moon is full")
     assert told.writes == [
         {"rollout": "shop", "namespace": "default", "point": "active", "revision": "bbbb", "version": "1"}
     ]
@@ -166,7 +166,7 @@ async def test_no_release_waits_for_a_server_that_cannot_show_nothing(told: Told
 async def test_what_was_accepted_is_done_once_it_shows(
     told: Told, router: Webhook, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(module, "AGAIN_S", 0.01)
+    monkeypatch.setattr(module, "POLL_S", 0.01)
     both = {**STATE, "prepared": {"aaaa": [], "bbbb": ["10.0.0.3:80"]}}
     told.status, told.looks = 202, [STATE, STATE, both]
     await router.prepare([Target(B, ("10.0.0.3:80",))])
@@ -174,12 +174,12 @@ async def test_what_was_accepted_is_done_once_it_shows(
 
     told.looks = [both, both, {**both, "active": "bbbb", "version": "2"}]
     await router.point(Slot.ACTIVE, B, if_version="1")
-    with pytest.raises(Conflict, match="accepted this, and then showed something else"):
+    with pytest.raises(Conflict, match="accepted the change, but then reported a different revision"):
         await router.point(Slot.ACTIVE, A, if_version="1")
 
     with monkeypatch.context() as short:
-        short.setattr(module, "SHOWS_S", 0.05)
-        with pytest.raises(BackendError, match=r"accepted this, and does not show it after 0\.05 s"):
+        short.setattr(module, "APPLY_TIMEOUT_S", 0.05)
+        with pytest.raises(BackendError, match=r"accepted the change, but did not apply it within 0\.05 s"):
             await router.point(Slot.ACTIVE, A, if_version="2")
 
     told.looks = [{**both, "preview": "aaaa"}, {**both, "preview": None, "version": "3"}]
@@ -199,7 +199,7 @@ async def test_a_server_that_says_nothing_is_waited_for_in_vain(monkeypatch: pyt
         router = webhook(silent.getsockname()[1])
         error = await fails_in_words(router.observe(), "observe", SECRET)
         await router.close()
-    assert str(error).endswith("did not answer within 0.05 s")
+    assert str(error).endswith("did not respond within 0.05 s")
 
 
 async def test_a_request_that_another_secret_signed_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -208,12 +208,12 @@ async def test_a_request_that_another_secret_signed_is_refused(monkeypatch: pyte
         router = webhook(port)
         assert (await router.observe()).active == NOTHING
         there.secret = b"another"
-        with pytest.raises(PermanentBackendError, match=r"answered 401 \(give both sides the same secret"):
+        with pytest.raises(PermanentBackendError, match=r"returned HTTP 401 \(use the same secret on both sides"):
             await router.observe()
         there.secret = SECRET.encode()
         ahead = SimpleNamespace(time=lambda: time.time() + 400)
         monkeypatch.setitem(type(there).signed.__globals__, "time", ahead)
-        with pytest.raises(PermanentBackendError, match="clocks that agree"):
+        with pytest.raises(PermanentBackendError, match="check their clocks"):
             await router.observe()
         await router.close()
 
