@@ -207,7 +207,7 @@ def test_a_query_that_cannot_be_run_is_refused_at_its_place(query: Mapping[str, 
 @pytest.mark.parametrize("query", [{}, {"argv": None}])
 def test_of_what_is_missing_it_says_what_to_write(query: Mapping[str, Any]) -> None:
     """A null is as good as absent, and no better."""
-    assert [str(one.remedy) for one in Command.check(query)] == ["write argv: ..."]
+    assert [str(one.remedy) for one in Command.check(query)] == ["add argv: ..."]
 
 
 def test_it_says_how_long_it_may_take() -> None:

@@ -121,8 +121,8 @@ async def test_what_graphite_does_not_say_is_an_error_and_never_no_data(answer: 
 
 def test_what_is_wrong_with_a_query_is_found_when_the_manifest_is_loaded() -> None:
     assert [str(one) for one in Graphite.check({"address": "graphite:8080", "query": ""})] == [
-        "address: that is no URL that can be asked (write http://prometheus.example.com:9090, for instance)",
-        "query: a text is needed",
+        "address: expected an http or https URL (for example, http://prometheus.example.com:9090)",
+        "query: expected a string",
     ]
     assert not Graphite.check({"address": "http://{{args.host}}", "query": "target={{args.series}}"})
     (problem,) = Graphite.check({"address": "http://graphite", "query": "from=-10min&target="})

@@ -197,5 +197,5 @@ def test_flux_is_refused_when_the_manifest_is_loaded_and_says_what_to_write(prof
 def test_what_is_missing_or_misspelt_is_found_when_the_manifest_is_loaded() -> None:
     found = [str(one) for one in InfluxDB.check({"adress": "http://{{args.host}}:8086", "query": "SELECT 1"})]
     assert any("adress: unknown field (did you mean address?)" in one for one in found)
-    assert any("database: it is missing" in one for one in found)
+    assert any("database: required field is missing" in one for one in found)
     assert not InfluxDB.check({"address": "http://{{args.host}}:8086", "database": "{{args.db}}", "query": "SELECT 1"})

@@ -94,15 +94,15 @@ def test_a_time_that_is_far_too_long_is_refused_at_once(said: str) -> None:
 @pytest.mark.parametrize(
     ("query", "said"),
     [
-        ({"query": "up"}, "address: it is missing"),
-        ({**GOOD, "query": " "}, "query: a text is needed"),
-        ({**GOOD, "query": "up \ud800"}, "query: a text is needed, and this has half a character"),
+        ({"query": "up"}, "address: required field is missing"),
+        ({**GOOD, "query": " "}, "query: expected a string"),
+        ({**GOOD, "query": "up \ud800"}, "query: expected a string of valid Unicode, without unpaired surrogates"),
         ({**GOOD, "adress": "x"}, "adress: unknown field (did you mean address?)"),
-        ({**GOOD, "address": "prometheus:9090"}, "address: that is no URL"),
-        ({**GOOD, "timeout": -1}, "timeout: a number of seconds above 0"),
-        ({**GOOD, "timeout": True}, "timeout: a number of seconds above 0"),
-        ({**GOOD, "rangeQuery": "1h"}, "rangeQuery: a mapping is needed"),
-        ({**GOOD, "rangeQuery": {"start": "now()"}}, "rangeQuery.end: it is missing"),
+        ({**GOOD, "address": "prometheus:9090"}, "address: expected an http or https URL"),
+        ({**GOOD, "timeout": -1}, "timeout: expected a positive number of seconds"),
+        ({**GOOD, "timeout": True}, "timeout: expected a positive number of seconds"),
+        ({**GOOD, "rangeQuery": "1h"}, "rangeQuery: expected a mapping"),
+        ({**GOOD, "rangeQuery": {"start": "now()"}}, "rangeQuery.end: required field is missing"),
         (
             {**GOOD, "authentication": {"sigv4": {"region": "x"}}},
             "authentication.sigv4: AWS's signature (sigv4) is not",
@@ -113,7 +113,7 @@ def test_a_time_that_is_far_too_long_is_refused_at_once(said: str) -> None:
         ),
         (
             {**GOOD, "authentication": {"basicAuth": {"username": "a"}}},
-            "authentication.basicAuth.password: it is missing",
+            "authentication.basicAuth.password: required field is missing",
         ),
         ({**GOOD, "ca": "x", "caCert": "x"}, "caCert: there is a ca as well"),
         (
@@ -143,7 +143,7 @@ def test_an_address_that_is_left_out_is_that_of_argo_s_variable(monkeypatch: pyt
     assert Prometheus.read_query(Fields(GOOD | {"address": "http://own"}, filled=True)).address.host == "own"
     monkeypatch.setenv("ARGO_ROLLOUTS_PROMETHEUS_ADDRESS", "prometheus")
     (problem,) = Prometheus.check({"query": "up"})
-    assert problem.message.startswith("ARGO_ROLLOUTS_PROMETHEUS_ADDRESS is no URL")
+    assert problem.message.startswith("expected an http or https URL in ARGO_ROLLOUTS_PROMETHEUS_ADDRESS")
 
 
 @pytest.mark.parametrize(

@@ -15,10 +15,11 @@ from typing import Any, Final
 
 from bluegreen.backends.gateways.common.file_router import ANSWER_S, FileRouter, FileRoutes, InForce
 from bluegreen.backends.gateways.common.http import JsonApi
-from bluegreen.backends.gateways.common.options import OptionReader
+from bluegreen.backends.gateways.common.options import api_url
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import Slot
 from bluegreen.errors import BackendError
+from bluegreen.ports.options import OptionReader
 
 SETTLE_S: Final = 0.1
 """Its workers take a change from the main thread, which shows it, within milliseconds."""
@@ -31,7 +32,7 @@ class Envoy(FileRouter):
 
     def __init__(self, layer: RouterContext) -> None:
         options = OptionReader(layer.options)
-        api = JsonApi(options.url("admin", "the address of Envoy's admin API is needed"), "Envoy", ANSWER_S)
+        api = JsonApi(api_url(options, "admin", "the URL of Envoy's admin API"), "Envoy", ANSWER_S)
         super().__init__(layer, options, api, like="/etc/envoy/bluegreen/shop.json", settle_s=SETTLE_S)
 
     def render(self, routes: FileRoutes) -> str:

@@ -25,12 +25,13 @@ from urllib.parse import quote
 from attrs import frozen
 
 from bluegreen.backends.gateways.common.http import JsonApi, safe_excerpt
-from bluegreen.backends.gateways.common.options import OptionReader, read_secret
+from bluegreen.backends.gateways.common.options import api_url, read_secret
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import NOTHING, Foreign, Nothing, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError
 from bluegreen.io.http_client import ServerResponse
+from bluegreen.ports.options import SETTLE_SECONDS, OptionReader, matching
 
 ANSWER_S: Final = 4.0
 CLAIM_S: Final = 60
@@ -47,18 +48,18 @@ class Kong:
 
     def __init__(self, layer: RouterContext) -> None:
         options = OptionReader(layer.options)
-        self._api = JsonApi(options.url("admin", "the address of Kong's Admin API is needed"), "Kong", ANSWER_S)
-        remedy = "write the name of a service in Kong"
-        self._services = {Slot.ACTIVE: options.text("service", _NAME, "the service for live traffic is needed", remedy)}
-        if preview := options.text("previewService", _NAME, "it is no name of a service", remedy, default=""):
+        self._api = JsonApi(api_url(options, "admin", "the URL of Kong's Admin API"), "Kong", ANSWER_S)
+        service_name = matching(_NAME, "the name of a service in Kong")
+        self._services: dict[Slot, str] = {Slot.ACTIVE: options.required("service", service_name)}
+        if preview := options.optional("previewService", service_name, ""):
             self._services[Slot.PREVIEW] = preview
             if preview == self._services[Slot.ACTIVE]:
-                options.wrong("previewService", "it is that of live traffic", "write another one, or leave it out")
-        self._token = options.secret("token")
+                options.wrong("must differ from service", "name another service, or remove it", "previewService")
+        self._token = options.secret_ref("token")
         self._secrets = layer.secrets
-        header = "a header's name is needed", "write tokenHeader: Kong-Admin-Token"
-        self._header = options.text("tokenHeader", r"[A-Za-z0-9-]{1,100}", *header, default="Kong-Admin-Token")
-        self._settle_s = options.settle_s(SETTLE_S)
+        header_name = matching(r"[A-Za-z0-9-]{1,100}", "a header name", "for example, tokenHeader: Kong-Admin-Token")
+        self._header = options.optional("tokenHeader", header_name, "Kong-Admin-Token")
+        self._settle_s = options.optional("settleSeconds", SETTLE_SECONDS, SETTLE_S)
         options.finish()
         self.name = layer.name
         self._mark = f"bluegreen-{layer.rollout.namespace}-{layer.rollout.name}-{layer.name}"
@@ -189,7 +190,7 @@ class Kong:
         headers = dict[str, str]()
         token = ""
         if self._token is not None:
-            token = await read_secret(self._secrets, self._token, "which Kong's Admin API is asked with")
+            token = await read_secret(self._secrets, self._token, "the token for Kong's Admin API")
             headers[self._header] = token
         response = await self._api.request(method, path, body, headers=headers)
         if response.status == 404 and (missing or method == "DELETE"):

@@ -21,10 +21,11 @@ from attrs import frozen
 
 from bluegreen.backends.gateways.common.file_router import ANSWER_S, FileRouter, FileRoutes, InForce
 from bluegreen.backends.gateways.common.http import JsonApi, safe_excerpt
-from bluegreen.backends.gateways.common.options import OptionReader
+from bluegreen.backends.gateways.common.options import api_url
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import Slot
 from bluegreen.errors import BackendError, PermanentBackendError
+from bluegreen.ports.options import OptionReader, matching
 
 SETTLE_S: Final = 0.25
 """The old workers accept connections for 100 ms more, once the new ones do."""
@@ -41,9 +42,11 @@ class Nginx(FileRouter):
 
     def __init__(self, layer: RouterContext) -> None:
         options = OptionReader(layer.options)
-        remedy = "write its path, as `pid` in nginx's configuration has it: /run/nginx.pid"
-        self._pid = options.text("pid", r"/\S+", "the file with the number of nginx's process is needed", remedy)
-        api = JsonApi(options.url("status", "the URL at which nginx returns its status is needed"), "nginx", ANSWER_S)
+        remedy = "use the path from the `pid` directive in nginx's configuration, for example /run/nginx.pid"
+        self._pid = options.required("pid", matching(r"/\S+", "the path of nginx's PID file", remedy))
+        api = JsonApi(
+            api_url(options, "status", "the URL at which nginx returns its routing status"), "nginx", ANSWER_S
+        )
         super().__init__(layer, options, api, like="/etc/nginx/bluegreen/shop.conf", settle_s=SETTLE_S)
         self._warned = False
 

@@ -16,10 +16,11 @@ import yaml
 
 from bluegreen.backends.gateways.common.file_router import ANSWER_S, FileRouter, FileRoutes, InForce
 from bluegreen.backends.gateways.common.http import JsonApi
-from bluegreen.backends.gateways.common.options import OptionReader
+from bluegreen.backends.gateways.common.options import api_url
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import Slot
 from bluegreen.errors import BackendError, PermanentBackendError
+from bluegreen.ports.options import OptionReader
 
 SETTLE_S: Final = 0.1
 """Its entry points get their new routes one after the other, and that of the API may be the first."""
@@ -32,7 +33,7 @@ class Traefik(FileRouter):
 
     def __init__(self, layer: RouterContext) -> None:
         options = OptionReader(layer.options)
-        api = JsonApi(options.url("api", "the address of Traefik's API is needed"), "Traefik", ANSWER_S)
+        api = JsonApi(api_url(options, "api", "the URL of Traefik's API"), "Traefik", ANSWER_S)
         super().__init__(layer, options, api, like="/etc/traefik/dynamic/shop.yaml", settle_s=SETTLE_S)
 
     def render(self, routes: FileRoutes) -> str:

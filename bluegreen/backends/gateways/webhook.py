@@ -15,18 +15,20 @@ import hmac
 import json
 import re
 import time
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import Any, Final
 
 from yarl import URL
 
 from bluegreen.backends.gateways.common.http import safe_excerpt
+from bluegreen.backends.gateways.common.options import read_secret
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import NOTHING, Foreign, Nothing, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import JSON, RevisionId
-from bluegreen.errors import BackendError, Conflict, PermanentBackendError, Problem, SpecError, did_you_mean
+from bluegreen.errors import BackendError, Conflict, PermanentBackendError
 from bluegreen.io.http_client import HttpClient, HttpFailure, HttpFailureKind, ServerResponse, response_timeout
 from bluegreen.io.proxy_environment import PROXY_LOGIN, route_to
+from bluegreen.ports.options import Expected, OptionReader
 
 TIMESTAMP: Final = "X-Bluegreen-Timestamp"
 """The header with the time at which the request was signed, in Unix seconds."""
@@ -42,7 +44,6 @@ BODY_MAX: Final = 2**20
 """Maximum size of a response body, in bytes."""
 VERSION_MAX: Final = 200
 """Maximum length of the `version` that the server reports, in characters."""
-_OPTIONS: Final[Mapping[str, None]] = {"url": None, "secret": None}
 _REVISION: Final = re.compile(r"[A-Za-z0-9_.-]{1,63}")
 _TRANSIENT_STATUSES: Final = frozenset({404, 408, 425, 429})
 
@@ -54,11 +55,15 @@ class Webhook:
     """
 
     def __init__(self, layer: RouterContext) -> None:
-        if problems := [*_problems(layer.options)]:
-            raise SpecError(problems)
+        options = OptionReader(layer.options)
+        remedy = "use a URL like https://edge.example/shop, without a password or query string: it is stored and shown"
+        url = options.required("url", Expected("the http or https URL of your server", _is_plain_url, remedy))
+        secret_ref = options.secret_ref("secret", wanted=True)
+        options.finish()
+        assert secret_ref is not None
         self.name = layer.name
-        self._url = URL(layer.options["url"])
-        self._ref: dict[str, str] = layer.options["secret"]["valueFrom"]["secretKeyRef"]
+        self._url = URL(url)
+        self._secret_ref = secret_ref
         self._secrets = layer.secrets
         self._identity = {"rollout": layer.rollout.name, "namespace": layer.rollout.namespace}
         self._client = HttpClient(keep_alive=False)
@@ -115,7 +120,7 @@ class Webhook:
     async def _request(self, method: str, payload: Mapping[str, JSON] | None = None) -> ServerResponse:
         """Send a signed request. Raises `Conflict` for HTTP 409 and 412, and `BackendError` for any other failure."""
         body = json.dumps({**self._identity, **payload}).encode() if payload else b""
-        secret = await self._secret()
+        secret = await read_secret(self._secrets, self._secret_ref, f"the signing key for {self._place}")
         headers = _signed_headers(secret, body)
         try:
             async with response_timeout(self._place, REQUEST_S):
@@ -129,12 +134,6 @@ class Webhook:
         if response.status not in (200, 202, 204):
             raise _status_error(response, secret)
         return response
-
-    async def _secret(self) -> str:
-        if self._secrets is None:
-            message = f"there is nowhere to read the secret {self._ref['name']} from, which signs for {self._place}"
-            raise PermanentBackendError(message, remedy="give --secrets DIRECTORY, or a backend that has secrets")
-        return await self._secrets.read(self._ref["name"], self._ref["key"])
 
 
 def _signed_headers(secret: str, body: bytes) -> dict[str, str]:
@@ -215,34 +214,10 @@ def _one_line(text: Any) -> str:
     return safe_excerpt(text)
 
 
-def _problems(options: Mapping[str, JSON]) -> Iterator[Problem]:
-    for key in options:
-        if key not in _OPTIONS:
-            yield Problem((key,), "unknown field", did_you_mean(key, _OPTIONS, "remove it"))
-    if not _is_plain(options.get("url")):
-        remedy = (
-            "write it like https://edge.example/shop, without a password or a query: they would be stored and shown"
-        )
-        yield Problem(("url",), "the address of a server that answers to HTTP is needed", remedy)
-    if not _is_reference(options.get("secret")):
-        remedy = "write secret: {valueFrom: {secretKeyRef: {name: edge, key: signature}}}"
-        yield Problem(("secret",), "the Secret that signs the requests is needed", remedy)
-
-
-def _is_reference(secret: JSON) -> bool:
+def _is_plain_url(value: JSON) -> bool:
+    """Return True for an http or https URL that has a host, and no credentials or query string."""
     try:
-        ref = secret["valueFrom"]["secretKeyRef"]
-        name = ref["name"]
-        key = ref["key"]
-    except (KeyError, TypeError):
-        return False
-    whole = secret == {"valueFrom": {"secretKeyRef": {"name": name, "key": key}}}
-    return whole and all(isinstance(one, str) and one for one in (name, key))
-
-
-def _is_plain(url: JSON) -> bool:
-    try:
-        found = URL(url) if isinstance(url, str) else URL()
+        url = URL(value) if isinstance(value, str) else URL()
     except ValueError:
         return False
-    return found.scheme in ("http", "https") and bool(found.host) and not (found.user or found.password or found.query)
+    return url.scheme in ("http", "https") and bool(url.host) and not (url.user or url.password or url.query)

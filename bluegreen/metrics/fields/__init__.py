@@ -1,6 +1,6 @@
-"""The fields of a query, read one by one, with all that is wrong with them in words.
+"""Reads and validates the fields of a metric query.
 
-A message never shows a value: once placeholders are filled in, it may be a secret.
+Messages never include a field's value, because it may contain a secret once placeholders are substituted.
 """
 
 from __future__ import annotations
@@ -8,7 +8,6 @@ from __future__ import annotations
 import math
 import os
 from collections.abc import Callable, Collection, Iterable, Mapping
-from difflib import get_close_matches
 from typing import TypeVar
 
 from yarl import URL
@@ -17,18 +16,29 @@ from bluegreen.core.placeholders import secret_refs
 from bluegreen.core.spec import JSON, SecretKeyRef
 from bluegreen.core.units import UnitError, duration_s
 from bluegreen.errors import PermanentBackendError, Problem
-from bluegreen.metrics.fields.values import encodes, has_placeholder, is_bare, is_plain, number_of, says_nothing
+from bluegreen.metrics.fields.values import (
+    has_placeholder,
+    is_sendable,
+    is_unitless,
+    is_unset,
+    is_valid_unicode,
+    number_of,
+)
+from bluegreen.ports.options import MISSING, OptionReader
 
 T = TypeVar("T")
 
 
-class Fields:
-    """One mapping of a query. Each method reads one field, and notes what is wrong with it; then it gives the default.
-    A null is as good as absent, as in the whole manifest.
+class Fields(OptionReader):
+    """An `OptionReader` for a metric query, where values may contain placeholders and numbers may be strings.
 
-    `filled`: the placeholders have been filled in, and one that is left is wrong. Else a text with a placeholder is
-    taken on trust, since what it will be is not known. `problems`: those of this mapping and of what was read inside.
+    Each method reads one field. If the value is invalid, the method adds to `problems` and returns the default.
+
+    `filled` means that placeholders have been substituted, so a remaining one is an error. Otherwise a string with a
+    placeholder is accepted without validation, because its final value is not known yet.
     """
+
+    _UNKNOWN_KEY_MAX = 40
 
     def __init__(
         self,
@@ -38,51 +48,43 @@ class Fields:
         path: tuple[str | int, ...] = (),
         problems: list[Problem] | None = None,
     ) -> None:
-        self._values = values
+        super().__init__(values)
         self._filled = filled
         self._path = path
-        self._read: set[str] = set()
-        self.problems: list[Problem] = [] if problems is None else problems
-
-    def __contains__(self, key: str) -> bool:
-        return self._values.get(key) is not None
-
-    def wrong(self, message: str, remedy: str = "", *path: str | int) -> None:
-        """Notes a problem at a place inside."""
-        self.problems.append(Problem((*self._path, *path), message, remedy))
+        self.problems = [] if problems is None else problems
 
     def has_placeholder(self, *keys: str) -> bool:
-        """Whether one of these fields is left to a placeholder: what it has to do with others is not known."""
+        """Return True if any of these fields still has a placeholder, so it cannot be checked against other fields."""
         return not self._filled and any(has_placeholder(self._values.get(key)) for key in keys)
 
     def text(self, key: str, default: str = "", *, wanted: bool = False) -> str:
-        """A text that can be shown on one line; `wanted`: it may be neither left out nor empty."""
-        value = self._get(key, wanted)
-        if value is None or self._is_open(value, key):
+        """Read a printable, single-line string. With `wanted`, the field is required and must not be empty."""
+        value = self.json(key, wanted=wanted)
+        if value is None or self._is_unresolved(value, key):
             return default
         if not isinstance(value, str) or not value.isprintable() or (wanted and not value):
-            self.wrong("a text is needed, on one line", "", key)
+            self.wrong("expected a single-line string", "", key)
             return default
         return value
 
     def any_text(self, key: str, *, wanted: bool = False) -> str:
-        """A text as it stands, on one line or several, with whatever is in it; `wanted`: something has to be."""
-        value = self._get(key, wanted)
+        """Read a string unchanged, with any line breaks or placeholders. With `wanted`, it must not be blank."""
+        value = self.json(key, wanted=wanted)
         if value is None:
             return ""
         if not isinstance(value, str) or (wanted and not value.strip()):
-            self.wrong("a text is needed", "", key)
-        elif not encodes(value):
-            self.wrong("a text is needed, and this has half a character", "", key)
+            self.wrong("expected a string", "", key)
+        elif not is_valid_unicode(value):
+            self.wrong("expected a string of valid Unicode, without unpaired surrogates", "", key)
         else:
             return value
         return ""
 
     def address(self, key: str, *, variable: str = "") -> URL:
-        """A URL with http or https and a host. It may be left out where the environment's `variable` has one."""
-        value = self._get(key) or os.environ.get(variable)
+        """Read an http or https URL with a host. If the field is absent, use the environment variable `variable`."""
+        value = self.json(key) or os.environ.get(variable)
         if not value:
-            self.wrong("it is missing", f"write {key}: ..." + (f", or set {variable}" if variable else ""), key)
+            self.wrong(MISSING, f"add {key}: ..." + (f", or set {variable}" if variable else ""), key)
         if not value or self.has_placeholder(key):
             return URL()
         try:
@@ -91,186 +93,164 @@ class Fields:
                 return url
         except ValueError:
             pass
-        what = "that" if self._values.get(key) else variable
-        self.wrong(f"{what} is no URL that can be asked", "write http://prometheus.example.com:9090, for instance", key)
+        source = "" if self._values.get(key) else f" in {variable}"
+        self.wrong(f"expected an http or https URL{source}", "for example, http://prometheus.example.com:9090", key)
         return URL()
 
     def flag(self, key: str) -> bool:
-        """True or false; false when it is left out."""
-        value = self._get(key)
+        """Read a boolean. An absent field is False."""
+        value = self.json(key)
         if value is not None and not isinstance(value, bool):
-            self.wrong("true or false is needed", "", key)
+            self.wrong("expected true or false", "", key)
         return value is True
 
     def choice(self, key: str, default: str, known: Collection[str]) -> str:
-        """One of these words, in capitals or not; an empty text is as good as none."""
+        """Read one of the upper-case strings in `known`, ignoring case. An empty string counts as absent."""
         value = (self.text(key) or default).upper()
         if value not in known:
-            self.wrong(f"one of {', '.join(known)} is needed", "", key)
+            self.wrong(f"expected one of {', '.join(known)}", "", key)
             return default
         return value
 
     def number(self, key: str, default: float, *, least: float, most: float) -> float:
-        """A number in these bounds; it may be written as a text, as arguments are."""
-        value = self._get(key)
-        if value is None or self._is_open(value, key):
+        """Read a number from `least` to `most`. A numeric string is accepted, because arguments are strings."""
+        value = self.json(key)
+        if value is None or self._is_unresolved(value, key):
             return default
         number = number_of(value)
         if not least <= number <= most:
-            self.wrong(f"a number from {least:g} to {most:g} is needed", "", key)
+            self.wrong(f"expected a number from {least:g} to {most:g}", "", key)
             return default
         return number
 
     def integer(self, key: str, default: int, *, least: int, most: int) -> int:
-        """A whole number in these bounds."""
+        """Read an integer from `least` to `most`."""
         number = self.number(key, default, least=least, most=most)
         if number != int(number):
-            self.wrong("a whole number is needed", "", key)
+            self.wrong("expected an integer", "", key)
             return default
         return int(number)
 
     def limit_s(self, key: str, default: float) -> float:
-        """A number of seconds, without a unit, as Argo writes how long a server may take; 0 is as good as none."""
-        value = self._get(key)
-        if value is None or self._is_open(value, key) or number_of(value) == 0:
+        """Read a timeout as Argo writes it: a number of seconds without a unit. 0 counts as absent."""
+        value = self.json(key)
+        if value is None or self._is_unresolved(value, key) or number_of(value) == 0:
             return default
         number = number_of(value)
         if not 0 < number < math.inf:
-            self.wrong("a number of seconds above 0 is needed", "write 30, for instance", key)
+            self.wrong("expected a positive number of seconds", "for example, 30", key)
             return default
         return number
 
     def seconds(self, key: str, default: float, *, most: float, least: float = 0.001) -> float:
-        """A length of time such as `10s` or `500ms`, or a number of seconds; in seconds. An empty text is as good as
-        none, as in Argo."""
-        value = self._get(key)
-        if value in (None, "") or self._is_open(value, key):
+        """Read a duration such as `10s` or `500ms`, or a number of seconds, and return it in seconds.
+
+        An empty string counts as absent, as in Argo.
+        """
+        value = self.json(key)
+        if value in (None, "") or self._is_unresolved(value, key):
             return default
         try:
-            bare = isinstance(value, int | float) and not isinstance(value, bool)
-            seconds = duration_s(f"{value}s" if bare or is_bare(value) else str(value))
+            is_number = isinstance(value, int | float) and not isinstance(value, bool)
+            seconds = duration_s(f"{value}s" if is_number or is_unitless(value) else str(value))
         except UnitError:
-            self.wrong("a length of time is needed", "write it like 10s or 500ms", key)
+            self.wrong("expected a duration", "for example, 10s or 500ms", key)
             return default
         if not least <= seconds <= most:
-            self.wrong(f"a time from {least:g} s to {most:g} s is needed", "", key)
+            self.wrong(f"expected a duration from {least:g} s to {most:g} s", "", key)
             return default
         return seconds
 
     def texts(self, key: str, *, wanted: bool = False) -> tuple[str, ...]:
-        """A list of texts, of any kind but with no NUL in them; `wanted`: at least one."""
-        value = self._get(key, wanted)
+        """Read a list of strings without NUL characters. With `wanted`, the list must not be empty."""
+        value = self.json(key, wanted=wanted)
         if value is None:
             return ()
-        if not isinstance(value, list | tuple) or not all(is_plain(one) for one in value) or (wanted and not value):
-            self.wrong("a list of texts is needed", "", key)
+        if not isinstance(value, list | tuple) or not all(map(is_sendable, value)) or (wanted and not value):
+            self.wrong("expected a list of strings", "", key)
             return ()
-        return tuple(value) if not any(self._is_open(one, key) for one in value) else ()
+        return tuple(value) if not any(self._is_unresolved(item, key) for item in value) else ()
 
     def pairs(self, key: str) -> dict[str, str]:
-        """A mapping of texts to texts: headers, variables. Numbers become texts."""
-        value = self._get(key)
+        """Read a mapping of names to strings, such as headers or variables. Numbers are converted to strings."""
+        value = self.json(key)
         if value is None:
             return {}
         if not isinstance(value, Mapping):
-            self.wrong("a mapping of names to texts is needed", "", key)
+            self.wrong("expected a mapping of names to strings", "", key)
             return {}
-        found: dict[str, str] = {}
-        for name, one in value.items():
-            plain: JSON = str(one) if isinstance(one, int | float) and not isinstance(one, bool) else one
-            if not is_plain(name) or not name or not is_plain(plain):
-                self.wrong("a name and a text are needed", "", key, str(name)[:40])
-            elif not self._is_open(plain, key, name):
-                found[name] = plain
-        return found
+        pairs: dict[str, str] = {}
+        for name, item in value.items():
+            text: JSON = str(item) if isinstance(item, int | float) and not isinstance(item, bool) else item
+            if not is_sendable(name) or not name or not is_sendable(text):
+                self.wrong("expected a name with a string value", "", key, str(name)[:40])
+            elif not self._is_unresolved(text, key, name):
+                pairs[name] = text
+        return pairs
 
     def secret(self, key: str) -> SecretKeyRef:
-        """Which secret is meant: `{secretKeyRef: {name: ..., key: ...}}`; it may not be left out."""
-        value = self._get(key, wanted=True)
-        found = list(secret_refs(value))
-        if value is not None and len(found) != 1:
-            self.wrong("one secret is needed", "write {secretKeyRef: {name: NAME, key: KEY}}", key)
-        return found[0] if found else SecretKeyRef("", "")
+        """Read a required reference to a secret: `{secretKeyRef: {name: ..., key: ...}}`."""
+        value = self.json(key, wanted=True)
+        refs = list(secret_refs(value))
+        if value is not None and len(refs) != 1:
+            self.wrong("expected exactly one secret reference", "use {secretKeyRef: {name: NAME, key: KEY}}", key)
+        return refs[0] if refs else SecretKeyRef("", "")
 
     def mapping(self, key: str) -> Fields | None:
-        """The fields of a mapping; None when there is none, or nothing is said in it."""
-        value = self._get(key)
-        empty = value is None or (isinstance(value, Mapping) and says_nothing(value))
-        return None if empty else self._inside(value, key)
+        """Return a reader for a nested mapping, or None if the mapping is absent or all of its values are empty."""
+        value = self.json(key)
+        return None if isinstance(value, Mapping) and is_unset(value) else self.section(key)
 
     def mappings(self, key: str, *, most: int) -> list[Fields]:
-        """The fields of each mapping in a list."""
-        value = self._get(key)
-        if value is None:
+        """Return a reader for each mapping in an optional list of 1 to `most` items."""
+        value = self.json(key)
+        if value is not None and not (isinstance(value, list | tuple) and 0 < len(value) <= most):
+            self.wrong(f"expected a list of 1 to {most} mappings", "", key)
             return []
-        if not isinstance(value, list | tuple) or not 0 < len(value) <= most:
-            self.wrong(f"a list of 1 to {most} mappings is needed", "", key)
-            return []
-        return [one for index, item in enumerate(value) if (one := self._inside(item, key, index)) is not None]
+        return self.sections(key)
 
     def mappings_by_name(self, key: str, *, most: int) -> dict[str, Fields]:
-        """The fields of each mapping in a mapping, by its name there."""
-        value = self._get(key)
-        if not isinstance(value, Mapping) or not 0 < len(value) <= most or not all(is_plain(name) for name in value):
-            self.wrong(f"a mapping of 1 to {most} names is needed", "", key)
+        """Return a reader for each value of a required mapping with 1 to `most` entries, by the entry's name."""
+        value = self.json(key)
+        if not isinstance(value, Mapping) or not 0 < len(value) <= most or not all(map(is_sendable, value)):
+            self.wrong(f"expected a mapping with 1 to {most} named entries", "", key)
             return {}
-        return {name: one for name, item in value.items() if (one := self._inside(item, key, name)) is not None}
-
-    def json(self, key: str, *, wanted: bool = False) -> JSON:
-        """Whatever stands there."""
-        return self._get(key, wanted)
+        readers = {name: self._section(item, key, name) for name, item in value.items()}
+        return {name: reader for name, reader in readers.items() if reader is not None}
 
     def unsupported(self, key: str, message: str, remedy: str) -> None:
-        """A field that Argo knows, and that is an error here if anything is said in it."""
-        if not says_nothing(self._get(key)):
+        """Record a problem if a field is set that Argo supports and bluegreen does not."""
+        if not is_unset(self.json(key)):
             self.wrong(message, remedy, key)
 
-    def refuse_unknown(self) -> None:
-        """Notes each field that nothing has read."""
-        for key in self._values:
-            if key not in self._read:
-                near = get_close_matches(str(key), self._read, n=1)
-                remedy = f"did you mean {near[0]}?" if near else f"there are: {', '.join(sorted(self._read))}"
-                self.wrong("unknown field", remedy, str(key)[:40])
-
-    def _get(self, key: str, wanted: bool = False) -> JSON:
-        self._read.add(key)
-        value = self._values.get(key)
-        if value is None and wanted:
-            self.wrong("it is missing", f"write {key}: ...", key)
-        return value
-
-    def _inside(self, value: JSON, *path: str | int) -> Fields | None:
-        if not isinstance(value, Mapping):
-            self.wrong("a mapping is needed", "", *path)
-            return None
-        return Fields(value, filled=self._filled, path=(*self._path, *path), problems=self.problems)
-
-    def _is_open(self, value: JSON, *path: str | int) -> bool:
-        """It has a placeholder, and is taken on trust; what should have been filled in by now is wrong."""
+    def _is_unresolved(self, value: JSON, *path: str | int) -> bool:
+        """Return True if the value has a placeholder. After substitution, also record that as a problem."""
         if not has_placeholder(value):
             return False
         if self._filled:
-            self.wrong("a placeholder in it was not filled in", "is there an argument of this name?", *path)
+            self.wrong("a placeholder was not substituted", "check that an argument with that name exists", *path)
         return True
 
 
 def problems_of(query: Mapping[str, JSON], read: Callable[[Fields], object]) -> list[Problem]:
-    """What `read` finds wrong with a query whose placeholders are not filled in yet."""
+    """Validate a query with the function `read`, before its placeholders are substituted, and return the problems."""
     fields = Fields(query, filled=False)
     read(fields)
     return fields.problems
 
 
 def parse_query(what: str, query: Mapping[str, JSON], read: Callable[[Fields], T]) -> T:
-    """What `read` makes of a query of `what` that is about to be used. Raises as `refuse` does."""
+    """Parse a query for the provider named `what` with the function `read`, after placeholders are substituted.
+
+    Raises `PermanentBackendError` if the query is invalid.
+    """
     fields = Fields(query, filled=True)
-    found = read(fields)
+    parsed = read(fields)
     refuse(what, fields.problems)
-    return found
+    return parsed
 
 
 def refuse(what: str, problems: Iterable[Problem]) -> None:
-    """Raises `PermanentBackendError` when there are any problems with the query of `what`."""
-    if words := "; ".join(str(one) for one in problems):
-        raise PermanentBackendError(f"this query of {what} cannot be measured: {words}", remedy="correct the template")
+    """Raise `PermanentBackendError` if a query for the provider named `what` has any problems."""
+    if details := "; ".join(str(problem) for problem in problems):
+        raise PermanentBackendError(f"invalid {what} query: {details}", remedy="correct the template")

@@ -1,4 +1,4 @@
-"""What a single value of a query is."""
+"""Checks and conversions for a single value in a metric query."""
 
 from __future__ import annotations
 
@@ -8,19 +8,19 @@ from collections.abc import Mapping
 from bluegreen.core.spec import JSON
 
 
-def says_nothing(value: JSON) -> bool:
-    """Whether it is null, empty, or a mapping of such values: so do programs in Go write what is left out."""
-    inside = value.values() if isinstance(value, Mapping) else (value,)
-    return all(one is None or one in ("", [], ()) for one in inside)
+def is_unset(value: JSON) -> bool:
+    """Return True for null, an empty value or a mapping of such values. Go programs write omitted fields that way."""
+    items = value.values() if isinstance(value, Mapping) else (value,)
+    return all(item is None or item in ("", [], ()) for item in items)
 
 
 def has_placeholder(value: JSON) -> bool:
-    """Whether something in it is left to be filled in."""
+    """Return True if the value is a string with a `{{...}}` placeholder."""
     return isinstance(value, str) and "{{" in value
 
 
 def number_of(value: JSON) -> float:
-    """A number, which may be written as a text; NaN for anything else."""
+    """Convert a number or a numeric string to a float. Return NaN for anything else."""
     if isinstance(value, bool) or not isinstance(value, int | float | str):
         return math.nan
     try:
@@ -29,18 +29,18 @@ def number_of(value: JSON) -> float:
         return math.nan
 
 
-def is_bare(value: JSON) -> bool:
-    """A text with a number in it and no unit, as an argument may be."""
+def is_unitless(value: JSON) -> bool:
+    """Return True for a string that holds a number without a unit, as a substituted argument may."""
     return isinstance(value, str) and value.isascii() and value.replace(".", "", 1).isdigit()
 
 
-def is_plain(value: object) -> bool:
-    """A text that can be handed to a program, or sent."""
-    return isinstance(value, str) and "\x00" not in value and encodes(value)
+def is_sendable(value: object) -> bool:
+    """Return True for a string that can be passed to a program or a server: valid Unicode without NUL characters."""
+    return isinstance(value, str) and "\x00" not in value and is_valid_unicode(value)
 
 
-def encodes(text: str) -> bool:
-    """Whether it is whole: JSON can say half of a character."""
+def is_valid_unicode(text: str) -> bool:
+    """Return True if the string has no unpaired surrogates. JSON can encode those, but UTF-8 cannot."""
     try:
         text.encode()
     except UnicodeEncodeError:

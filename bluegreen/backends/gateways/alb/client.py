@@ -75,7 +75,7 @@ class ElbClient:
                 if self._options.keys:
                     names = ("aws_access_key_id", "aws_secret_access_key")
                     for name, ref in zip(names, self._options.keys, strict=True):
-                        keys[name] = await read_secret(self._secrets, ref, "which AWS is asked with")
+                        keys[name] = await read_secret(self._secrets, ref, "the credentials for AWS")
                 made = new_session().create_client(
                     "elbv2",
                     region_name=self._options.region,

@@ -1,4 +1,4 @@
-"""What a manifest says of an ALB, and the conditions that rules are made of."""
+"""Reads the options of the `alb` router, and builds the conditions of its listener rules from them."""
 
 from __future__ import annotations
 
@@ -7,17 +7,18 @@ from typing import Any, Final, TypeAlias
 
 from attrs import field, frozen
 
-from bluegreen.backends.gateways.common.options import OptionReader
+from bluegreen.backends.gateways.common.options import api_url
 from bluegreen.core.spec import JSON, SecretKeyRef
+from bluegreen.ports.options import MISSING, SETTLE_SECONDS, OptionReader, between, matching
 
 Conditions: TypeAlias = Sequence[Mapping[str, Any]]
 PRIORITIES: Final = 20
-"""So many priorities of the listener are for one rollout."""
+"""Number of consecutive rule priorities that one rollout reserves on the listener."""
 HIGHEST: Final = 50_000
 SETTLE_S: Final = 20.0
-"""AWS gathers the changes of a listener for ten seconds before its nodes hear of them."""
+"""Default settle time, in seconds. AWS batches listener changes for ten seconds before it sends them to its nodes."""
 VALUES_MAX: Final = 5
-"""A rule of an ALB has so many values in its conditions at most."""
+"""Maximum number of values in the conditions of one ALB rule."""
 _ARN: Final = r"arn:aws[a-z-]*:elasticloadbalancing:[a-z0-9-]+:\d{12}:listener/app/[A-Za-z0-9-]+/[0-9a-f]+/[0-9a-f]+"
 _HOST: Final = r"[A-Za-z0-9.*?-]{1,128}"
 _PATH: Final = r"/[^\s]{0,127}"
@@ -25,7 +26,10 @@ _PATH: Final = r"/[^\s]{0,127}"
 
 @frozen
 class AlbOptions:
-    """The options, checked. `preview` None: the layer has no preview. Without keys, AWS's own places are asked."""
+    """The validated options of the `alb` router.
+
+    `preview` is None if the router has no preview slot. If `keys` is None, the default AWS credential chain is used.
+    """
 
     listener: str
     active: Conditions
@@ -42,65 +46,66 @@ class AlbOptions:
         return self.listener.split(":")[3]
 
 
-def read(given: Mapping[str, JSON]) -> AlbOptions:
-    """The options. Raises `SpecError` with all that is wrong with them."""
-    options = OptionReader(given)
-    listener = options.text(
-        "listener",
-        _ARN,
-        "the ARN of an Application Load Balancer's listener is needed",
-        "copy it from `aws elbv2 describe-listeners`: arn:aws:elasticloadbalancing:REGION:ACCOUNT:listener/app/...",
-    )
-    hosts = _values(options, "hosts", _HOST, "write hosts as the listener's rules have them: [shop.example]")
-    paths = _values(options, "paths", _PATH, "write paths as the listener's rules have them: [/shop/*]")
-    if not options.has("hosts") and not options.has("paths"):
-        options.wrong("hosts", "which requests are for this rollout?", "write hosts: [shop.example], or paths")
-    priority = options.number(
-        "priorities",
+def read(values: Mapping[str, JSON]) -> AlbOptions:
+    """Parse the options of the `alb` router. Raises `SpecError` with all problems if they are invalid."""
+    options = OptionReader(values)
+    remedy = "copy it from `aws elbv2 describe-listeners`: arn:aws:elasticloadbalancing:REGION:ACCOUNT:listener/app/..."
+    listener = options.required("listener", matching(_ARN, "the ARN of an Application Load Balancer listener", remedy))
+    hosts = _values(options, "hosts", _HOST, "list hosts as the listener's rules do, for example [shop.example]")
+    paths = _values(options, "paths", _PATH, "list paths as the listener's rules do, for example [/shop/*]")
+    if "hosts" not in options and "paths" not in options:
+        message = "hosts or paths is required, to select the rollout's requests"
+        options.wrong(message, "for example, hosts: [shop.example]", "hosts")
+    first_priority = between(
         1,
         HIGHEST - PRIORITIES + 1,
-        f"the first of {PRIORITIES} priorities of the listener is needed, which no other rule has",
-        "write a number lower than that of the rule that leads to the service now: priorities: 1000",
+        f"the first of {PRIORITIES} consecutive listener priorities that no other rule uses",
+        "use a number below that of the rule that routes to the service now, for example priorities: 1000",
+        integer=True,
     )
-    groups = options.texts(
+    priority = options.required("priorities", first_priority)
+    groups = options.unique_names(
         "targetGroups",
         r"[A-Za-z0-9-]{1,32}",
         range(2, 6),
-        "the names of two to five target groups are needed",
-        "make three, of the target type ip, which nothing else uses: [shop-1, shop-2, shop-3]",
+        "the names of two to five target groups",
+        "create three with target type ip that nothing else uses, for example [shop-1, shop-2, shop-3]",
     )
     active = (*_condition("host-header", hosts), *_condition("path-pattern", paths))
     preview = _preview(options, hosts, paths)
     if sum(map(_size, preview or active)) > VALUES_MAX:
-        message = f"an ALB takes {VALUES_MAX} hosts, paths and headers in one rule, and these are more"
-        options.wrong("hosts", message, "use wildcards: *.shop.example")
-    endpoint = options.url("endpoint", "the address of the API is no URL", default="") or None
+        message = f"an ALB rule allows at most {VALUES_MAX} hosts, paths and headers in total"
+        options.wrong(message, "use wildcards, such as *.shop.example", "hosts")
+    endpoint = api_url(options, "endpoint", "the URL of the AWS API", default="") or None
     keys = _keys(options)
-    settle_s = options.settle_s(SETTLE_S)
+    settle_s = options.optional("settleSeconds", SETTLE_SECONDS, SETTLE_S)
     options.finish()
     return AlbOptions(listener, active, preview, priority, groups, settle_s, endpoint, keys)
 
 
 def _values(options: OptionReader, key: str, pattern: str, remedy: str) -> tuple[str, ...]:
-    if not options.has(key):
+    if options.json(key) is None:
         return ()
-    return options.texts(key, pattern, range(1, VALUES_MAX + 1), f"a list of {key} is needed", remedy)
+    return options.unique_names(key, pattern, range(1, VALUES_MAX + 1), f"a list of 1 to {VALUES_MAX} {key}", remedy)
 
 
 def _preview(options: OptionReader, hosts: tuple[str, ...], paths: tuple[str, ...]) -> Conditions | None:
-    """The conditions for the preview: a host of its own, or a header."""
-    own = _values(options, "previewHosts", _HOST, "write previewHosts: [preview.shop.example]")
+    """Return the conditions of the preview rule, which matches its own hosts or a header. None means no preview."""
+    preview_hosts = _values(options, "previewHosts", _HOST, "for example, previewHosts: [preview.shop.example]")
     header: Conditions = ()
-    if options.has("previewHeader"):
-        below = options.below("previewHeader")
-        remedy = 'write previewHeader: {name: X-Preview, value: "yes"}'
-        name = below.text("name", r"[A-Za-z0-9!#$%&'*+.^_`|~-]{1,40}", "the header's name is needed", remedy)
-        value = below.text("value", r"[ -~]{1,128}", "the header's value is needed", remedy)
-        options.include("previewHeader", below)
+    if section := _section(options, "previewHeader"):
+        remedy = 'for example, previewHeader: {name: X-Preview, value: "yes"}'
+        name = section.required("name", matching(r"[A-Za-z0-9!#$%&'*+.^_`|~-]{1,40}", "a header name", remedy))
+        value = section.required("value", matching(r"[ -~]{1,128}", "a header value", remedy))
         header = ({"Field": "http-header", "HttpHeaderConfig": {"HttpHeaderName": name, "Values": [value]}},)
-    if not own and not header:
+    if not preview_hosts and not header:
         return None
-    return (*_condition("host-header", own or hosts), *_condition("path-pattern", paths), *header)
+    return (*_condition("host-header", preview_hosts or hosts), *_condition("path-pattern", paths), *header)
+
+
+def _section(options: OptionReader, key: str) -> OptionReader | None:
+    """Return a reader for a nested mapping. If the value is not a mapping, its fields are reported as missing too."""
+    return options.section(key) or (options.nested({}, key) if key in options else None)
 
 
 def _condition(kind: str, values: tuple[str, ...]) -> Conditions:
@@ -109,16 +114,19 @@ def _condition(kind: str, values: tuple[str, ...]) -> Conditions:
 
 
 def _size(condition: Mapping[str, Any]) -> int:
-    return sum(len(one["Values"]) for one in condition.values() if isinstance(one, dict))
+    return sum(len(config["Values"]) for config in condition.values() if isinstance(config, dict))
 
 
 def _keys(options: OptionReader) -> tuple[SecretKeyRef, SecretKeyRef] | None:
-    if not options.has("credentials"):
+    section = _section(options, "credentials")
+    if section is None:
         return None
-    below = options.below("credentials")
-    found = below.secret("accessKeyId"), below.secret("secretAccessKey")
-    if not below.problems and None in found:
-        remedy = "write both, or leave credentials out: then they are found as every program of AWS finds them"
-        below.wrong("secretAccessKey" if found[0] else "accessKeyId", "it is missing", remedy)
-    options.include("credentials", below)
-    return None if found[0] is None or found[1] is None else (found[0], found[1])
+    problems_before = len(options.problems)
+    key_id = section.secret_ref("accessKeyId")
+    secret_key = section.secret_ref("secretAccessKey")
+    if key_id and secret_key:
+        return key_id, secret_key
+    if len(options.problems) == problems_before:
+        remedy = "set both keys, or remove credentials to use the default AWS credential chain"
+        section.wrong(MISSING, remedy, "secretAccessKey" if key_id else "accessKeyId")
+    return None

@@ -26,11 +26,11 @@ from typing import Final
 from attrs import evolve, field, frozen
 
 from bluegreen.backends.gateways.common.http import JsonApi
-from bluegreen.backends.gateways.common.options import OptionReader
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import NOTHING, Foreign, Nothing, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError
+from bluegreen.ports.options import SETTLE_SECONDS, OptionReader, matching
 
 ANSWER_S: Final = 4.0
 LOCK_S: Final = 4.0
@@ -81,9 +81,9 @@ class FileRouter(ABC):
     ) -> None:
         """`like` is an example of the file's path, with the ending that it needs."""
         name = rf"/([^\s;]*/)?[A-Za-z][A-Za-z0-9_]*{re.escape(Path(like).suffix)}"
-        remedy = f"write its path, like {like}: letters, digits and _ in its name, which its routes are called by"
-        self._file = Path(options.text("file", name, "the file that the proxy reads is needed", remedy))
-        self._settle_s = options.settle_s(settle_s)
+        remedy = f"use a path like {like}; the file name prefixes the route names, so use only letters, digits and _"
+        self._file = Path(options.required("file", matching(name, "the path of the file that the proxy reads", remedy)))
+        self._settle_s = options.optional("settleSeconds", SETTLE_SECONDS, settle_s)
         options.finish()
         self.name = layer.name
         self._api = api

@@ -137,7 +137,7 @@ class ComputeClient:
         async with self._signing_in:
             if self._credentials is None or not self._credentials.valid:
                 key = self._options.key
-                told = await read_secret(self._secrets, key, "which Google Cloud is asked with") if key else ""
+                told = await read_secret(self._secrets, key, "the credentials for Google Cloud") if key else ""
                 self._credentials = await asyncio.to_thread(_signed_in, told)
             return str(self._credentials.token)
 

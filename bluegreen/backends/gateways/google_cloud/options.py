@@ -1,4 +1,4 @@
-"""What a manifest says of a load balancer of Google Cloud."""
+"""Reads and validates the options of the `googleCloud` router."""
 
 from __future__ import annotations
 
@@ -8,11 +8,13 @@ from typing import Final
 
 from attrs import field, frozen
 
-from bluegreen.backends.gateways.common.options import OptionReader
+from bluegreen.backends.gateways.common.options import api_url
 from bluegreen.core.spec import JSON, SecretKeyRef
+from bluegreen.ports.options import SETTLE_SECONDS, OptionReader, matching
 
 SETTLE_S: Final = 60.0
-"""Google gives no figure for how soon its edge heeds a URL map. This is less than a layer's usual deadline."""
+"""Default settle time, in seconds. Google does not document how fast a URL map change reaches its edge. This value is
+shorter than a router's usual deadline."""
 ENDPOINT: Final = "https://compute.googleapis.com"
 _NAME: Final = r"[a-z]([-a-z0-9]{0,61}[a-z0-9])?"
 _MAP: Final = rf"projects/[a-z0-9.:-]{{1,100}}/(global|regions/[a-z0-9-]{{1,60}})/urlMaps/{_NAME}"
@@ -20,7 +22,10 @@ _MAP: Final = rf"projects/[a-z0-9.:-]{{1,100}}/(global|regions/[a-z0-9-]{{1,60}}
 
 @frozen
 class GoogleCloudOptions:
-    """The options, checked. `preview` empty: the layer has no preview. Without a key, Google's own places are asked."""
+    """The validated options of the `googleCloud` router.
+
+    `preview` is empty if the router has no preview slot. If `key` is None, Application Default Credentials are used.
+    """
 
     url_map: str
     active: str
@@ -32,32 +37,32 @@ class GoogleCloudOptions:
 
     @property
     def scope(self) -> str:
-        """Where the URL map is: `projects/P/global`, or `projects/P/regions/R`."""
+        """The path that contains the URL map: `projects/P/global` or `projects/P/regions/R`."""
         return re.sub(r"/urlMaps/.*", "", self.url_map)
 
 
-def read(given: Mapping[str, JSON]) -> GoogleCloudOptions:
-    """The options. Raises `SpecError` with all that is wrong with them."""
-    options = OptionReader(given)
-    remedy = "write it like projects/acme/global/urlMaps/shop, or projects/acme/regions/europe-west1/urlMaps/shop"
-    url_map = options.text("urlMap", _MAP, "the URL map of the load balancer is needed", remedy)
+def read(values: Mapping[str, JSON]) -> GoogleCloudOptions:
+    """Parse the options of the `googleCloud` router. Raises `SpecError` with all problems if they are invalid."""
+    options = OptionReader(values)
+    remedy = "for example, projects/acme/global/urlMaps/shop or projects/acme/regions/europe-west1/urlMaps/shop"
+    url_map = options.required("urlMap", matching(_MAP, "the path of the load balancer's URL map", remedy))
     if re.search(r"/(k8s[0-9]?-|gkegw[0-9]-)[^/]*$", url_map):
-        message = "the URL map has a name of GKE's, which takes back what others write there"
-        options.wrong("urlMap", message, "write the layer gatewayApi, with pools")
-    matcher = "write the name of the path matcher for the rollout's hosts, as in the URL map"
-    active = options.text("pathMatcher", _NAME, "the path matcher for live traffic is needed", matcher)
-    preview = options.text("previewPathMatcher", _NAME, "it is no name of a path matcher", matcher, default="")
+        message = "the name of this URL map shows that GKE manages it, and GKE reverts changes made by others"
+        options.wrong(message, "use the gatewayApi router with pools", "urlMap")
+    remedy = "use the name of the URL map's path matcher for the rollout's hosts"
+    active = options.required("pathMatcher", matching(_NAME, "the name of the path matcher for live traffic", remedy))
+    preview = options.optional("previewPathMatcher", matching(_NAME, "the name of a path matcher", remedy), "")
     if preview and preview == active:
-        options.wrong("previewPathMatcher", "it is that of live traffic", "write another one, or leave it out")
-    services = options.texts(
+        options.wrong("must differ from pathMatcher", "name another path matcher, or remove it", "previewPathMatcher")
+    services = options.unique_names(
         "backendServices",
         _NAME,
         range(2, 11),
-        "the names of two to ten backend services are needed",
-        "make three that nothing else uses, each with a network endpoint group: [shop-1, shop-2, shop-3]",
+        "the names of two to ten backend services",
+        "create three that nothing else uses, each with a network endpoint group, for example [shop-1, shop-2, shop-3]",
     )
-    settle_s = options.settle_s(SETTLE_S)
-    key = options.secret("credentials")
-    endpoint = options.url("endpoint", "the address of the API is no URL", default=ENDPOINT)
+    settle_s = options.optional("settleSeconds", SETTLE_SECONDS, SETTLE_S)
+    key = options.secret_ref("credentials")
+    endpoint = api_url(options, "endpoint", "the URL of the Compute Engine API", default=ENDPOINT)
     options.finish()
     return GoogleCloudOptions(url_map, active, preview, services, settle_s, endpoint, key)

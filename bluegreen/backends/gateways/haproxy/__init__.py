@@ -7,8 +7,8 @@ All of it goes over the stats socket: nothing is reloaded. What the configuratio
 
 from __future__ import annotations
 
-import re
-from collections.abc import Collection, Iterator, Mapping
+import sys
+from collections.abc import Collection, Mapping
 from typing import Final
 
 from attrs import evolve
@@ -19,13 +19,18 @@ from bluegreen.backends.gateways.haproxy.pools import Pool
 from bluegreen.backends.gateways.haproxy.runtime import Runtime, RuntimeConnection
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import Nothing, RouterState, Slot, Target
-from bluegreen.core.spec import JSON, RevisionId
-from bluegreen.errors import BackendError, Conflict, Problem, SpecError, did_you_mean
+from bluegreen.core.spec import RevisionId
+from bluegreen.errors import BackendError, Conflict
+from bluegreen.ports.options import OptionReader, matching
 
-_OPTIONS: Final[Mapping[str, None]] = dict.fromkeys(("socket", "map", "backends"))
-_SOCKET: Final = re.compile(r"/\S+|(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9_.-]+):\d{1,5}")
-_MAP: Final = re.compile(r"[^\s;\\]+")
-_BACKEND: Final = re.compile(r"[A-Za-z0-9_.:-]+")
+_SOCKET: Final = matching(
+    r"/\S+|(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9_.-]+):\d{1,5}",
+    "the address of HAProxy's stats socket",
+    "use the path after `stats socket` in the configuration, or host:port",
+)
+_MAP: Final = matching(
+    r"[^\s;\\]+", "the name of the map that HAProxy's frontends use", "copy it from map(...) in the configuration"
+)
 
 
 class HAProxy:
@@ -33,13 +38,19 @@ class HAProxy:
     map that its frontends ask; `backends`, which it may fill with replicas."""
 
     def __init__(self, layer: RouterContext) -> None:
-        if problems := [*_problems(layer.options)]:
-            raise SpecError(problems)
+        options = OptionReader(layer.options)
+        self._runtime = Runtime(options.required("socket", _SOCKET))
+        self._switch = RoutingMap(options.required("map", _MAP))
+        self._backends = options.unique_names(
+            "backends",
+            r"[A-Za-z0-9_.:-]+",
+            range(2, sys.maxsize),
+            "a list of two or more HAProxy backends",
+            "use their names from the configuration; three are usually enough, for example [shop-1, shop-2, shop-3]",
+        )
+        options.finish()
         self.name = layer.name
         self._has_preview = bool(layer.rollout.strategy.preview_service)
-        self._runtime = Runtime(layer.options["socket"])
-        self._switch = RoutingMap(layer.options["map"])
-        self._backends: tuple[str, ...] = tuple(layer.options["backends"])
 
     async def observe(self) -> RouterState:
         async with self._runtime.connected() as haproxy:
@@ -120,25 +131,3 @@ def _assigned(routes: MapRoutes, wanted: Mapping[RevisionId, Collection[str]], t
             kept[revision] = mine[0].name
             free.remove(mine[0])
     return evolve(routes, pools=kept)
-
-
-def _problems(options: Mapping[str, JSON]) -> Iterator[Problem]:
-    for key in options:
-        if key not in _OPTIONS:
-            yield Problem((key,), "unknown field", did_you_mean(key, _OPTIONS, "remove it"))
-    socket, name, backends = (options.get(key) for key in _OPTIONS)
-    if not isinstance(socket, str) or not _SOCKET.fullmatch(socket):
-        remedy = "write its path, as after `stats socket` in the configuration, or host:port"
-        yield Problem(("socket",), "the address of HAProxy's stats socket is needed", remedy)
-    if not isinstance(name, str) or not _MAP.fullmatch(name):
-        remedy = "write it as it stands in map(...) in the configuration"
-        yield Problem(("map",), "the name of the map that HAProxy's frontends ask is needed", remedy)
-    if not isinstance(backends, list) or len(backends) < 2:
-        remedy = "three are enough for most: [shop-1, shop-2, shop-3]"
-        yield Problem(("backends",), "a list of two or more of HAProxy's backends is needed", remedy)
-        return
-    for index, one in enumerate(backends):
-        if not isinstance(one, str) or not _BACKEND.fullmatch(one):
-            yield Problem(("backends", index), "no name of a backend", "write it as the configuration does")
-        elif one in backends[:index]:
-            yield Problem(("backends", index), f"{one} is here twice", "remove it")

@@ -1,7 +1,7 @@
-"""The router `ingressWeights`: a field of some object names the Service of one revision.
+"""The `ingressWeights` router, which writes the name of a revision's Service into a field of a gateway's object.
 
-For gateways that have objects of their own: Traefik's TraefikService and IngressRoute, F5's VirtualServer, Emissary's
-Mapping, and an Ingress, such as the canary of ingress-nginx.
+It supports gateways that have their own resources: Traefik's TraefikService and IngressRoute, F5's VirtualServer and
+Emissary's Mapping. It also supports a plain Ingress, such as an ingress-nginx canary.
 """
 
 from __future__ import annotations
@@ -16,16 +16,16 @@ from bluegreen.backends.kubernetes.cache.informer import Informers, first_of
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Missing
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object, annotations_of, new_write
-from bluegreen.backends.kubernetes.routers.option_shape import OBJECT_NAME, SECONDS, Value, shape_problems
 from bluegreen.backends.kubernetes.routers.revision_services import NO_REVISION, RevisionServices, switched_services
 from bluegreen.backends.last_look import LastLook
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import EVERYTHING, NOTHING, Foreign, Nothing, RouterState, Shown, Slot, Target
-from bluegreen.core.spec import JSON, RevisionId
+from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError, Problem, SpecError
+from bluegreen.ports.options import OBJECT_NAME, SETTLE_SECONDS, OptionReader, matching
 
 SETTLE_S: Final = 5.0
-"""The slowest of these gateways, as they come, follows within 4 s."""
+"""Default settle time, in seconds. With default settings, the slowest of these gateways applies a change within 4 s."""
 KINDS: Final[Mapping[str, tuple[Kind, str]]] = {
     "TraefikService": (
         Kind("traefik.io/v1alpha1", "TraefikService", "traefikservices"),
@@ -39,21 +39,16 @@ KINDS: Final[Mapping[str, tuple[Kind, str]]] = {
         "/spec/rules/0/http/paths/0/backend/service/name",
     ),
 }
-"""The objects that can be switched, and which field that is unless the options name another."""
+"""The kinds of object that can be switched, each with the default path of the field to write."""
 _SERVICE: Final = re.compile(r"(?P<scheme>[a-z]+://)?(?P<name>[a-z0-9-]+)(?P<rest>.*)")
-"""Emissary's has a scheme, a namespace and a port, if need be."""
-_KIND: Final = Value(lambda value: value in KINDS, f"one of {', '.join(KINDS)} is needed")
-_PATH: Final = Value(
-    lambda value: isinstance(value, str) and value.startswith("/spec/"),
-    "a JSON pointer is needed, such as /spec/service",
-)
-_FIELD: Final = {"kind": _KIND, "name": OBJECT_NAME, "path": _PATH}
-_SHAPE: Final[JSON] = {**_FIELD, "preview": _FIELD, "rootService": OBJECT_NAME, "settleSeconds": SECONDS}
+"""Matches a Service reference. In Emissary, it may include a scheme, a namespace and a port."""
+_KIND: Final = matching("|".join(KINDS), f"one of {', '.join(KINDS)}")
+_PATH: Final = matching(r"(?s)/spec/.*", "a JSON pointer such as /spec/service")
 
 
 @frozen
 class ServiceField:
-    """A field of an object, that names a Service."""
+    """A field of a Kubernetes object that holds the name of a Service."""
 
     kind: Kind
     name: str
@@ -61,12 +56,12 @@ class ServiceField:
 
     @property
     def where(self) -> tuple[str, str]:
-        """The object: its kind and name."""
+        """The kind and name of the object."""
         return self.kind.name, self.name
 
-    def text(self, found: Object) -> str:
-        """What stands there. Raises `LookupError` when there is no text."""
-        value: Any = found
+    def text(self, resource: Object) -> str:
+        """Return the field's value. Raises `LookupError` if the field does not hold a Service reference."""
+        value: Any = resource
         for key in self.path.strip("/").split("/"):
             value = value[int(key) if isinstance(value, list | tuple) else key]
         if not isinstance(value, str) or not _SERVICE.fullmatch(value):
@@ -76,7 +71,7 @@ class ServiceField:
 
 @frozen
 class IngressWeightsOptions:
-    """Which field is each slot's, and the Service that selects all revisions."""
+    """The field to switch for each slot, and the Service that selects all revisions."""
 
     fields: Mapping[Slot, ServiceField]
     root_service: str
@@ -84,57 +79,58 @@ class IngressWeightsOptions:
 
 
 def read(layer: RouterContext) -> IngressWeightsOptions:
-    """The options of a layer. Raises `SpecError` with all that is wrong with them."""
-    given = {key: one for key, one in layer.options.items() if one is not None}
-    found = list(shape_problems(given, _SHAPE, {"kind", "name", "rootService"})) or list(_contradictions(given, layer))
-    if found:
-        raise SpecError(found)
-    fields = {slot: one for slot, one in ((Slot.ACTIVE, given), (Slot.PREVIEW, given.get("preview"))) if one}
-    return IngressWeightsOptions(
-        {slot: ServiceField(KINDS[one["kind"]][0], one["name"], _path(one)) for slot, one in fields.items()},
-        given["rootService"],
-        float(given.get("settleSeconds", max(SETTLE_S, layer.rollout.policy.settle_seconds))),
-    )
+    """Parse the options of an `ingressWeights` router. Raises `SpecError` with all problems if they are invalid."""
+    options = OptionReader(layer.options, ignore_nulls=True)
+    readers = {Slot.ACTIVE: options, Slot.PREVIEW: options.section("preview")}
+    targets = {
+        slot: (reader.required("kind", _KIND), reader.required("name", OBJECT_NAME), reader.optional("path", _PATH, ""))
+        for slot, reader in readers.items()
+        if reader is not None
+    }
+    root_service = options.required("rootService", OBJECT_NAME)
+    settle_s = options.optional("settleSeconds", SETTLE_SECONDS, max(SETTLE_S, layer.rollout.policy.settle_seconds))
+    options.finish()
+    fields = {
+        slot: ServiceField(KINDS[kind][0], name, path or KINDS[kind][1]) for slot, (kind, name, path) in targets.items()
+    }
+    parsed = IngressWeightsOptions(fields, root_service, float(settle_s))
+    if conflicts := list(_conflicts(parsed, layer)):
+        raise SpecError(conflicts)
+    return parsed
 
 
-def _path(given: Mapping[str, JSON]) -> str:
-    return str(given.get("path") or KINDS[given["kind"]][1])
-
-
-def _contradictions(given: Mapping[str, JSON], layer: RouterContext) -> Iterator[Problem]:
-    if given["rootService"] in switched_services(layer.rollout):
-        message = f"the selector of Service {given['rootService']} is switched by a layer of its own"
+def _conflicts(options: IngressWeightsOptions, layer: RouterContext) -> Iterator[Problem]:
+    """Yield the problems of options that are valid on their own, but conflict with each other or with the rollout."""
+    if options.root_service in switched_services(layer.rollout):
+        message = f"another router already switches the selector of Service {options.root_service}"
         yield Problem(("rootService",), message, "name a Service that selects all revisions")
-    if preview := given.get("preview"):
+    if preview := options.fields.get(Slot.PREVIEW):
         if not layer.rollout.strategy.preview_service:
-            message = "this rollout previews nothing, since it has no previewService"
-            yield Problem(("preview",), message, "name one under blueGreen, or leave this out")
-        if (preview["kind"], preview["name"], _path(preview)) == (given["kind"], given["name"], _path(given)):
-            yield Problem(("preview",), "this field has live traffic", "name another field, by path")
+            message = "this option needs a preview, but the rollout has no previewService"
+            yield Problem(("preview",), message, "set blueGreen.previewService, or remove this option")
+        if preview == options.fields[Slot.ACTIVE]:
+            yield Problem(("preview",), "this field already routes live traffic", "set path to another field")
 
 
-def problems(found: Object, layer: RouterContext) -> list[Problem]:
-    """What keeps an object from being switched by this layer: that the field is not there, or leads elsewhere."""
+def problems(resource: Object, layer: RouterContext) -> list[Problem]:
+    """Return the reasons why the router cannot switch an object: the field is missing, or names the wrong Service."""
     options = read(layer)
-    wrong = list[Problem]()
-    for one in options.fields.values():
-        if one.where != (found["kind"], found["metadata"]["name"]):
+    result = list[Problem]()
+    for target in options.fields.values():
+        if target.where != (resource["kind"], resource["metadata"]["name"]):
             continue
-        path = tuple(int(key) if key.isdecimal() else key for key in one.path.strip("/").split("/"))
+        path = tuple(int(key) if key.isdecimal() else key for key in target.path.strip("/").split("/"))
         try:
-            service = _name_in(one.text(found))
+            service = _name_in(target.text(resource))
         except (LookupError, ValueError, TypeError):
-            wrong.append(
-                Problem(path, "no Service is named here", f"write {options.root_service}, or name another path")
-            )
+            remedy = f"set it to {options.root_service}, or set the router's path to another field"
+            result.append(Problem(path, "this field does not name a Service", remedy))
             continue
         if service in switched_services(layer.rollout):
-            message = f"it leads to Service {service}, whose selector the layer `service` switches already"
-            remedy = (
-                f"leave the router `ingressWeights` out; or, for the gateway to switch, write {options.root_service}"
-            )
-            wrong.append(Problem(path, message, remedy))
-    return wrong
+            message = f"this field routes to Service {service}, whose selector the `service` router already switches"
+            remedy = f"remove the `ingressWeights` router, or set the field to {options.root_service}"
+            result.append(Problem(path, message, remedy))
+    return result
 
 
 def _name_in(text: str) -> str:
@@ -143,9 +139,9 @@ def _name_in(text: str) -> str:
 
 
 class IngressWeightsRouter:
-    """Keeps the promises of `Router`. Raises `SpecError` when the options are wrong.
+    """A `Router` that switches a Service name in a gateway's object. Raises `SpecError` if the options are invalid.
 
-    Few of these gateways say when they have a change: without a probe the layer gets `settleSeconds`.
+    Few of these gateways report when a change has propagated. Without a probe, the engine waits for `settleSeconds`.
     """
 
     def __init__(self, api: Api, caches: Informers, layer: RouterContext) -> None:
@@ -156,85 +152,90 @@ class IngressWeightsRouter:
         self._caches = caches
         self._namespace = layer.rollout.namespace
         self._services = RevisionServices(api, self._namespace, self._options.root_service, layer.rollout.name)
-        self._asked: dict[RevisionId, tuple[str, ...]] = {}
+        self._prepared_addresses: dict[RevisionId, tuple[str, ...]] = {}
         self._seen = LastLook("0")
 
     async def observe(self) -> RouterState:
-        there = dict[Slot, Object]()
+        resources = dict[Slot, Object]()
         for slot in self._options.fields:
-            there[slot], seen = await self._find(slot)
+            resources[slot], seen = await self._find(slot)
             if slot is Slot.ACTIVE:
                 self._seen.look(seen)
-        shown = {slot: self._shown(slot, one) for slot, one in there.items()}
+        shown = {slot: self._shown(slot, item) for slot, item in resources.items()}
         revisions = await self._services.revisions() - {NO_REVISION}
         active = shown[Slot.ACTIVE]
-        notes = [_refusal(one) for one in there.values()]
+        notes = [_rejection(item) for item in resources.values()]
         if isinstance(active, str) and active not in revisions:
-            notes.append(f"revision {active} cannot be reached until it is prepared anew")
-        apart = (
-            Slot.PREVIEW in there
+            notes.append(f"revision {active} is unreachable until it is prepared again")
+        separate_objects = (
+            Slot.PREVIEW in resources
             and self._options.fields[Slot.PREVIEW].where != self._options.fields[Slot.ACTIVE].where
         )
         return RouterState(
             active=active,
-            version=_version(there[Slot.ACTIVE]),
+            version=_version(resources[Slot.ACTIVE]),
             preview=shown.get(Slot.PREVIEW),
-            preview_version=_version(there[Slot.PREVIEW]) if apart else None,
+            preview_version=_version(resources[Slot.PREVIEW]) if separate_objects else None,
             converged=not any(notes),
-            prepared=frozenset(Target(one, self._asked.get(one, ())) for one in revisions),
+            prepared=frozenset(Target(item, self._prepared_addresses.get(item, ())) for item in revisions),
             note="; ".join(dict.fromkeys(filter(None, notes))),
             settle_s=self._options.settle_s,
         )
 
     async def prepare(self, targets: Collection[Target]) -> None:
         shown = [self._shown(slot, (await self._find(slot))[0]) for slot in self._options.fields]
-        wanted = {target.revision for target in targets} | {RevisionId(one) for one in shown if isinstance(one, str)}
-        await self._services.ensure_only(wanted | ({NO_REVISION} if Slot.PREVIEW in self._options.fields else set()))
-        # A revision is reached by its name. The addresses are kept to be compared with what was asked for.
-        self._asked.update((target.revision, target.addresses) for target in targets)
+        desired = {target.revision for target in targets} | {
+            RevisionId(routed) for routed in shown if isinstance(routed, str)
+        }
+        await self._services.ensure_only(desired | ({NO_REVISION} if Slot.PREVIEW in self._options.fields else set()))
+        # Routing uses the revision's name. The addresses are kept only so that `observe` can report what was prepared.
+        self._prepared_addresses.update((target.revision, target.addresses) for target in targets)
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
-        at = self._options.fields[slot]
+        target = self._options.fields[slot]
         name = NO_REVISION if isinstance(revision, Nothing) else revision
-        found, _ = await self._find(slot)
-        if _version(found) != if_version:
-            raise Conflict(f"{self._where(at)} changed since it was read")
+        resource, _ = await self._find(slot)
+        if _version(resource) != if_version:
+            raise Conflict(f"{self._describe(target)} changed since it was read")
         if name not in await self._services.revisions():
-            raise BackendError(f"revision {name} is not prepared on layer {self.name} yet")
-        led = _SERVICE.sub(rf"\g<scheme>{self._options.root_service}-{name}\g<rest>", at.text(found), count=1)
+            raise BackendError(f"revision {name} is not prepared on router {self.name} yet")
+        reference = _SERVICE.sub(
+            rf"\g<scheme>{self._options.root_service}-{name}\g<rest>", target.text(resource), count=1
+        )
         values = {
-            "/metadata/resourceVersion": found["metadata"]["resourceVersion"],
-            "/metadata/annotations": {**annotations_of(found), **new_write()},
-            at.path: led,
+            "/metadata/resourceVersion": resource["metadata"]["resourceVersion"],
+            "/metadata/annotations": {**annotations_of(resource), **new_write()},
+            target.path: reference,
         }
         steps = [
-            {"op": "add" if path.startswith("/meta") else "replace", "path": path, "value": one}
-            for path, one in values.items()
+            {"op": "add" if path.startswith("/meta") else "replace", "path": path, "value": value}
+            for path, value in values.items()
         ]
-        await self._api.patch(at.kind, self._namespace, at.name, steps)
+        await self._api.patch(target.kind, self._namespace, target.name, steps)
 
     async def changed(self) -> None:
         seen = self._seen.wait()
         fields = self._options.fields.values()
-        newer = (self._caches.newer(one.kind, self._namespace, seen, name=one.name) for one in fields)
+        newer = (self._caches.newer(target.kind, self._namespace, seen, name=target.name) for target in fields)
         await first_of(*newer, self._services.changed(self._caches, seen))
 
     async def _find(self, slot: Slot) -> tuple[Object, str]:
-        """The slot's object, read live, and the version at which it was so. Raises `PermanentBackendError` when it
-        cannot be switched."""
-        at = self._options.fields[slot]
-        found, version = await self._api.list(at.kind, self._namespace, fields=f"metadata.name={at.name}")
-        if not found:
-            raise Missing(f"{self._where(at)} does not exist: create it, and the layer goes on")
-        if wrong := problems({"kind": at.kind.name, **found[0]}, self._layer):
-            raise PermanentBackendError(
-                f"{self._where(at)}: {wrong[0].path}: {wrong[0].message}", remedy=wrong[0].remedy
-            )
-        return found[0], version
+        """Read the slot's object without the cache, and return it with the resourceVersion of the read.
 
-    def _shown(self, slot: Slot, found: Object) -> Shown:
+        Raises `PermanentBackendError` if the object cannot be switched.
+        """
+        target = self._options.fields[slot]
+        items, version = await self._api.list(target.kind, self._namespace, fields=f"metadata.name={target.name}")
+        if not items:
+            raise Missing(f"{self._describe(target)} does not exist: create it, and the router will continue")
+        if problem := next(iter(problems({"kind": target.kind.name, **items[0]}, self._layer)), None):
+            message = f"{self._describe(target)}: {problem.path}: {problem.message}"
+            raise PermanentBackendError(message, remedy=problem.remedy)
+        return items[0], version
+
+    def _shown(self, slot: Slot, resource: Object) -> Shown:
         root = self._options.root_service
-        name = _name_in(self._options.fields[slot].text(found))
+        name = _name_in(self._options.fields[slot].text(resource))
         if name == root:
             return EVERYTHING
         revision = name.removeprefix(f"{root}-")
@@ -242,15 +243,15 @@ class IngressWeightsRouter:
             return Foreign(f"Service {name}")
         return NOTHING if revision == NO_REVISION else RevisionId(revision)
 
-    def _where(self, at: ServiceField) -> str:
-        return f"{at.kind.name} {self._namespace}/{at.name}"
+    def _describe(self, target: ServiceField) -> str:
+        return f"{target.kind.name} {self._namespace}/{target.name}"
 
 
-def _version(found: Object) -> str:
-    return str(found["metadata"]["resourceVersion"])
+def _version(resource: Object) -> str:
+    return str(resource["metadata"]["resourceVersion"])
 
 
-def _refusal(found: Object) -> str:
-    """What the gateway has against the object: F5's says so."""
-    status = found.get("status") or {}
+def _rejection(resource: Object) -> str:
+    """Return the gateway's reason for rejecting the object, or an empty string. F5's controller reports one."""
+    status = resource.get("status") or {}
     return f"{status.get('reason', '')}: {status.get('message', '')}" if status.get("state") == "Invalid" else ""

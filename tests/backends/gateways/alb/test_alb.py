@@ -186,18 +186,21 @@ async def test_a_listener_that_is_not_there_is_told(edge: LoadBalancer) -> None:
 @pytest.mark.parametrize(
     ("changes", "said"),
     [
-        ({"listener": "edge"}, ["listener: the ARN of an Application Load Balancer's listener is needed"]),
-        ({"hosts": None}, ["hosts: which requests are for this rollout?"]),
-        ({"hosts": [], "weight": 1}, ["hosts: a list of hosts is needed", "weight: unknown field"]),
-        ({"priorities": 50_000}, ["priorities: the first of 20 priorities"]),
-        ({"targetGroups": ["shop-1"]}, ["targetGroups: the names of two to five target groups"]),
-        ({"targetGroups": ["a", "a"]}, ["targetGroups.1: a is here twice (remove it)"]),
-        ({"previewHeader": {"name": "X-Preview"}}, ["previewHeader.value: the header's value is needed"]),
-        ({"paths": ["/a", "/b", "/c", "/d"]}, ["hosts: an ALB takes 5 hosts, paths and headers in one rule"]),
-        ({"credentials": {"accessKeyId": "AKIA1"}}, ["credentials.accessKeyId: a reference to a Secret is needed"]),
-        ({"credentials": {}}, ["credentials.accessKeyId: it is missing"]),
-        ({"settleSeconds": "20s"}, ["settleSeconds: a number of seconds is needed"]),
-        ({"endpoint": "http://me:pass@aws.example"}, ["endpoint: the address of the API is no URL"]),
+        ({"listener": "edge"}, ["listener: expected the ARN of an Application Load Balancer listener"]),
+        ({"hosts": None}, ["hosts: hosts or paths is required"]),
+        ({"hosts": [], "weight": 1}, ["hosts: expected a list of 1 to 5 hosts", "weight: unknown field"]),
+        ({"priorities": 50_000}, ["priorities: expected the first of 20 consecutive listener priorities"]),
+        ({"targetGroups": ["shop-1"]}, ["targetGroups: expected the names of two to five target groups"]),
+        ({"targetGroups": ["a", "a"]}, ["targetGroups.1: a is listed twice (remove the duplicate)"]),
+        (
+            {"previewHeader": {"name": "X-Preview"}},
+            ["previewHeader.value: required field is missing: expected a header value"],
+        ),
+        ({"paths": ["/a", "/b", "/c", "/d"]}, ["hosts: an ALB rule allows at most 5 hosts, paths and headers"]),
+        ({"credentials": {"accessKeyId": "AKIA1"}}, ["credentials.accessKeyId: expected a reference to a Secret"]),
+        ({"credentials": {}}, ["credentials.accessKeyId: required field is missing"]),
+        ({"settleSeconds": "20s"}, ["settleSeconds: expected a number of seconds"]),
+        ({"endpoint": "http://me:pass@aws.example"}, ["endpoint: expected the URL of the AWS API"]),
     ],
 )
 def test_wrong_options_are_told_with_their_place_before_anything_is_asked(changes, said) -> None:

@@ -46,9 +46,9 @@ async def test_addresses_are_written_as_they_are_read() -> None:
     [
         (
             {"file": "/etc/envoy/shop.conf"},
-            "file: the file that the proxy reads is needed (write its path, like /etc/envoy/",
+            "file: expected the path of the file that the proxy reads (use a path like /etc/envoy/",
         ),
-        ({"admin": "127.0.0.1:9901"}, "admin: the address of Envoy's admin API is needed"),
+        ({"admin": "127.0.0.1:9901"}, "admin: expected the URL of Envoy's admin API"),
         ({"routes": "x"}, "routes: unknown field"),
     ],
 )

@@ -109,11 +109,14 @@ def test_the_file_of_the_manual_leads_nowhere_or_to_an_upstream_of_others() -> N
 @pytest.mark.parametrize(
     ("changes", "said"),
     [
-        ({"file": "shop.conf"}, "file: the file that the proxy reads is needed (write its path, like /etc/nginx/"),
-        ({"file": "/etc/nginx/my-shop.conf"}, "file: the file that the proxy reads is needed"),
-        ({"pid": 17}, "pid: the file with the number of nginx's process is needed"),
-        ({"status": "127.0.0.1:81"}, "status: the URL at which nginx returns its status is needed"),
-        ({"settleSeconds": -1}, "settleSeconds: a number of seconds"),
+        (
+            {"file": "shop.conf"},
+            "file: expected the path of the file that the proxy reads (use a path like /etc/nginx/",
+        ),
+        ({"file": "/etc/nginx/my-shop.conf"}, "file: expected the path of the file that the proxy reads"),
+        ({"pid": 17}, "pid: expected the path of nginx's PID file"),
+        ({"status": "127.0.0.1:81"}, "status: expected the URL at which nginx returns its routing status"),
+        ({"settleSeconds": -1}, "settleSeconds: expected a number of seconds"),
         ({"sttus": "x"}, "sttus: unknown field"),
     ],
 )

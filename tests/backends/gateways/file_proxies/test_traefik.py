@@ -103,8 +103,11 @@ def test_the_file_is_read_as_it_is_written_and_may_lead_to_a_service_of_others()
 @pytest.mark.parametrize(
     ("changes", "said"),
     [
-        ({"file": "/etc/traefik/shop.toml"}, "file: the file that the proxy reads is needed (write its path, like /"),
-        ({"api": "127.0.0.1:8080"}, "api: the address of Traefik's API is needed"),
+        (
+            {"file": "/etc/traefik/shop.toml"},
+            "file: expected the path of the file that the proxy reads (use a path like /",
+        ),
+        ({"api": "127.0.0.1:8080"}, "api: expected the URL of Traefik's API"),
         ({"admin": "x"}, "admin: unknown field"),
     ],
 )

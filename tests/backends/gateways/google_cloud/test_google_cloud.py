@@ -135,12 +135,21 @@ async def test_a_path_matcher_that_is_not_there_is_told() -> None:
 @pytest.mark.parametrize(
     ("changes", "said"),
     [
-        ({"urlMap": "edge"}, ["urlMap: the URL map of the load balancer is needed"]),
-        ({"urlMap": "projects/acme/global/urlMaps/k8s2-um-4x8"}, ["urlMap: the URL map has a name of GKE's"]),
-        ({"pathMatcher": None, "hosts": []}, ["pathMatcher: the path matcher for live", "hosts: unknown field"]),
-        ({"previewPathMatcher": "shop"}, ["previewPathMatcher: it is that of live traffic"]),
-        ({"backendServices": ["shop"]}, ["backendServices: the names of two to ten backend services"]),
-        ({"credentials": "{private_key: sesame}"}, ["credentials: a reference to a Secret is needed"]),
+        ({"urlMap": "edge"}, ["urlMap: expected the path of the load balancer's URL map"]),
+        (
+            {"urlMap": "projects/acme/global/urlMaps/k8s2-um-4x8"},
+            ["urlMap: the name of this URL map shows that GKE manages it"],
+        ),
+        (
+            {"pathMatcher": None, "hosts": []},
+            [
+                "pathMatcher: required field is missing: expected the name of the path matcher for live",
+                "hosts: unknown field",
+            ],
+        ),
+        ({"previewPathMatcher": "shop"}, ["previewPathMatcher: must differ from pathMatcher"]),
+        ({"backendServices": ["shop"]}, ["backendServices: expected the names of two to ten backend services"]),
+        ({"credentials": "{private_key: sesame}"}, ["credentials: expected a reference to a Secret"]),
     ],
 )
 def test_wrong_options_are_told_with_their_place_before_anything_is_asked(changes, said) -> None:

@@ -29,13 +29,23 @@ def test_options_as_they_should_be(socket: str) -> None:
 @pytest.mark.parametrize(
     ("options", "said"),
     [
-        ({}, ["socket: the address", "map: the name", "backends: a list of two or more"]),
+        (
+            {},
+            [
+                "socket: required field is missing: expected the address",
+                "map: required field is missing: expected the name",
+                "backends: required field is missing: expected a list of two or more",
+            ],
+        ),
         ({**RIGHT, "backend": ["a"]}, ["backend: unknown field (did you mean backends?)"]),
-        ({**RIGHT, "weights": 1}, ["weights: unknown field (remove it)"]),
-        ({**RIGHT, "socket": "admin.sock", "map": "a b"}, ["socket: the address", "map: the name"]),
+        ({**RIGHT, "weights": 1}, ["weights: unknown field (valid fields: backends, map, socket)"]),
+        ({**RIGHT, "socket": "admin.sock", "map": "a b"}, ["socket: expected the address", "map: expected the name"]),
         ({**RIGHT, "socket": 9999, "map": None, "backends": "shop"}, ["socket: ", "map: ", "backends: "]),
-        ({**RIGHT, "backends": ["shop-1", "shop 2", 3]}, ["backends.1: no name", "backends.2: no name"]),
-        ({**RIGHT, "backends": ["shop-1", "shop-1"]}, ["backends.1: shop-1 is here twice (remove it)"]),
+        (
+            {**RIGHT, "backends": ["shop-1", "shop 2", 3]},
+            ["backends.1: expected a valid entry", "backends.2: expected a valid entry"],
+        ),
+        ({**RIGHT, "backends": ["shop-1", "shop-1"]}, ["backends.1: shop-1 is listed twice (remove the duplicate)"]),
     ],
 )
 def test_all_that_is_wrong_with_the_options_is_told_at_once(options: dict[str, JSON], said: list[str]) -> None:

@@ -117,11 +117,14 @@ async def test_refusals_say_what_to_do_and_no_secret() -> None:
 @pytest.mark.parametrize(
     ("changes", "said"),
     [
-        ({"admin": "kong:8001"}, ["admin: the address of Kong's Admin API is needed"]),
-        ({"admin": "http://me:sesame@kong:8001"}, ["admin: the address of Kong's Admin API is needed"]),
-        ({"service": None, "route": "shop"}, ["service: the service for live traffic", "route: unknown field"]),
-        ({"previewService": "shop"}, ["previewService: it is that of live traffic"]),
-        ({"token": "sesame"}, ["token: a reference to a Secret is needed"]),
+        ({"admin": "kong:8001"}, ["admin: expected the URL of Kong's Admin API"]),
+        ({"admin": "http://me:sesame@kong:8001"}, ["admin: expected the URL of Kong's Admin API"]),
+        (
+            {"service": None, "route": "shop"},
+            ["service: required field is missing: expected the name of a service", "route: unknown field"],
+        ),
+        ({"previewService": "shop"}, ["previewService: must differ from service"]),
+        ({"token": "sesame"}, ["token: expected a reference to a Secret"]),
     ],
 )
 def test_wrong_options_are_told_with_their_place_before_anything_is_asked(changes, said) -> None:

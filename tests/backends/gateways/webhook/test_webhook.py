@@ -72,7 +72,13 @@ def test_the_options_in_the_manual_are_right() -> None:
 @pytest.mark.parametrize(
     ("options", "said"),
     [
-        ({}, ["url: the address", "secret: the Secret"]),
+        (
+            {},
+            [
+                "url: required field is missing: expected the http",
+                "secret: required field is missing: expected a reference",
+            ],
+        ),
         ({"url": "https://edge/shop", "secret": REF, "secrets": 1}, ["secrets: unknown field (did you mean secret?)"]),
         ({"url": "ftp://edge/shop", "secret": "sesame"}, ["url: ", "secret: "]),
         ({"url": "https://ann:sesame@edge/shop", "secret": REF}, ["url: "]),
@@ -220,5 +226,7 @@ async def test_a_request_that_another_secret_signed_is_refused(monkeypatch: pyte
 
 async def test_without_a_place_for_secrets_nothing_is_sent() -> None:
     router = Webhook(RouterContext("edge", SHOP, {"url": "http://127.0.0.1:1/shop", "secret": REF}))
-    with pytest.raises(PermanentBackendError, match="nowhere to read the secret edge from"):
+    with pytest.raises(
+        PermanentBackendError, match=r"cannot read the secret edge .*: no source of secrets is configured"
+    ):
         await router.observe()

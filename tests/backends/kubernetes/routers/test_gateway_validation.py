@@ -27,24 +27,24 @@ def a_layer(options: str, *, preview: str = "shop-preview", settle_s: float = 2)
 @pytest.mark.parametrize(
     ("options", "said"),
     {
-        "nothing": ("", "httpRoute: missing: which route is switched?"),
-        "two routes": (ROOT + ", grpcRoute: {name: x}", "grpcRoute: two routes are two layers"),
-        "no way to a revision": (ROUTE, "rootService: it is not said how a revision is reached"),
-        "two ways": (ROOT + ", pools: [a, b]", "rootService: a revision is reached in two ways"),
-        "one pool": (ROUTE + "pools: [a]", "pools: two different Services are needed at least"),
-        "the same pool twice": (ROUTE + "pools: [a, b, a]", "pools: two different Services are needed at least"),
+        "nothing": ("", "httpRoute: the route to switch is missing"),
+        "two routes": (ROOT + ", grpcRoute: {name: x}", "grpcRoute: a router can switch only one route"),
+        "no way to a revision": (ROUTE, "rootService: either rootService or pools is required"),
+        "two ways": (ROOT + ", pools: [a, b]", "rootService: rootService and pools are both set"),
+        "one pool": (ROUTE + "pools: [a]", "pools: expected at least two Services, all different"),
+        "the same pool twice": (ROUTE + "pools: [a, b, a]", "pools: expected at least two Services, all different"),
         "a Service that another layer has": (
             ROUTE + "rootService: shop",
-            "rootService: the selector of Service shop is",
+            "rootService: another router already switches the selector of Service shop",
         ),
         "a pool that another layer has": (
             ROUTE + "pools: [a, shop]",
-            "pools: the selector of Service shop is switched",
+            "pools: another router already switches the selector of Service shop",
         ),
         "a misspelt field": (ROOT + ", miror: {percentage: 1}", "miror: unknown field (did you mean mirror?)"),
-        "no copies": (ROOT + ", mirror: {percentage: 0}", "mirror.percentage: a whole number from 1 to 100 is needed"),
-        "a time that is none": (ROOT + ", settleSeconds: soon", "settleSeconds: a number of seconds is needed"),
-        "no name": ("httpRoute: {rules: [a]}, rootService: shop-all", "httpRoute.name: it is missing"),
+        "no copies": (ROOT + ", mirror: {percentage: 0}", "mirror.percentage: expected an integer from 1 to 100"),
+        "a time that is none": (ROOT + ", settleSeconds: soon", "settleSeconds: expected a number of seconds"),
+        "no name": ("httpRoute: {rules: [a]}, rootService: shop-all", "httpRoute.name: required field is missing"),
     }.values(),
 )
 def test_options_that_are_wrong_are_told_with_their_place(options: str, said: str) -> None:
@@ -56,7 +56,7 @@ def test_options_that_are_wrong_are_told_with_their_place(options: str, said: st
 @pytest.mark.parametrize("more", ["mirror: {percentage: 5}", "httpRoute: {name: shop, previewRules: [preview]}"])
 def test_without_a_preview_service_there_is_no_preview(more: str) -> None:
     read(a_layer(f"{ROOT}, {more}"))
-    with pytest.raises(SpecError, match="this rollout previews nothing"):
+    with pytest.raises(SpecError, match="needs a preview, but the rollout has no previewService"):
         read(a_layer(f"{ROOT}, {more}", preview=""))
 
 

@@ -169,10 +169,10 @@ async def served(api: Api, kind: str, namespace: str) -> bool:
 @pytest.mark.parametrize(
     ("options", "said"),
     [
-        ({"kind": "Route"}, "kind: one of TraefikService, IngressRoute, VirtualServer, Mapping, Ingress is needed"),
-        ({"path": "spec.service"}, "path: a JSON pointer is needed"),
-        ({"rootService": None}, "rootService: it is missing"),
-        ({"preview": {"kind": "TraefikService", "name": "shop"}}, "preview: this field has live traffic"),
+        ({"kind": "Route"}, "kind: expected one of TraefikService, IngressRoute, VirtualServer, Mapping, Ingress"),
+        ({"path": "spec.service"}, "path: expected a JSON pointer"),
+        ({"rootService": None}, "rootService: required field is missing"),
+        ({"preview": {"kind": "TraefikService", "name": "shop"}}, "preview: this field already routes live traffic"),
     ],
 )
 def test_options_that_are_wrong_are_told_with_their_place(options: Any, said: str) -> None:
@@ -185,7 +185,9 @@ def test_an_object_that_names_no_service_there_is_told_before_a_release() -> Non
     layer = a_layer("default")
     service = {"kind": "TraefikService", "metadata": {"name": "shop"}, "spec": {"mirroring": {"name": "shop"}}}
     (wrong,) = problems(service, layer)
-    assert str(wrong).startswith("spec.weighted.services.0.name: no Service is named here (write shop-all")
+    assert str(wrong).startswith(
+        "spec.weighted.services.0.name: this field does not name a Service (set it to shop-all"
+    )
     assert problems({**service, "metadata": {"name": "other"}}, layer) == []
 
 

@@ -116,11 +116,11 @@ def test_all_that_is_wrong_with_the_options_is_told_at_once() -> None:
     with pytest.raises(SpecError) as caught:
         read(RouterContext("istio", a_rollout("istio"), options))
     assert [".".join(map(str, one.path)) for one in caught.value.problems] == [
+        "virtualService.name",
         "virtualService.routes",
         "virtualService.tcpRoutes.0.port",
-        "virtualService.name",
-        "destinatonRule",
         "mirror.percentage",
+        "destinatonRule",
     ]
     assert "did you mean destinationRule?" in str(caught.value)
 
@@ -128,10 +128,16 @@ def test_all_that_is_wrong_with_the_options_is_told_at_once() -> None:
 @pytest.mark.parametrize(
     ("options", "error"),
     [
-        ({}, "it is not said how a revision is reached"),
-        ({"destinationRule": {"name": "shop"}, "rootService": "shop-all"}, "a revision is reached in two ways"),
-        ({"rootService": "shop"}, "the selector of Service shop is switched by a layer of its own"),
-        ({"rootService": "shop-all", "mirror": {"percentage": 5}}, "this rollout previews nothing"),
+        ({}, "either destinationRule or rootService is required"),
+        (
+            {"destinationRule": {"name": "shop"}, "rootService": "shop-all"},
+            "destinationRule and rootService are both set",
+        ),
+        ({"rootService": "shop"}, "another router already switches the selector of Service shop"),
+        (
+            {"rootService": "shop-all", "mirror": {"percentage": 5}},
+            "needs a preview, but the rollout has no previewService",
+        ),
     ],
 )
 def test_options_that_contradict_each_other_or_the_rollout_are_refused(options: Any, error: str) -> None:

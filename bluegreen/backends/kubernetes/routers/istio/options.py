@@ -1,22 +1,25 @@
-"""What a manifest says under `istio`, checked as a whole."""
+"""Reads and validates the options of the `istio` router."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from typing import Final
 
 from attrs import frozen
 
-from bluegreen.backends.kubernetes.routers.option_shape import OBJECT_NAME, PERCENTAGE, PORT, TEXT, shape_problems
 from bluegreen.backends.kubernetes.routers.revision_services import switched_services
 from bluegreen.backends.router_context import RouterContext
-from bluegreen.core.spec import JSON, Rollout
+from bluegreen.core.spec import Rollout
 from bluegreen.errors import Problem, SpecError
+from bluegreen.ports.options import OBJECT_NAME, TEXT, OptionReader, between
+
+_PORT: Final = between(1, 65535, "a port number", integer=True)
+_PERCENTAGE: Final = between(0, 100, "a number from 0 to 100")
 
 
 @frozen
 class Match:
-    """Picks tls and tcp routes as Argo does: by a port, by the server names of one match, or by both."""
+    """Selects TLS and TCP routes as Argo does: by port, by the SNI hosts of one match, or by both."""
 
     port: int | None = None
     sni_hosts: frozenset[str] = frozenset()
@@ -24,10 +27,11 @@ class Match:
 
 @frozen
 class Options:
-    """Which routes are this layer's, and how they reach a revision.
+    """The routes that an `istio` router switches, and how they reach a revision.
 
-    Exactly one of `destination_rule` (by a subset of it) and `root_service` (by a Service of its own) is set. Without
-    `routes`, `tls_routes` and `tcp_routes` every route of the rollout is active's. `mirror_percentage` None: no mirror.
+    Exactly one of `destination_rule` (a subset for each revision) and `root_service` (a Service for each revision) is
+    set. If `routes`, `tls_routes` and `tcp_routes` are all empty, every route to the rollout belongs to the active
+    slot. A `mirror_percentage` of None disables mirroring.
     """
 
     virtual_service: str
@@ -41,60 +45,53 @@ class Options:
 
     @property
     def has_preview(self) -> bool:
-        """Whether there is anything that the preview slot could be."""
+        """True if the router has a preview slot, through preview routes or a mirror."""
         return bool(self.preview_routes) or self.mirror_percentage is not None
 
 
-_SHAPE: Final[JSON] = {
-    "virtualService": {
-        "name": OBJECT_NAME,
-        "routes": [TEXT],
-        "tlsRoutes": [{"port": PORT, "sniHosts": [TEXT]}],
-        "tcpRoutes": [{"port": PORT}],
-        "previewRoutes": [TEXT],
-    },
-    "destinationRule": {"name": OBJECT_NAME},
-    "rootService": OBJECT_NAME,
-    "mirror": {"percentage": PERCENTAGE},
-}
-_NEEDED: Final = frozenset({"virtualService", "name", "percentage"})
-
-
 def read(layer: RouterContext) -> Options:
-    """The options of a layer. Raises `SpecError` with all that is wrong with them."""
-    found = list(shape_problems(layer.options, _SHAPE, _NEEDED)) or list(_contradictions(layer.options, layer.rollout))
-    if found:
-        raise SpecError(found)
-    virtual_service = layer.options["virtualService"]
-    mirror = layer.options.get("mirror")
-    return Options(
-        virtual_service=virtual_service["name"],
-        destination_rule=(layer.options.get("destinationRule") or {}).get("name", ""),
-        root_service=layer.options.get("rootService") or "",
-        routes=tuple(virtual_service.get("routes") or ()),
-        tls_routes=_matches(virtual_service.get("tlsRoutes")),
-        tcp_routes=_matches(virtual_service.get("tcpRoutes")),
-        preview_routes=tuple(virtual_service.get("previewRoutes") or ()),
-        mirror_percentage=float(mirror["percentage"]) if mirror else None,
+    """Parse the options of an `istio` router. Raises `SpecError` with all problems if they are invalid."""
+    options = OptionReader(layer.options, ignore_nulls=True)
+    # If the section is missing or invalid, a separate reader keeps its fields from being reported as well.
+    service = options.section("virtualService", wanted=True) or OptionReader({})
+    rule = options.section("destinationRule")
+    mirror = options.section("mirror")
+    parsed = Options(
+        virtual_service=service.required("name", OBJECT_NAME),
+        destination_rule=rule.required("name", OBJECT_NAME) if rule else "",
+        root_service=options.optional("rootService", OBJECT_NAME, ""),
+        routes=service.list_of("routes", TEXT),
+        tls_routes=tuple(
+            Match(route.optional("port", _PORT, None), frozenset(route.list_of("sniHosts", TEXT)))
+            for route in service.sections("tlsRoutes")
+        ),
+        tcp_routes=tuple(Match(route.optional("port", _PORT, None)) for route in service.sections("tcpRoutes")),
+        preview_routes=service.list_of("previewRoutes", TEXT),
+        mirror_percentage=float(mirror.required("percentage", _PERCENTAGE) or 0) if mirror else None,
     )
+    options.finish()
+    if problems := list(_conflicts(parsed, layer.rollout)):
+        raise SpecError(problems)
+    return parsed
 
 
-def _matches(value: JSON) -> tuple[Match, ...]:
-    return tuple(Match(one.get("port"), frozenset(one.get("sniHosts") or ())) for one in value or ())
-
-
-def _contradictions(options: Mapping[str, JSON], rollout: Rollout) -> Iterator[Problem]:
-    rule = options.get("destinationRule")
-    root = options.get("rootService")
-    if (rule is None) == (root is None):
-        message = "it is not said how a revision is reached" if rule is None else "a revision is reached in two ways"
-        remedy = "write destinationRule: {name: ...} for subsets, or rootService: ... for a Service for each revision"
+def _conflicts(options: Options, rollout: Rollout) -> Iterator[Problem]:
+    """Yield the problems of options that are valid on their own, but conflict with each other or with the rollout."""
+    root_service = options.root_service
+    if bool(options.destination_rule) == bool(root_service):
+        message = "either destinationRule or rootService is required"
+        if root_service:
+            message = "destinationRule and rootService are both set"
+        remedy = "set destinationRule: {name: ...} to use subsets, or rootService to use a Service for each revision"
         yield Problem(("destinationRule",), message, remedy)
-    if root in switched_services(rollout):
-        message = f"the selector of Service {root} is switched by a layer of its own"
+    if root_service and root_service in switched_services(rollout):
+        message = f"another router already switches the selector of Service {root_service}"
         yield Problem(("rootService",), message, "name a Service that selects all revisions")
-    if not rollout.strategy.preview_service:
-        for path in (("virtualService", "previewRoutes"), ("mirror",)):
-            if options.get(path[0]) and (len(path) == 1 or options[path[0]].get(path[1])):
-                message = "this rollout previews nothing, since it has no previewService"
-                yield Problem(path, message, "name one under blueGreen, or leave this out")
+    previews = {
+        ("virtualService", "previewRoutes"): bool(options.preview_routes),
+        ("mirror",): options.mirror_percentage is not None,
+    }
+    for path, is_set in previews.items():
+        if is_set and not rollout.strategy.preview_service:
+            message = "this option needs a preview, but the rollout has no previewService"
+            yield Problem(path, message, "set blueGreen.previewService, or remove this option")
