@@ -1,4 +1,4 @@
-"""Adapters: each knows the ports and the core's data, and none knows another."""
+"""Backends and routers. Each adapter depends on the ports and the core's data types, and never on another adapter."""
 
 from typing import TYPE_CHECKING
 

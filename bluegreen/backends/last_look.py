@@ -1,4 +1,4 @@
-"""What whoever waits for a change has seen last, so that `changed()` misses none that others look at meanwhile."""
+"""Tracks the last state that a waiter observed, so that `changed()` misses nothing that other callers read first."""
 
 from __future__ import annotations
 
@@ -8,24 +8,24 @@ T = TypeVar("T")
 
 
 class LastLook(Generic[T]):
-    """The version (or the state) at the last look of whoever calls `changed`, which is the first one after a wait.
+    """The version or state last observed by the caller of `changed()`. That is the first observation after a wait.
 
-    A program may look through the adapter that an engine waits with. Such looks do not count: the engine has not seen
-    what they saw.
+    A program may observe through the same adapter that an engine waits on. Those observations are ignored, because the
+    engine has not seen their results.
     """
 
     def __init__(self, nothing: T) -> None:
         self.value = nothing
-        """Whoever writes may move it on to their own write, which is nothing to wake up for."""
+        """The last observed value. A writer may set it to its own write, so that the write does not wake the waiter."""
         self._waited = True
 
     def look(self, value: T) -> None:
-        """Somebody has looked, and saw this."""
+        """Record an observed value, if this is the first observation since `wait` was called."""
         if self._waited:
             self.value = value
             self._waited = False
 
     def wait(self) -> T:
-        """Somebody begins to wait for a change since this."""
+        """Start a wait, and return the value to compare against to detect a change."""
         self._waited = True
         return self.value

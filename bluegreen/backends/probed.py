@@ -1,4 +1,4 @@
-"""A router whose state is verified on the data plane, by probes through new connections."""
+"""A router wrapper that verifies routing on the data plane, by sending probes over new connections."""
 
 from __future__ import annotations
 
@@ -13,23 +13,29 @@ from bluegreen.core.spec import ProbeSpec, RevisionId
 from bluegreen.ports import Router, Watched
 
 TIMES: Final = 5
+"""Number of consecutive probes that the expected revision must answer."""
 SPREAD_S: Final = 1.0
+"""Minimum time between the first and the last of those probes, in seconds."""
 TIMEOUT_S: Final = 1.0
+"""Timeout for one probe, in seconds."""
 AGAIN_S: Final = 0.2
-"""So soon after a look that could not confirm another one is worth while."""
+"""Delay until the next observation while a slot is unconfirmed, in seconds."""
 POLL_S: Final = 1.0
+"""Polling interval if the wrapped router cannot report changes, in seconds."""
 
 
 class Probed:
-    """Wraps any router: a slot has converged only once new connections were seen to be answered by what it shows.
+    """Wraps a router so that a slot counts as converged only after probes have reached the revision it routes to.
 
-    `url` is asked by GET, each time through a connection of its own; the answer's `header` names the revision that
-    answered, whatever its status. It takes five in a row, spread over a second; one that fails or names another
-    revision starts the count again. Each look asks at most once, and none does after that, until the slot shows
-    something else or is written again.
+    Each probe is a GET of `url` on a new connection. The response header `header` names the revision that answered,
+    and the status is ignored. Confirmation takes five consecutive probes, spread over at least a second. A probe that
+    fails or reaches another revision restarts the count.
 
-    The preview slot is asked as well if `preview_url` or `preview_headers` is given: by that URL, or else by `url`, and
-    with these headers.
+    Each observation sends at most one probe for each slot. After confirmation, no more probes are sent until the slot
+    routes to something else or is written again.
+
+    The preview slot is probed too if `preview_url` or `preview_headers` is set. Those probes go to `preview_url`, or
+    else to `url`, and carry `preview_headers`.
     """
 
     def __init__(
@@ -47,7 +53,7 @@ class Probed:
 
     @classmethod
     def of(cls, router: Router, spec: ProbeSpec) -> Probed:
-        """The router, probed as a manifest says."""
+        """Wrap a router with the probe that a manifest declares."""
         return cls(router, spec.url, spec.header, spec.preview_url, spec.preview_headers)
 
     @property
@@ -58,10 +64,10 @@ class Probed:
     async def observe(self) -> RouterState:
         state = await self._router.observe()
         preview = self._probes.get(Slot.PREVIEW)
-        looks = [self._probes[Slot.ACTIVE].look(state.active, ready=state.converged)]
+        checks = [self._probes[Slot.ACTIVE].check(state.active, ready=state.converged)]
         if preview is not None:
-            looks.append(preview.look(state.preview, ready=state.preview_followed is not False))
-        notes = await asyncio.gather(*looks)
+            checks.append(preview.check(state.preview, ready=state.preview_followed is not False))
+        notes = await asyncio.gather(*checks)
         state = evolve(state, probed=True, note="; ".join(filter(None, (state.note, *notes))))
         if self._probes[Slot.ACTIVE].waiting:
             state = evolve(state, converged=False)
@@ -74,16 +80,16 @@ class Probed:
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
         if probe := self._probes.get(slot):
-            probe.begin(None)  # also when it fails or is cancelled: the write may have landed
+            probe.reset(None)  # reset first, because a write that fails or is cancelled may still have been applied
         await self._router.point(slot, revision, if_version=if_version)
 
     async def close(self) -> None:
-        """Closes the wrapped router, if that can be."""
+        """Close the wrapped router, if it has a `close` method."""
         if close := getattr(self._router, "close", None):
             await close()
 
     async def changed(self) -> None:
-        """Returns when the wrapped router's does, and soon while the data plane has yet to be seen to follow."""
+        """Wait until the wrapped router changes. While a slot is unconfirmed, return after a short delay instead."""
         inner = self._router.changed() if isinstance(self._router, Watched) else asyncio.sleep(POLL_S)
         if not any(probe.waiting for probe in self._probes.values()):
             return await inner
@@ -95,57 +101,57 @@ class Probed:
 
 
 class _SlotProbe:
-    """Counts who answers new connections to one slot."""
+    """Probes one slot, and counts the consecutive responses from the expected revision."""
 
-    def __init__(self, url: str, header: str, sent: Mapping[str, str]) -> None:
+    def __init__(self, url: str, header: str, request_headers: Mapping[str, str]) -> None:
         self._url = url
         self._header = header
-        self._sent = sent
+        self._request_headers = request_headers
         self._target: RevisionId | None = None
         self._answers: list[float] = []
-        self._asked_at = float("-inf")
+        self._probed_at = float("-inf")
         self._confirmed = False
         self.waiting = False
-        """The slot shows a revision that was not seen to answer yet."""
+        """True if the slot routes to a revision that probes have not confirmed yet."""
 
-    def begin(self, target: RevisionId | None) -> None:
-        """What was answered so far does not count any more."""
+    def reset(self, target: RevisionId | None) -> None:
+        """Discard the responses so far, and start counting for the revision `target`."""
         self._target = target
         self._answers = []
         self._confirmed = False
 
-    async def look(self, shown: Shown | None, *, ready: bool) -> str:
-        """One probe, if the slot shows a revision, is `ready` and was not confirmed. Why it still waits, in words."""
+    async def check(self, shown: Shown | None, *, ready: bool) -> str:
+        """Send a probe if the slot is `ready` and routes to an unconfirmed revision. Return a progress note, if any."""
         target = RevisionId(shown) if isinstance(shown, str) else None
         if target != self._target or target is None or not ready:
-            self.begin(target)
+            self.reset(target)
         if target is None or not ready:
             self.waiting = target is not None
             return ""
-        why = "" if self._confirmed else await self._ask(target)
+        failure = "" if self._confirmed else await self._probe_once(target)
         self.waiting = not self._confirmed
         if self._confirmed:
             return ""
-        return why or f"{len(self._answers)} new connections were answered by revision {target} so far"
+        return failure or f"probes answered by revision {target} so far: {len(self._answers)}"
 
-    async def _ask(self, target: RevisionId) -> str:
-        """One probe, unless the last was just now. What it found when that was not the target; else empty."""
+    async def _probe_once(self, target: RevisionId) -> str:
+        """Send a probe, unless one was just sent. Return the reason if it fails, and otherwise an empty string."""
         loop = asyncio.get_running_loop()
-        if loop.time() - self._asked_at < AGAIN_S / 2:
+        if loop.time() - self._probed_at < AGAIN_S / 2:
             return ""
-        self._asked_at = loop.time()
+        self._probed_at = loop.time()
         answers = self._answers
         try:
             answered = await self._probe()
         except (OSError, TimeoutError) as error:
-            self.begin(target)
+            self.reset(target)
             return f"the probe of {self._url} failed: {str(error) or type(error).__name__}"
         if answered != target:
-            self.begin(target)
-            who = f"was answered by revision {answered}" if answered else f"got an answer without {self._header}"
-            return f"the probe of {self._url} {who}, not by revision {target}"
+            self.reset(target)
+            result = f"was answered by revision {answered}" if answered else f"got a response without {self._header}"
+            return f"the probe of {self._url} {result}, expected revision {target}"
         if answers is not self._answers:
-            return ""  # the slot was written meanwhile: this answer may be from before
+            return ""  # the slot was written during the probe, so this response may predate the write
         answers.append(loop.time())
         self._confirmed = len(answers) >= TIMES and answers[-1] - answers[0] >= SPREAD_S
         return ""
@@ -156,7 +162,7 @@ class _SlotProbe:
         timeout = ClientTimeout(total=TIMEOUT_S)
         async with ClientSession(connector=TCPConnector(force_close=True), timeout=timeout) as session:
             try:
-                async with session.get(self._url, headers=self._sent, allow_redirects=False) as reply:
+                async with session.get(self._url, headers=self._request_headers, allow_redirects=False) as reply:
                     return reply.headers.get(self._header)
             except ClientError as error:
                 raise OSError(str(error)) from error

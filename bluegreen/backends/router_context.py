@@ -1,9 +1,10 @@
-"""What a router (the adapter for a traffic layer) is made from, whatever the backend.
+"""The input from which every router is created, on any backend.
 
-A router is made by a callable that takes a `RouterContext` and returns a `Router`, registered as an entry point of the
-group `bluegreen.routers`; its name is the key under `routers` in a manifest. Making one does no I/O: it checks the
-options, and raises `SpecError` with a problem for each that is wrong, whose path begins inside them. One that has a
-`close` is closed at the end.
+A router factory is a callable that takes a `RouterContext` and returns a `Router`. It is registered as an entry point
+in the group `bluegreen.routers`, and the entry point's name is the router's key under `routers` in a manifest.
+
+A factory does no I/O. It validates the options and raises `SpecError` with one problem for each invalid option. The
+paths of those problems are relative to the options. If the router has a `close` method, it is called on shutdown.
 """
 
 from __future__ import annotations
@@ -19,9 +20,9 @@ from bluegreen.ports import Router, Secrets
 
 @frozen
 class RouterContext:
-    """One declared layer: its name, what the manifest says under the adapter's key, and the rollout it is for.
+    """A router as declared in a manifest: its name, the rollout that it serves, and its options.
 
-    `secrets` reads what the options refer to; None where there is nothing to read from.
+    `secrets` reads the Secrets that the options refer to. It is None if no source of secrets is configured.
     """
 
     name: str

@@ -1,1 +1,1 @@
-"""I/O helpers for adapters: HTTP, proxies and processes. They know nothing about rollouts."""
+"""I/O helpers for adapters: HTTP, proxies and processes. They do not depend on rollouts."""

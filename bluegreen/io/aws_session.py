@@ -1,4 +1,4 @@
-"""A session of aiobotocore, for all that speaks with AWS. Import it only when it is used: aiobotocore is an extra."""
+"""Creates aiobotocore sessions. aiobotocore is an optional dependency, so it is imported on first use."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Any
 
 
 def new_session() -> Any:
-    """One of its own, whose credentials are looked for anew; AWS's description of its services is read once for all."""
+    """Return a new session that looks up credentials afresh. AWS's service models are loaded once and shared."""
     from aiobotocore.session import get_session  # type: ignore[import-untyped]
 
     session = get_session()

@@ -1,10 +1,10 @@
-"""HTTP/1.1 for those who make thousands of calls: nothing is sent twice, no redirect is followed and no time is lost.
+"""A minimal HTTP/1.1 client for the load generator. It never retries and never follows redirects.
 
-A client library costs several times what a request itself costs. A load generator that is busy with itself measures
-itself, and a controller falls behind. So requests are written as bytes, and answers are read no further than their
-status, their body and their end (RFC 9112, section 6).
+A full client library uses several times more CPU time than the request itself, and a busy load generator would measure
+its own delays. Requests are therefore written as prepared bytes. Responses are parsed only far enough to find their
+status and their end (RFC 9112, section 6).
 
-It imports the standard library alone: `metrics.load.sender` says why.
+This module imports only the standard library. See `metrics.load.sender` for the reason.
 """
 
 from __future__ import annotations
@@ -24,48 +24,41 @@ _HEX: Final = re.compile(rb"[0-9a-fA-F]{1,15}")
 
 
 Step = Callable[[], bool]
-"""Takes in what it can of the buffer; whether there is more to be done with it."""
+"""A parser state. It consumes what it can from the buffer, and returns True if parsing can continue."""
 
 
 class MalformedResponse(ValueError):
-    """What came is no HTTP/1 answer."""
+    """The received data is not a valid HTTP/1 response."""
 
 
 class HttpResponse:
-    """One answer. `done` once all of it is there; then `reusable` says whether its connection may be used again.
+    """An incremental parser for one response, which keeps the status and discards the body.
 
-    `bodiless`: it answers a HEAD, and has no body whatever its headers say. `kept`: `body` has it; else it is dropped.
+    `done` becomes True when the response is complete. `reusable` then tells whether the connection can be used again.
+    Set `bodiless` for the response to a HEAD request, which has no body regardless of its headers.
     """
 
-    def __init__(self, *, bodiless: bool = False, kept: bool = False) -> None:
+    def __init__(self, *, bodiless: bool = False) -> None:
         self.status = 0
-        self.body = bytearray()
         self.done = False
         self.reusable = False
         self._bodiless = bodiless
-        self._kept = kept
-        self._headers = b""
         self._buffer = bytearray()
         self._left = 0
         self._step = self._head
 
     def feed(self, data: bytes) -> None:
-        """Some more of it. Raises `MalformedResponse`."""
+        """Parse more received data. Raises `MalformedResponse` if it is invalid."""
         self._buffer += data
         while not self.done and self._step():
             pass
         if self.done and self._buffer:
-            self.reusable = False  # an answer to a question that nobody asked
+            self.reusable = False  # the server sent data beyond the end of the response
 
     def closed(self) -> None:
-        """The connection is closed, which is the end of an answer that says no other. `done` tells."""
+        """Handle the end of the connection. That completes a response that has no other delimiter."""
         self.reusable = False
         self.done = self.done or self._step == self._rest
-
-    def header(self, name: str) -> str:
-        """The value of the first header of this name, which is given in small letters; empty when there is none."""
-        at = self._headers.lower().find(f"\r\n{name}:".encode())
-        return "" if at < 0 else self._headers[at + len(name) + 3 :].partition(b"\r\n")[0].strip().decode("latin-1")
 
     def _head(self) -> bool:
         head = self._until(b"\r\n\r\n")
@@ -73,34 +66,34 @@ class HttpResponse:
             return False
         line = _LINE.match(head)
         if line is None:
-            raise MalformedResponse("this is no status line of HTTP/1")
+            raise MalformedResponse("invalid HTTP/1 status line")
         self.status = int(line[2])
         if self.status < 200:
             if self.status == 101:
-                raise MalformedResponse("it changes to another protocol")
-            return True  # the answer itself is still to come
+                raise MalformedResponse("the server switched to another protocol")
+            return True  # an interim response; the final one follows
         connection = b",".join(_CONNECTION.findall(head)).lower()
         self.reusable = b"close" not in connection if line[1] == b"1" else b"keep-alive" in connection
-        self._headers, self._step = head, self._body(head)
+        self._step = self._body(head)
         return True
 
     def _body(self, head: bytes) -> Step:
-        """How the body is delimited."""
+        """Return the parser state for the body, according to how the headers delimit it."""
         coding = _CODING.findall(head)
-        lengths = {one.strip() for one in _LENGTH.findall(head)}
+        lengths = {value.strip() for value in _LENGTH.findall(head)}
         if self._bodiless or self.status in (204, 304):
-            return self._length  # of nothing
+            return self._length  # with a length of 0
         if coding:
             return self._size if coding[-1].strip().lower().endswith(b"chunked") else self._rest
         if not lengths:
             return self._rest
         if len(lengths) > 1 or not (length := lengths.pop()).isdigit() or len(length) > 15:
-            raise MalformedResponse("its length is no number")
+            raise MalformedResponse("invalid Content-Length")
         self._left = int(length)
         return self._length
 
     def _length(self) -> bool:
-        self.done = self._skipped()
+        self.done = self._skip()
         return False
 
     def _size(self) -> bool:
@@ -109,15 +102,14 @@ class HttpResponse:
             return False
         size = line.split(b";")[0].strip()
         if not _HEX.fullmatch(size):
-            raise MalformedResponse("the size of a chunk is no number")
-        self._left = int(size, 16) + 2  # and the end of its line
+            raise MalformedResponse("invalid chunk size")
+        self._left = int(size, 16) + 2  # including the CRLF after the chunk
         self._step = self._chunk if self._left > 2 else self._trailer
         return True
 
     def _chunk(self) -> bool:
-        if not self._skipped():
+        if not self._skip():
             return False
-        del self.body[-2:]
         self._step = self._size
         return True
 
@@ -128,34 +120,33 @@ class HttpResponse:
 
     def _rest(self) -> bool:
         self._left = len(self._buffer)
-        self._skipped()
+        self._skip()
         return False
 
     def _until(self, end: bytes) -> bytes | None:
-        """What comes before the next `end`, taken out together with it; None when it is not there yet."""
+        """Consume the buffer through the next `end` and return what precedes it, or None if it has not arrived yet."""
         at = self._buffer.find(end)
         if at < 0:
             if len(self._buffer) > HEAD_MAX:
-                raise MalformedResponse("its head is too large")
+                raise MalformedResponse("the response headers are too large")
             return None
-        found = bytes(self._buffer[:at])
+        data = bytes(self._buffer[:at])
         del self._buffer[: at + len(end)]
-        return found
+        return data
 
-    def _skipped(self) -> bool:
-        """Takes what is there of the `_left` bytes; whether all of them have been."""
+    def _skip(self) -> bool:
+        """Discard up to `_left` bytes from the buffer. Return True if none are left to discard."""
         taken = min(self._left, len(self._buffer))
-        if self._kept:
-            self.body += self._buffer[:taken]
         del self._buffer[:taken]
         self._left -= taken
         return self._left == 0
 
 
 class TargetedRequest(NamedTuple):
-    """One request, as it is sent, and where to. `expect`: the statuses that are a success; None: 200 to 399.
+    """A serialised HTTP request and its destination.
 
-    `bodiless`: its answer has no body.
+    `expect` holds the statuses that count as success, and None means 200 to 399. `bodiless` means that the response has
+    no body.
     """
 
     host: str
@@ -166,84 +157,79 @@ class TargetedRequest(NamedTuple):
     expect: frozenset[int] | None = None
 
     def succeeded(self, status: int) -> bool:
-        """Whether this status is what was expected."""
+        """Return True if this status counts as success."""
         return 200 <= status < 400 if self.expect is None else status in self.expect
 
 
 class HttpConnection(asyncio.Protocol):
-    """One connection to a `place`, for one request at a time. `usable`: another may be sent on it."""
+    """A connection to the host and port `place`, for one request at a time. `usable` is True if it can take another."""
 
     def __init__(self, place: tuple[str, int]) -> None:
         self.place = place
         self.usable = False
         self._transport: asyncio.Transport | None = None
-        self._answer: HttpResponse | None = None
+        self._response: HttpResponse | None = None
         self._done: asyncio.Future[None] | None = None
 
     @staticmethod
-    async def to(one: TargetedRequest, tls: ssl.SSLContext | None) -> HttpConnection:
-        """Connects; `tls` is used where the request wants it. Raises `OSError` (with its many kinds)."""
+    async def connect(request: TargetedRequest, tls: ssl.SSLContext | None) -> HttpConnection:
+        """Connect to a request's destination, using `tls` if the request needs it. Raises `OSError` or a subclass."""
         loop = asyncio.get_running_loop()
-        place = (one.host, one.port)
-        secure = tls if one.tls else None
-        _, made = await loop.create_connection(lambda: HttpConnection(place), one.host, one.port, ssl=secure)
-        return made
+        place = (request.host, request.port)
+        secure = tls if request.tls else None
+        _, connection = await loop.create_connection(lambda: HttpConnection(place), *place, ssl=secure)
+        return connection
 
-    async def ask(self, one: TargetedRequest) -> int:
-        """As `exchange`; the status."""
-        answer = HttpResponse(bodiless=one.bodiless)
-        await self.exchange(one.request, answer)
-        return answer.status
+    async def send(self, request: TargetedRequest) -> int:
+        """Send a request once, wait for the complete response, and return its status.
 
-    async def exchange(self, request: bytes, answer: HttpResponse) -> None:
-        """Sends the request once, and waits until all of `answer` is there.
-
-        Raises `ConnectionError` when it breaks off, `MalformedResponse` for what is no answer. Cut short, it is not
-        usable.
+        Raises `ConnectionError` if the connection is lost, and `MalformedResponse` for an invalid response. After an
+        error or a cancellation, the connection is not usable.
         """
         assert self._transport is not None
-        self._answer = answer
+        response = self._response = HttpResponse(bodiless=request.bodiless)
         done = self._done = asyncio.get_running_loop().create_future()
         self.usable = False
-        self._transport.write(request)
+        self._transport.write(request.request)
         try:
             await done
-            self.usable = answer.reusable
+            self.usable = response.reusable
+            return response.status
         finally:
-            self._answer = self._done = None
+            self._response = self._done = None
             if not self.usable:
                 self._transport.abort()
 
     def close(self) -> None:
-        """Closes it at once."""
+        """Close the connection immediately."""
         self.usable = False
         if self._transport is not None:
             self._transport.abort()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """asyncio says: it is there."""
+        """Store the transport of the new connection. Called by asyncio."""
         self._transport = cast("asyncio.Transport", transport)
         self.usable = True
 
     def data_received(self, data: bytes) -> None:
-        """asyncio says: something came."""
-        if self._answer is None:
-            self.close()  # nobody asked
+        """Pass received data to the current response's parser. Called by asyncio."""
+        if self._response is None:
+            self.close()  # no request is in flight
             return
         try:
-            self._answer.feed(data)
+            self._response.feed(data)
         except MalformedResponse as error:
             self._settle(error)
         else:
-            if self._answer.done:
+            if self._response.done:
                 self._settle(None)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """asyncio says: it is closed, by whomever."""
+        """Complete or fail the current response when either side closes the connection. Called by asyncio."""
         self.usable = False
-        if self._answer is not None:
-            self._answer.closed()
-            self._settle(None if self._answer.done else ConnectionResetError("the connection broke off"))
+        if self._response is not None:
+            self._response.closed()
+            self._settle(None if self._response.done else ConnectionResetError("the connection was closed early"))
 
     def _settle(self, error: Exception | None) -> None:
         if self._done is None or self._done.done():

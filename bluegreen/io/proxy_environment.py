@@ -1,7 +1,7 @@
-"""Which HTTP proxy the environment names for a request: HTTP_PROXY, HTTPS_PROXY and NO_PROXY, in capitals or not.
+"""Selects the HTTP proxy for a request from HTTP_PROXY, HTTPS_PROXY and NO_PROXY, in upper or lower case.
 
-For clients that ask servers elsewhere: `session.get(url, proxy=proxy_for(url))`. aiohttp's `trust_env` would find the
-proxy too, and also send what stands in ~/.netrc, which nobody asked for.
+Use it as `session.get(url, proxy=proxy_for(url))`. aiohttp's `trust_env` would also find the proxy, but it would send
+credentials from ~/.netrc as well, which the user has not asked for.
 """
 
 from __future__ import annotations
@@ -15,50 +15,50 @@ from yarl import URL
 
 from bluegreen.errors import PermanentBackendError
 
-PROXY_LOGIN: Final = "write its user and password into the proxy's variable: http://USER:PASSWORD@HOST:PORT"
-"""What to do when a proxy answers 407."""
-_BETWEEN: Final = re.compile(r"[\s,]+")
+PROXY_LOGIN: Final = "add the user name and password to the proxy's variable: http://USER:PASSWORD@HOST:PORT"
+"""The remedy for HTTP 407 from a proxy."""
+_SEPARATOR: Final = re.compile(r"[\s,]+")
 
 
 def proxy_for(url: URL) -> URL | None:
-    """The proxy that leads to a URL, its user and password included; None: ask directly, as always on this machine.
+    """Return the proxy for a URL, including its credentials, or None to connect directly. Loopback is always direct.
 
-    NO_PROXY lists names (which stand for all below them), addresses and networks, each with a port or without; `*` is
-    everything. Raises `PermanentBackendError` for a proxy that cannot be used; its text holds no password.
+    NO_PROXY lists domains (which include their subdomains), addresses and networks, each with an optional port. `*`
+    matches everything. Raises `PermanentBackendError` for an invalid proxy, without its password in the message.
     """
-    named = getproxies_environment()
-    said = named.get(url.scheme, "").strip()
-    if not said or _is_direct(url, named.get("no", "")):
+    proxies = getproxies_environment()
+    setting = proxies.get(url.scheme, "").strip()
+    if not setting or _is_direct(url, proxies.get("no", "")):
         return None
     try:
-        proxy = URL(said if "://" in said else f"http://{said}")
+        proxy = URL(setting if "://" in setting else f"http://{setting}")
     except ValueError:
         proxy = URL()
     if proxy.scheme not in ("http", "https") or not proxy.host:
         variable = f"{url.scheme.upper()}_PROXY"
         raise PermanentBackendError(
-            f"the environment's {variable} is no HTTP proxy",
-            remedy="write http://HOST:PORT, or except the host in NO_PROXY",
+            f"the environment variable {variable} is not a valid HTTP proxy",
+            remedy="set it to http://HOST:PORT, or add the host to NO_PROXY",
         )
     return proxy
 
 
 def route_to(url: URL) -> str:
-    """Whom an error is about: `HOST:PORT` of the server, and of the proxy if one is between."""
+    """Return a URL's `HOST:PORT` for error messages, followed by that of its proxy if it has one."""
     proxy = proxy_for(url)
-    return f"{url.host}:{url.port}" + (f" (by the proxy {proxy.host}:{proxy.port})" if proxy else "")
+    return f"{url.host}:{url.port}" + (f" (via the proxy {proxy.host}:{proxy.port})" if proxy else "")
 
 
-def _is_direct(url: URL, excepted: str) -> bool:
+def _is_direct(url: URL, no_proxy: str) -> bool:
     host = (url.host or "").lower().rstrip(".")
     if host == "localhost" or _is_within(host, "127.0.0.0/8") or _is_within(host, "::1"):
         return True
-    return any(_means(one, host, url.port) for one in _BETWEEN.split(excepted.lower()) if one)
+    return any(_entry_matches(entry, host, url.port) for entry in _SEPARATOR.split(no_proxy.lower()) if entry)
 
 
-def _means(said: str, host: str, port: int | None) -> bool:
-    """Whether one entry of NO_PROXY is about this host and port."""
-    for name in (said, said.removesuffix(f":{port}")):
+def _entry_matches(entry: str, host: str, port: int | None) -> bool:
+    """Return True if one entry of NO_PROXY matches this host and port."""
+    for name in (entry, entry.removesuffix(f":{port}")):
         domain = name.removeprefix("*").strip(".")
         if name == "*" or _is_within(host, name.strip("[]")) or (domain and f".{host}".endswith(f".{domain}")):
             return True

@@ -1,4 +1,4 @@
-"""How long a server asks for patience: the header `Retry-After`, a number of seconds or a date."""
+"""Parses the `Retry-After` header, which holds a number of seconds or a date."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from email.utils import parsedate_to_datetime
 from typing import Final
 
 RETRY_AFTER_MAX_S: Final = 24 * 3600.0
-"""A server that asks for more patience than this is asked again all the same."""
+"""Longest `Retry-After` delay that is honoured, in seconds. Longer delays are cut to this."""
 
 
 def retry_after_s(value: str) -> float | None:
-    """The seconds from now on that the header's value says; None where it says nothing."""
+    """Return the delay in a `Retry-After` value as seconds from now, or None if the value is empty or invalid."""
     value = value.strip()
     if value.isascii() and value.isdecimal():
         return min(float(value[:9]), RETRY_AFTER_MAX_S)

@@ -1,30 +1,34 @@
-"""Metric providers: where the measurements of an analysis come from.
+"""Metric providers, which take the measurements of an analysis.
 
-A provider is a class with `measure`, found by its entry point (group `bluegreen.metrics`), whose name is the word under
-`provider` in a manifest:
+A provider is a class with a `measure` method. It is registered as an entry point in the group `bluegreen.metrics`, and
+the entry point's name is its key under `provider` in a manifest:
 
     class Weather:
         def __init__(self, context: Context) -> None: ...
         async def measure(self, query: Mapping[str, JSON]) -> JSON | NoData | Reading: ...
 
-It may also have `check(query)`, a static method: what is wrong with a query, found when a manifest is loaded;
-`takes_s(query)`, a static method: how many seconds a measurement takes by itself; `gives_list(query)`, a static method:
-whether the result is a list for sure; `secret_refs(query)`, a static method: the secrets that it reads without being
-told so in the query; `close()`, a coroutine, called when it is needed no more; and `SUCCESS_CONDITION`, for metrics
-that state no condition.
+Optional members
+    - `check(query)`, static: returns the query's problems. It is called when a manifest is loaded.
+    - `takes_s(query)`, static: returns how many seconds a measurement takes by design.
+    - `gives_list(query)`, static: returns True if the result is certain to be a list.
+    - `secret_refs(query)`, static: returns the secrets that the provider reads although the query does not name them.
+    - `close()`, a coroutine: called when the provider is not needed any more.
+    - `SUCCESS_CONDITION`: the condition for metrics that do not set one.
 
-What always holds
-    - A value, no data, an error that may pass and an error for a person are never taken for one another.
-    - A query may hold secrets: no message shows a value of it, and no error shows a header or the rest of a URL.
-    - A secret that a provider reads itself (`Context.secrets`) is one that the metric names; the engine masks it.
-    - A provider is imported when a metric names it, and an extra's package when it measures.
+Guarantees
+    - A value, no data, a transient error and a permanent error are always kept apart.
+    - A query may contain secrets. No message includes a query's values, a header, or more of a URL than host and port.
+    - A provider can read only the secrets that the metric names (`Context.secrets`), and the engine masks them.
+    - A provider is imported only when a metric names it. An optional dependency is imported only when it measures.
 
-How one measurement travels
-    `Providers` makes the provider with its `Context`; the engine fills the arguments into the query and calls
-    `measure`; `fields.parse_query` reads the query, or refuses it with all that is wrong; the provider asks.
+Steps of a measurement
+    1. `Providers` creates the provider with its `Context`.
+    2. The engine substitutes the arguments into the query and calls `measure`.
+    3. `fields.parse_query` parses the query, or rejects it with all of its problems.
+    4. The provider queries its source.
 
-Where to read on: `context` and `providers`, `fields` (a query, read field by field), `http` (what providers with a
-server behind them share), then any of them: `graphite` is the shortest. `load` sends requests, `scrape` reads /metrics.
+To learn the code, read `context`, `providers`, `fields` (query parsing) and `http` (shared by HTTP providers), then any
+provider. `graphite` is the shortest. `load` generates requests, and `scrape` reads /metrics.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
-"""A program as a measurement: a smoke test, a script, pytest.
+"""The `command` provider, which runs a program such as a smoke test, a script or pytest.
 
     provider:
       command: {argv: [pytest, -q, smoke/], env: {URL: "http://127.0.0.1:8081"}, timeout: 2m, cwd: tests}
 
-Without a condition, exit code 0 is a success.
+If the metric sets no condition, exit code 0 counts as success.
 """
 
 from __future__ import annotations
@@ -27,13 +27,13 @@ from bluegreen.metrics.context import Context
 from bluegreen.metrics.fields import Fields, parse_query, problems_of
 
 OUTPUT_MAX: Final = 64 * 1024
-"""So many bytes of what it prints are kept, the last ones; JSON has to be no longer than that."""
-COMPLAINT_MAX: Final = 2_000
-"""So many characters of what it says on its standard error are kept, the last ones."""
+"""Number of bytes kept from the end of standard output. Longer output is not parsed as JSON."""
+STDERR_MAX: Final = 2_000
+"""Number of characters kept from the end of standard error."""
 TIMEOUT_MAX_S: Final = 3600
 _DEPTH_MAX: Final = 40
-_PIPE_LEFT_S: Final = 1.0
-"""A child that outlives the program may hold its output open; nobody waits longer for it than this."""
+_PIPE_DRAIN_S: Final = 1.0
+"""How long to wait for the output pipes to close after exit, in seconds. A surviving child may hold them open."""
 
 
 @frozen
@@ -45,13 +45,16 @@ class _CommandQuery:
 
 
 class Command:
-    """Runs a program in a session of its own, with no other environment than PATH, HOME, LANG and what is declared.
+    """A metric provider that runs a program in its own session, with only PATH, HOME, LANG and the declared variables.
 
-    The result is a map: `exitCode` (negative: the signal that ended it); `output`, what it printed on its standard
-    output, as JSON when it is JSON, else as text, of which the last 64 KiB are kept; and `stderr`, the last 2,000
-    characters of what it said on its standard error, U+FFFD in place of what cannot be printed. What is kept of more
-    begins with a whole line, or if there is none, with a whole word. It is killed together with everything it started,
-    when its time is up, when the measurement is cancelled, and what it left running when it ended.
+    The result is a map:
+
+    - `exitCode`: the exit code. A negative value is the signal that ended the program.
+    - `output`: standard output, parsed as JSON if possible and otherwise a string. Only the last 64 KiB are kept.
+    - `stderr`: the last 2,000 characters of standard error, with unprintable characters replaced by U+FFFD.
+
+    Truncated text starts at a line boundary, or at a word boundary if it has no line break. The program's whole process
+    group is killed on timeout, on cancellation, and after the program exits.
     """
 
     SUCCESS_CONDITION = "result.exitCode == 0"
@@ -60,93 +63,93 @@ class Command:
         self._context = context
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON:
-        """Raises `PermanentBackendError` when there is no such program or folder, `BackendError` when time is up."""
-        asked = parse_query("command", query, _read)
+        """Run the program. Raises `PermanentBackendError` if it or `cwd` is missing, and `BackendError` on timeout."""
+        command = parse_query("command", query, _read)
         try:
-            async with asyncio.timeout(asked.timeout_s):
-                return await _run(asked, os.path.join(self._context.folder, asked.cwd))
+            async with asyncio.timeout(command.timeout_s):
+                return await _run(command, os.path.join(self._context.folder, command.cwd))
         except TimeoutError:
-            raise BackendError(f"the program did not end within {asked.timeout_s:g} s, and was killed") from None
+            raise BackendError(f"the program did not exit within {command.timeout_s:g} s, and was killed") from None
 
     @staticmethod
     def check(query: Mapping[str, JSON]) -> Sequence[Problem]:
-        """What is wrong with a query. Whether there is such a program is known when it is run."""
+        """Validate a query and return its problems. Whether the program exists is checked only when it runs."""
         return problems_of(query, _read)
 
     @staticmethod
     def takes_s(query: Mapping[str, JSON]) -> float:
-        """How many seconds one run takes at most; a limit left to an argument counts as the longest there is."""
+        """Return the longest time a run can take, in seconds. A placeholder in `timeout` counts as the maximum."""
         fields = Fields(query, filled=False)
-        asked = _read(fields)
-        return (TIMEOUT_MAX_S if fields.has_placeholder("timeout") else asked.timeout_s) + _PIPE_LEFT_S
+        command = _read(fields)
+        return (TIMEOUT_MAX_S if fields.has_placeholder("timeout") else command.timeout_s) + _PIPE_DRAIN_S
 
 
 def _read(fields: Fields) -> _CommandQuery:
-    asked = _CommandQuery(
+    command = _CommandQuery(
         fields.texts("argv", wanted=True),
         fields.pairs("env"),
         fields.seconds("timeout", 30, most=TIMEOUT_MAX_S),
         fields.text("cwd", "."),
     )
-    if asked.argv and not asked.argv[0]:
-        fields.wrong("the first of them is the program", "write its name", "argv", 0)
-    for name in asked.env:
+    if command.argv and not command.argv[0]:
+        fields.wrong("the first item must name the program", "add the program's name", "argv", 0)
+    for name in command.env:
         if "=" in name:
-            fields.wrong("the name of a variable has no =", "", "env", name)
+            fields.wrong("a variable name must not contain =", "", "env", name)
     fields.refuse_unknown()
-    return asked
+    return command
 
 
 class _Tail(asyncio.Protocol):
-    """The end of what comes out of a pipe. `closed` is set once everybody has let go of its other end."""
+    """Keeps the last bytes read from a pipe. `closed` is set once every writer has closed the pipe."""
 
-    def __init__(self, most: int) -> None:
-        self._most = most
+    def __init__(self, size_max: int) -> None:
+        self._size_max = size_max
         self._kept = bytearray()
-        self.cut = False
+        self.truncated = False
         self.closed = asyncio.Event()
 
     def data_received(self, data: bytes) -> None:
         self._kept += data
-        if len(self._kept) > self._most:
-            self.cut = True
-            del self._kept[: -self._most]
+        if len(self._kept) > self._size_max:
+            self.truncated = True
+            del self._kept[: -self._size_max]
 
     def connection_lost(self, exc: Exception | None) -> None:
         self.closed.set()
 
     def text(self) -> str:
-        """What is kept, in whole lines or words."""
+        """Return the kept text. If it was truncated, drop the partial line or word at its start."""
         text = self._kept.decode(errors="replace").strip()
-        return _without_cut_word(text) if self.cut else text
+        return _without_cut_word(text) if self.truncated else text
 
 
-async def _run(asked: _CommandQuery, folder: str) -> JSON:
-    """Runs it to its end, and says how it went. Nothing of it runs afterwards."""
-    async with _tail(OUTPUT_MAX) as (stdout, output), _tail(4 * COMPLAINT_MAX) as (stderr, errors):
+async def _run(command: _CommandQuery, folder: str) -> JSON:
+    """Run the program until it exits, and return the result. Its process group is killed afterwards."""
+    async with _tail(OUTPUT_MAX) as (stdout, output), _tail(4 * STDERR_MAX) as (stderr, errors):
         try:
-            running = await _start(asked, folder, output, errors)
+            process = await _start(command, folder, output, errors)
         finally:
             output.close()
             errors.close()
-        code = await _wait(running)
+        code = await _wait(process)
         with suppress(TimeoutError):
-            async with asyncio.timeout(_PIPE_LEFT_S):
+            async with asyncio.timeout(_PIPE_DRAIN_S):
                 await stdout.closed.wait()
                 await stderr.closed.wait()
         text = stdout.text()
         return {
             "exitCode": code,
-            "output": text if stdout.cut else _parsed(text),
+            "output": text if stdout.truncated else _parse_output(text),
             "stderr": _printable(stderr.text()),
         }
 
 
 @asynccontextmanager
-async def _tail(most: int) -> AsyncGenerator[tuple[_Tail, FileIO]]:
-    """The end of what is written into a pipe, and where to write: until that is closed the pipe is open."""
+async def _tail(size_max: int) -> AsyncGenerator[tuple[_Tail, FileIO]]:
+    """Create a pipe, and yield its `_Tail` and its write end. The pipe stays open until the write end is closed."""
     readable, writable = os.pipe()
-    tail = _Tail(most)
+    tail = _Tail(size_max)
     with FileIO(writable, "w") as sink:
         pipe, _ = await asyncio.get_running_loop().connect_read_pipe(lambda: tail, FileIO(readable))
         try:
@@ -155,62 +158,64 @@ async def _tail(most: int) -> AsyncGenerator[tuple[_Tail, FileIO]]:
             pipe.close()
 
 
-async def _start(asked: _CommandQuery, folder: str, output: FileIO, errors: FileIO) -> asyncio.subprocess.Process:
+async def _start(command: _CommandQuery, folder: str, output: FileIO, errors: FileIO) -> asyncio.subprocess.Process:
     try:
-        # A pipe of asyncio's own would make the program's end wait for whoever else holds the pipe.
+        # With asyncio's own pipes, waiting for the program would also wait for any child that holds a pipe open.
         return await asyncio.create_subprocess_exec(
-            *map(as_bytes, asked.argv),
+            *map(as_bytes, command.argv),
             stdin=asyncio.subprocess.DEVNULL,
             stdout=output,
             stderr=errors,
-            env=environment_bytes({**base_environment(), **asked.env}),
+            env=environment_bytes({**base_environment(), **command.env}),
             cwd=as_bytes(folder),
             start_new_session=True,
         )
     except (FileNotFoundError, NotADirectoryError):
-        remedy = "write the program's path, and a folder that exists"
-        raise PermanentBackendError("there is no such program, or no such folder", remedy=remedy) from None
+        remedy = "check the program's path, and that cwd exists"
+        raise PermanentBackendError("the program or its working directory was not found", remedy=remedy) from None
     except PermissionError:
-        raise PermanentBackendError("the program may not be run", remedy="make it executable") from None
+        raise PermanentBackendError(
+            "permission denied when starting the program", remedy="make it executable"
+        ) from None
     except OSError as error:
         raise BackendError(f"the program could not be started: {error.strerror or type(error).__name__}") from None
 
 
-async def _wait(running: asyncio.subprocess.Process) -> int:
-    """Waits for its end, and kills what it left behind; when this is cut short, the program too."""
+async def _wait(process: asyncio.subprocess.Process) -> int:
+    """Wait for the program to exit, then kill the rest of its process group. If cancelled, kill the program too."""
     try:
-        return await running.wait()
+        return await process.wait()
     finally:
-        _kill(running)
-        await running.wait()
+        _kill(process)
+        await process.wait()
 
 
-def _kill(running: asyncio.subprocess.Process) -> None:
+def _kill(process: asyncio.subprocess.Process) -> None:
     with suppress(ProcessLookupError, PermissionError):
-        os.killpg(running.pid, signal.SIGKILL)
+        os.killpg(process.pid, signal.SIGKILL)
 
 
 def _without_cut_word(text: str) -> str:
-    """What follows the first end of a line, or else of a word: the half before it may be half of a secret."""
-    found = re.search(r"\n", text) or re.search(r"\s", text)
-    return text[found.end() :].lstrip() if found else ""
+    """Drop the text up to the first line break, or else the first space. That fragment may be part of a secret."""
+    boundary = re.search(r"\n", text) or re.search(r"\s", text)
+    return text[boundary.end() :].lstrip() if boundary else ""
 
 
 def _printable(text: str) -> str:
-    """The last lines, with nothing in them that a terminal would take for an order."""
-    kept = _without_cut_word(text[-COMPLAINT_MAX - 1 :]) if len(text) > COMPLAINT_MAX else text
-    return "".join(one if one.isprintable() or one == "\n" else "\N{REPLACEMENT CHARACTER}" for one in kept)
+    """Return the last lines of the text, with terminal control characters replaced."""
+    kept = _without_cut_word(text[-STDERR_MAX - 1 :]) if len(text) > STDERR_MAX else text
+    return "".join(char if char.isprintable() or char == "\n" else "\N{REPLACEMENT CHARACTER}" for char in kept)
 
 
-def _parsed(text: str) -> JSON:
-    """JSON where it is that, and not nested beyond what can be kept; else the text."""
+def _parse_output(text: str) -> JSON:
+    """Parse the output as JSON. Return it as a string if it is not JSON, or is nested too deeply to be stored."""
     try:
-        found: JSON = json.loads(text)
-        return found if _depth(found) <= _DEPTH_MAX else text
+        value: JSON = json.loads(text)
+        return value if _depth(value) <= _DEPTH_MAX else text
     except (ValueError, RecursionError):
         return text
 
 
 def _depth(value: JSON) -> int:
     inner = value.values() if isinstance(value, dict) else value if isinstance(value, list) else ()
-    return 1 + max((_depth(one) for one in inner), default=0)
+    return 1 + max((_depth(item) for item in inner), default=0)

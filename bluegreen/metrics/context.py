@@ -1,4 +1,4 @@
-"""What a metric provider may know of the rollout that it measures for."""
+"""The information about a rollout that is available to metric providers."""
 
 from __future__ import annotations
 
@@ -15,22 +15,22 @@ async def _no_addresses(_revision: RevisionId) -> tuple[str, ...]:
     return ()
 
 
-def _provider_secrets(given: Secrets | None) -> Secrets:
-    return given if isinstance(given, ProviderSecrets) else ProviderSecrets(given)
+def _provider_secrets(secrets: Secrets | None) -> Secrets:
+    return secrets if isinstance(secrets, ProviderSecrets) else ProviderSecrets(secrets)
 
 
 @frozen
 class Context:
-    """The rollout, as far as a provider is concerned.
+    """The information about a rollout that a metric provider is created with.
 
-    `services` gives each of its Services a base URL (`http://127.0.0.1:8080`); `active` and `preview` name the two
-    Services of the rollout (`preview` may be empty). `hosts` says where to find what a query names as `host:port`,
-    where that is not what it is called here. `addresses` tells a revision's available replicas, `host:port`
-    each, as they are now. Relative paths count from `folder` (empty: the working directory).
+    `active` and `preview` name the rollout's two Services, and `preview` may be empty. `services` maps each Service to
+    a base URL such as `http://127.0.0.1:8080`. `hosts` maps a `host:port` in a query to the address to connect to
+    instead. `addresses` returns the `host:port` of each currently available replica of a revision. Relative paths are
+    resolved against `folder`, or against the working directory if that is empty.
 
-    `secrets` reads the Secrets that the metric names: as an argument, or as `secretKeyRef: {name: ..., key: ...}` in
-    its query. They come from the backend that measures (a folder, or the namespace of the rollout) unless a program
-    gives a reader of its own. What was read is masked in results and errors.
+    `secrets` reads the Secrets that the metric names, either as an argument or as `secretKeyRef: {name: ..., key: ...}`
+    in its query. By default they come from the backend: a directory, or the rollout's namespace. A program can pass its
+    own reader instead. Values that were read are masked in results and errors.
     """
 
     rollout: str
@@ -45,6 +45,6 @@ class Context:
 
 
 def services_of(rollout: Rollout) -> dict[str, str]:
-    """The base URLs of the Services of a rollout on one machine: where `policy.local.listen` says, or own port."""
-    own = {one.name: f"127.0.0.1:{one.ports[0].port}" for one in rollout.services if one.ports}
-    return {name: f"http://{address}" for name, address in {**own, **rollout.policy.local.listen}.items()}
+    """Return the base URL of each Service on the local machine, from `policy.local.listen` or else its first port."""
+    defaults = {service.name: f"127.0.0.1:{service.ports[0].port}" for service in rollout.services if service.ports}
+    return {name: f"http://{address}" for name, address in {**defaults, **rollout.policy.local.listen}.items()}

@@ -1,4 +1,4 @@
-"""Datadog, asked for a number by either version of its API, in the fields of Argo's AnalysisTemplate.
+"""The `datadog` provider, for API v1 and v2. It takes the same fields as in Argo's AnalysisTemplate.
 
 provider:
   datadog:
@@ -30,24 +30,24 @@ from bluegreen.metrics.http import Access, HttpProvider, HttpRequest, Reply, par
 from bluegreen.ports import NoData, Reading
 
 ADDRESS: Final = "https://api.datadoghq.com"
-"""Whom to ask where neither the Secret nor the environment says it."""
+"""The default API address, used if neither the Secret nor the environment sets one."""
 SECRET: Final = "datadog"
-"""The Secret of a query that names none."""
+"""The name of the Secret to use if a query names none."""
 API_KEY = "api-key"
 APP_KEY = "app-key"
 ADDRESS_KEY = "address"
 AGGREGATORS: Final = ("avg", "min", "max", "sum", "last", "percentile", "mean", "l2norm", "area")
 TIMEOUT_S: Final = 10.0
-"""Argo's."""
+"""Default request timeout, in seconds. It is the same as Argo's."""
 _BY: Final = re.compile(r"\bby\s*\{")
 _INTERVAL_MAX_S: Final = 456 * 24 * 3600
-"""Datadog keeps metrics for 15 months."""
+"""Longest `interval`, in seconds. Datadog retains metrics for 15 months."""
 _TIMEOUT_MAX_S: Final = 600.0
 
 
 @frozen
 class _DatadogQuery:
-    """`queries` have names for the formula; API v1 has one. `secret` is the name of the Secret, or empty."""
+    """A parsed Datadog query. `queries` is keyed by the names that `formula` uses. `secret` may be empty."""
 
     version: str
     queries: Mapping[str, str]
@@ -60,7 +60,7 @@ class _DatadogQuery:
 
 @frozen
 class _Credentials:
-    """The keys, and whom they are for."""
+    """Datadog API keys, and the address that they may be sent to."""
 
     address: URL
     api_key: str = field(repr=False)
@@ -68,25 +68,26 @@ class _Credentials:
 
 
 class Datadog(HttpProvider):
-    """`provider.datadog`: a number, or a list of them with API v2 and `by {tag}`. Nothing to see is no data.
+    """The `datadog` metric provider. The result is a number, or a list of numbers with API v2 and `by {tag}`.
 
-    The keys come from the Secret that the query names; else from the environment (`DD_API_KEY`, `DD_APP_KEY` and
-    `DD_ADDRESS`), or from the Secret `datadog`. Keys and address always come from the same place.
+    An empty result is no data. The keys come from the Secret that the query names. Otherwise they come from the
+    environment (`DD_API_KEY`, `DD_APP_KEY` and `DD_ADDRESS`), or else from the Secret `datadog`. The keys and the
+    address always come from the same source.
     """
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON | NoData | Reading:
-        """One query. Raises `BackendError` and `PermanentBackendError`."""
-        asked = parse_query("datadog", query, self.read_query)
-        credentials = await self._credentials(asked.secret)
+        """Run one query. Raises `BackendError` or `PermanentBackendError` if it fails."""
+        parsed = parse_query("datadog", query, self.read_query)
+        credentials = await self._credentials(parsed.secret)
         keys = {"DD-API-KEY": credentials.api_key, "DD-APPLICATION-KEY": credentials.app_key}
         access = Access({"User-Agent": "bluegreen", "Content-Type": "application/json", **keys})
         until = int(time.time())
-        if asked.version == "v1":
-            return _parse_v1(await self.answer(_request_v1(asked, credentials.address, until), access))
-        return _parse_v2(await self.answer(_request_v2(asked, credentials.address, until), access))
+        if parsed.version == "v1":
+            return _parse_v1(await self.answer(_request_v1(parsed, credentials.address, until), access))
+        return _parse_v2(await self.answer(_request_v2(parsed, credentials.address, until), access))
 
     async def answer(self, request: HttpRequest, access: Access) -> Reply:
-        """As every provider's; Datadog says in a header of its own in how many seconds a limit is reset."""
+        """Send a request and return its 2xx response. On HTTP 429, `X-RateLimit-Reset` sets the retry delay."""
         reply = await self._http.request(request, access)
         if reply.ok:
             return reply
@@ -96,88 +97,90 @@ class Datadog(HttpProvider):
 
     @staticmethod
     def read_query(fields: Fields) -> _DatadogQuery:
-        """What is asked, by Argo's rules."""
+        """Parse a query, using the same validation rules as Argo."""
         version = fields.text("apiVersion") or "v1"
         if version not in ("v1", "v2"):
-            fields.wrong("v1 or v2 is needed", "", "apiVersion")
+            fields.wrong("expected v1 or v2", "", "apiVersion")
         query, formula = (fields.any_text(key).strip() if fields.json(key) else "" for key in ("query", "formula"))
         queries = fields.pairs("queries")
         aggregator = fields.text("aggregator")
         _check_queries(fields, version)
         if aggregator and aggregator not in AGGREGATORS:
-            fields.wrong(f"one of {', '.join(AGGREGATORS)} is needed", "", "aggregator")
+            fields.wrong(f"expected one of {', '.join(AGGREGATORS)}", "", "aggregator")
         interval_s = fields.seconds("interval", 300, least=1, most=_INTERVAL_MAX_S)
         timeout_s = _timeout_s(fields)
         secret = _secret_name(fields)
         fields.refuse_unknown()
-        queries = {name: one.strip() for name, one in queries.items()} or {"query": query}
+        queries = {name: text.strip() for name, text in queries.items()} or {"query": query}
         return _DatadogQuery(version, queries, formula, aggregator or "last", int(interval_s), timeout_s, secret)
 
     @classmethod
     def takes_s(cls, query: Mapping[str, JSON]) -> float:
-        """What the query allows for an answer: the engine then waits as long."""
+        """Return the query's request timeout in seconds. The engine allows a measurement that long."""
         fields = Fields(query, filled=False)
         return _TIMEOUT_MAX_S if fields.has_placeholder("requestTimeout") else _timeout_s(fields)
 
     @staticmethod
     def gives_list(query: Mapping[str, JSON]) -> bool:
-        """With groups. A formula may make one number of them."""
+        """Return True for a grouped API v2 query without a formula. A formula may reduce the groups to one number."""
         texts = (query.get("query"), *(query.get("queries") or {}).values())
-        grouped = any(isinstance(one, str) and _BY.search(one) for one in texts)
+        grouped = any(isinstance(text, str) and _BY.search(text) for text in texts)
         return grouped and query.get("apiVersion") == "v2" and not query.get("formula")
 
     @staticmethod
     def secret_refs(query: Mapping[str, JSON]) -> Mapping[SecretKeyRef, bool]:
-        """The keys of the Secret, and whether each has to be there: without an address, there is a default."""
+        """Return the Secret keys that the query reads, each mapped to True if required. The address is optional."""
         fields = Fields(query, filled=False)
         ref = fields.mapping("secretRef")
         name = _secret_name(fields)
-        if (ref is not None and ref.has_placeholder("name")) or (not name and all(_keys_of_environment())):
+        if (ref is not None and ref.has_placeholder("name")) or (not name and all(_environment_keys())):
             return {}
         return {SecretKeyRef(name or SECRET, key): key != ADDRESS_KEY for key in (API_KEY, APP_KEY, ADDRESS_KEY)}
 
     async def _credentials(self, secret: str) -> _Credentials:
-        keys = _keys_of_environment()
+        keys = _environment_keys()
         if not secret and all(keys):
             return _Credentials(_address(os.environ.get("DD_ADDRESS", ""), "DD_ADDRESS"), *keys)
         name = secret or SECRET
         api_key, app_key = [(await self.secrets.read(name, key)).strip() for key in (API_KEY, APP_KEY)]
         try:
             address = await self.secrets.read(name, ADDRESS_KEY)
-        except PermanentBackendError:  # there is none: the keys beside it could be read
+        except PermanentBackendError:  # the API keys were readable, so the Secret just has no address
             address = ""
         return _Credentials(_address(address, f"{ADDRESS_KEY} of the Secret {name}"), api_key, app_key)
 
 
-def _keys_of_environment() -> tuple[str, str]:
+def _environment_keys() -> tuple[str, str]:
     return os.environ.get("DD_API_KEY", "").strip(), os.environ.get("DD_APP_KEY", "").strip()
 
 
-def _address(text: str, where: str) -> URL:
+def _address(text: str, source: str) -> URL:
     try:
         url = URL(text.strip() or ADDRESS)
         if url.scheme in ("http", "https") and url.host:
             return url
     except ValueError:
         pass
-    raise PermanentBackendError(f"{where} is no URL that can be asked", remedy=f"write {ADDRESS}, for instance")
+    raise PermanentBackendError(f"{source} is not an http or https URL", remedy=f"for example, {ADDRESS}")
 
 
 def _check_queries(fields: Fields, version: str) -> None:
-    """What Argo refuses too: nothing to ask, or more than one thing to judge."""
+    """Reject the combinations that Argo also rejects: no query at all, or more than one value to evaluate."""
     if fields.has_placeholder("apiVersion"):
         return
     several = fields.json("queries")
     if bool(fields.json("query")) == bool(several):
-        fields.wrong("either a query or queries are needed", "write query: avg:requests.errors{service:shop}")
+        fields.wrong(
+            "expected exactly one of query and queries", "for example, query: avg:requests.errors{service:shop}"
+        )
     elif version == "v1" and several:
-        fields.wrong("API v1 has one query", "write apiVersion: v2", "queries")
+        fields.wrong("API v1 supports only a single query", "set apiVersion: v2", "queries")
     elif isinstance(several, Mapping) and len(several) > 1 and not fields.json("formula"):
-        fields.wrong("a formula has to make one number of several queries", "write formula: a / b", "formula")
+        fields.wrong("several queries need a formula that combines them", "for example, formula: a / b", "formula")
     if version == "v1" and fields.json("aggregator"):
-        fields.wrong("API v1 has no aggregator", "write apiVersion: v2", "aggregator")
+        fields.wrong("API v1 has no aggregator", "set apiVersion: v2", "aggregator")
     if fields.json("formula") and not several:
-        fields.wrong("a formula needs queries with names", "write queries: {a: ..., b: ...}", "formula")
+        fields.wrong("a formula needs named queries", "add queries: {a: ..., b: ...}", "formula")
 
 
 def _timeout_s(fields: Fields) -> float:
@@ -185,69 +188,73 @@ def _timeout_s(fields: Fields) -> float:
 
 
 def _secret_name(fields: Fields) -> str:
-    """The Secret that the query names. `namespaced` makes no difference: it is always one of the rollout's own."""
+    """Return the name in `secretRef`. The Secret is always in the rollout's namespace, whatever `namespaced` says."""
     ref = fields.mapping("secretRef")
     if ref is None:
         return ""
     name = ref.text("name")
     if ref.flag("namespaced") and not ref.json("name"):
-        ref.wrong("the Secret needs a name", f"write name: {SECRET}", "name")
+        ref.wrong("the Secret needs a name", f"for example, name: {SECRET}", "name")
     ref.refuse_unknown()
     return name
 
 
-def _request_v1(asked: _DatadogQuery, address: URL, until: int) -> HttpRequest:
-    (query,) = asked.queries.values()
-    params = {"query": query, "from": str(until - asked.interval_s), "to": str(until)}
-    return HttpRequest(address / "api/v1/query", params=params, timeout_s=asked.timeout_s)
+def _request_v1(parsed: _DatadogQuery, address: URL, until: int) -> HttpRequest:
+    (query,) = parsed.queries.values()
+    params = {"query": query, "from": str(until - parsed.interval_s), "to": str(until)}
+    return HttpRequest(address / "api/v1/query", params=params, timeout_s=parsed.timeout_s)
 
 
-def _request_v2(asked: _DatadogQuery, address: URL, until: int) -> HttpRequest:
-    """Times are in milliseconds there."""
-    same = {"data_source": "metrics", "aggregator": asked.aggregator}
+def _request_v2(parsed: _DatadogQuery, address: URL, until: int) -> HttpRequest:
+    """Build an API v2 request. That API takes times in milliseconds."""
+    same = {"data_source": "metrics", "aggregator": parsed.aggregator}
     attributes = {
-        "from": (until - asked.interval_s) * 1000,
+        "from": (until - parsed.interval_s) * 1000,
         "to": until * 1000,
-        "queries": [{**same, "name": name, "query": query} for name, query in asked.queries.items()],
-        "formulas": [{"formula": asked.formula}] if asked.formula else [],
+        "queries": [{**same, "name": name, "query": query} for name, query in parsed.queries.items()],
+        "formulas": [{"formula": parsed.formula}] if parsed.formula else [],
     }
     body = json.dumps({"data": {"type": "scalar_request", "attributes": attributes}}).encode()
-    return HttpRequest(address / "api/v2/query/scalar", "POST", body=body, timeout_s=asked.timeout_s)
+    return HttpRequest(address / "api/v2/query/scalar", "POST", body=body, timeout_s=parsed.timeout_s)
 
 
 def _parse_v1(reply: Reply) -> float | NoData:
-    """The newest value of the only series. The last points of a series are often still empty."""
-    answer = reply.json()
+    """Return the newest non-null value of the only series. The last points of a series are often still null."""
+    document = reply.json()
     with parsing(reply, "Datadog"):
-        if answer["status"] != "ok":
-            raise _failure(reply, answer.get("error") or answer["status"])
-        points = [[_number(value) for _, value in one["pointlist"] if value is not None] for one in answer["series"]]
-    found = [values for values in points if values]
-    if len(found) > 1:
-        message = f"the query gives {len(found)} series, of which API v1 would have one judged"
-        raise PermanentBackendError(message, remedy="aggregate them, or write apiVersion: v2, which gives a list")
-    return found[0][-1] if found else NoData()
+        if document["status"] != "ok":
+            raise _query_error(reply, document.get("error") or document["status"])
+        points = [
+            [_number(value) for _, value in series["pointlist"] if value is not None] for series in document["series"]
+        ]
+    non_empty = [values for values in points if values]
+    if len(non_empty) > 1:
+        message = f"the query returns {len(non_empty)} series, but API v1 would evaluate only one"
+        raise PermanentBackendError(message, remedy="aggregate them, or set apiVersion: v2 to get a list")
+    return non_empty[0][-1] if non_empty else NoData()
 
 
 def _parse_v2(reply: Reply) -> float | NoData | Reading:
-    """The number; or the numbers, if the query is grouped, each with the tags of its group."""
-    answer = reply.json()
+    """Return the result as a number. For a grouped query, return all numbers with the tags of their groups."""
+    document = reply.json()
     with parsing(reply, "Datadog"):
-        if errors := answer.get("errors") or answer["data"].get("errors"):
-            raise _failure(reply, errors)
-        columns = answer["data"]["attributes"]["columns"]
-        groups = [one for one in columns if one.get("type") == "group"]
-        values: list[Any] = next((one["values"] for one in columns if one.get("type", "number") == "number"), [])
-        found = [(index, _number(value)) for index, value in enumerate(values) if value is not None]
-        labels = [{one["name"]: _tags(one["values"][index]) for one in groups} for index, _ in found]
-    if not found:
+        if errors := document.get("errors") or document["data"].get("errors"):
+            raise _query_error(reply, errors)
+        columns = document["data"]["attributes"]["columns"]
+        groups = [column for column in columns if column.get("type") == "group"]
+        values: list[Any] = next(
+            (column["values"] for column in columns if column.get("type", "number") == "number"), []
+        )
+        numbers = [(index, _number(value)) for index, value in enumerate(values) if value is not None]
+        labels = [{column["name"]: _tags(column["values"][index]) for column in groups} for index, _ in numbers]
+    if not numbers:
         return NoData()
-    return Reading([value for _, value in found], labels) if groups else found[0][1]
+    return Reading([value for _, value in numbers], labels) if groups else numbers[0][1]
 
 
-def _failure(reply: Reply, error: object) -> BackendError:
-    """What an answer of 200 says went wrong."""
-    return BackendError(f"{reply.place} could not answer: {reply.excerpt(str(error))}")
+def _query_error(reply: Reply, error: object) -> BackendError:
+    """Return the error for a failure that Datadog reports in an HTTP 200 response."""
+    return BackendError(f"{reply.place} could not run the query: {reply.excerpt(str(error))}")
 
 
 def _tags(values: Iterable[Any]) -> str:
@@ -256,5 +263,5 @@ def _tags(values: Iterable[Any]) -> str:
 
 def _number(value: Any) -> float:
     if isinstance(value, bool) or not isinstance(value, int | float):
-        raise TypeError("no number")
+        raise TypeError("expected a number")
     return float(value)

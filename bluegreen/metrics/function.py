@@ -1,4 +1,4 @@
-"""A Python callable as a measurement, for people who import the library.
+"""A metric provider that calls Python functions, for programs that use bluegreen as a library.
 
     own = {"function": Function({"orders": orders_per_minute})}
     async with metrics.connect(rollout, workloads, own=own) as providers:
@@ -22,28 +22,28 @@ from bluegreen.metrics.fields import Fields, refuse
 from bluegreen.ports import NoData, Reading
 
 Measuring = Callable[[Mapping[str, JSON]], object]
-"""Takes the query without its `name`, and returns the result, a `NoData` or a `Reading`, or is a coroutine function
-that does."""
+"""A function or coroutine function that takes the query without `name`, and returns JSON, `NoData` or a `Reading`."""
 
 
 class Function:
-    """Calls one of these functions; a plain one runs in a thread, which goes on to its end even when the measurement
-    is cancelled.
+    """A metric provider that calls the function that a query names.
 
-    A `BackendError` that a function raises is passed on. Of any other exception its kind and its place are told, and
-    not its text, which may hold a secret.
+    A synchronous function runs in a thread, and runs to completion even if the measurement is cancelled.
+
+    A `BackendError` from a function is passed on. For any other exception, only its type and location are reported,
+    because its message may contain a secret.
     """
 
     def __init__(self, functions: Mapping[str, Measuring]) -> None:
         self._functions = dict(functions)
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON | NoData | Reading:
-        """Raises `PermanentBackendError` for a name that is not there and for a result that is no JSON."""
+        """Call the named function. Raises `PermanentBackendError` for an unknown name or a result that is not JSON."""
         refuse("function", self.check(query))
         name = query["name"]
         if name not in self._functions:
-            remedy = f"there are: {', '.join(sorted(self._functions)) or 'none'}"
-            raise PermanentBackendError("there is no function of this name", remedy=remedy)
+            remedy = f"available: {', '.join(sorted(self._functions)) or 'none'}"
+            raise PermanentBackendError("unknown function", remedy=remedy)
         result = await self._call(name, {key: value for key, value in query.items() if key != "name"})
         parts = (result.result, result.labels) if isinstance(result, Reading) else (result,)
         if isinstance(result, NoData):
@@ -52,16 +52,18 @@ class Function:
             for part in parts:
                 encoded(part)
         except ValueError as error:
-            raise PermanentBackendError(f"the result of {name} cannot be kept: {error}", remedy="return JSON") from None
+            raise PermanentBackendError(
+                f"the result of {name} cannot be stored: {error}", remedy="return JSON"
+            ) from None
         return result
 
     def check(self, query: Mapping[str, JSON]) -> Sequence[Problem]:
-        """What is wrong with a query."""
+        """Validate a query and return its problems."""
         fields = Fields(query, filled=False)
         name = fields.text("name", wanted=True)
         if name and name not in self._functions:
             near = get_close_matches(name, self._functions, n=1) or sorted(self._functions)
-            fields.wrong("there is no function of this name", f"there is: {', '.join(near) or 'none'}", "name")
+            fields.wrong("unknown function", f"available: {', '.join(near) or 'none'}", "name")
         return fields.problems
 
     async def _call(self, name: str, query: Mapping[str, JSON]) -> object:
@@ -74,10 +76,10 @@ class Function:
         except BackendError:
             raise
         except Exception as error:
-            raise BackendError(f"the function {name} raised {type(error).__name__}{_place(error)}") from None
+            raise BackendError(f"the function {name} raised {type(error).__name__}{_location(error)}") from None
 
 
-def _place(error: Exception) -> str:
-    """Where it was raised, as far as that is known."""
+def _location(error: Exception) -> str:
+    """Return the file and line at which an exception was raised, or an empty string if that is unknown."""
     frames = traceback.extract_tb(error.__traceback__)
     return f" in {Path(frames[-1].filename).name}, line {frames[-1].lineno}" if frames else ""

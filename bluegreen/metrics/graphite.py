@@ -1,4 +1,4 @@
-"""Graphite: what its render API answers."""
+"""The `graphite` provider, which queries Graphite's render API."""
 
 from __future__ import annotations
 
@@ -13,38 +13,38 @@ from bluegreen.metrics.http import Access, HttpProvider, HttpRequest, Reply, par
 from bluegreen.ports import NoData, Reading
 
 TIMEOUT_S: Final = 10.0
-"""Argo's."""
+"""Default request timeout, in seconds. It is the same as Argo's."""
 _PARAMETERS: Final = re.compile(r"\s*[\w.\[\]-]+=")
 _QUOTED: Final = re.compile(r"""('[^']*'|"[^"]*")""")
-_LENGTH_OF_TIME: Final = re.compile(r"['\"](?:[+-]?[0-9]+[A-Za-z]+)+['\"]")
-_OURS: Final = {"format": "json", "noCache": "1"}
-"""Sent with each query. A Graphite with a cache would give the same values for a minute, whatever happens meanwhile."""
+_DURATION: Final = re.compile(r"['\"](?:[+-]?[0-9]+[A-Za-z]+)+['\"]")
+_FIXED_PARAMETERS: Final = {"format": "json", "noCache": "1"}
+"""Parameters sent with every query. Without `noCache`, a caching Graphite would return stale values for a minute."""
 
 
 class Graphite(HttpProvider):
-    """`provider.graphite`, with Argo's fields: the values of the datapoints, those without one left out."""
+    """The `graphite` metric provider, with Argo's fields. The result is a list of all non-null datapoint values."""
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON | NoData | Reading:
-        """One query. No series, or none with a value in it: `NoData([])`.
+        """Run one query. Return `NoData([])` if no series has a value.
 
-        Raises `BackendError` and `PermanentBackendError`.
+        Raises `BackendError` or `PermanentBackendError` if the query fails.
         """
-        return _parse_answer(await self.answer(*parse_query("graphite", query, self.read_query)))
+        return _parse_reply(await self.answer(*parse_query("graphite", query, self.read_query)))
 
     @staticmethod
     def gives_list(query: Mapping[str, JSON]) -> bool:
-        """Always: one value for each datapoint."""
+        """Return True, because the result is always a list with one value for each datapoint."""
         return True
 
     @staticmethod
     def read_query(fields: Fields) -> tuple[HttpRequest, Access]:
-        """The request, and what goes with it."""
+        """Parse a query into a request and its access settings."""
         address = fields.address("address")
         target = fields.any_text("query", wanted=True)
         parameters = _parameters(target)
-        if target.strip() and not fields.has_placeholder("query") and not any(_is_target(*one) for one in parameters):
-            fields.wrong("there is no target in it", "write target=...&from=-10min, for instance", "query")
-        url = (address / "render").with_query([*parameters, *_OURS.items()])
+        if target.strip() and not fields.has_placeholder("query") and not any(_is_target(*pair) for pair in parameters):
+            fields.wrong("the query has no target", "for example, target=...&from=-10min", "query")
+        url = (address / "render").with_query([*parameters, *_FIXED_PARAMETERS.items()])
         request = HttpRequest(url, timeout_s=fields.limit_s("timeout", TIMEOUT_S))
         access = Access.of(fields)
         fields.refuse_unknown()
@@ -52,14 +52,14 @@ class Graphite(HttpProvider):
 
 
 def _parameters(query: str) -> list[tuple[str, str]]:
-    """The parameters of the API: `target=...&from=-10min`, which may be spread over lines, or a target alone."""
+    """Split a query into API parameters. It is a bare target, or `target=...&from=-10min` on one or more lines."""
     if not _PARAMETERS.match(query):
         return [("target", _compact(query))]
-    given = [(name.strip(), " ".join(value.split())) for name, value in parse_qsl(query, keep_blank_values=True)]
+    pairs = [(name.strip(), " ".join(value.split())) for name, value in parse_qsl(query, keep_blank_values=True)]
     return [
         (name, _compact(value) if _is_target(name, value) else value)
-        for name, value in given
-        if name not in (*_OURS, "jsonp")
+        for name, value in pairs
+        if name not in (*_FIXED_PARAMETERS, "jsonp")
     ]
 
 
@@ -68,23 +68,23 @@ def _is_target(name: str, value: str) -> bool:
 
 
 def _compact(target: str) -> str:
-    """Without blanks, but for those in words: Graphite finds nothing for `{a, b}`, and `'5 min'` is an error there."""
+    """Remove whitespace from a target, except in quoted text. Graphite cannot handle `{a, b}` or `'5 min'`."""
     parts = _QUOTED.split(target)
-    for place, part in enumerate(parts):
-        short = "".join(part.split())
-        if not place % 2 or _LENGTH_OF_TIME.fullmatch(short):
-            parts[place] = short
+    for index, part in enumerate(parts):
+        compacted = "".join(part.split())
+        if not index % 2 or _DURATION.fullmatch(compacted):
+            parts[index] = compacted
     return "".join(parts)
 
 
-def _parse_answer(reply: Reply) -> NoData | Reading:
-    answer = reply.json()
+def _parse_reply(reply: Reply) -> NoData | Reading:
+    document = reply.json()
     values = list[JSON]()
     labels = list[JSON]()
     with parsing(reply, "Graphite"):
-        if not isinstance(answer, list):
-            raise TypeError("a list is due")
-        for series in answer:
+        if not isinstance(document, list):
+            raise TypeError("expected a list")
+        for series in document:
             name = {"target": str(series["target"])}
             for value, _ in series["datapoints"]:
                 if value is not None:
@@ -95,5 +95,5 @@ def _parse_answer(reply: Reply) -> NoData | Reading:
 
 def _number(value: Any) -> float:
     if isinstance(value, bool) or not isinstance(value, int | float | str):
-        raise ValueError("no number")
+        raise ValueError("expected a number")
     return float(value)

@@ -1,4 +1,4 @@
-"""What a PromQL query gives, as far as that can be read off it without a server."""
+"""Infers the result type of a PromQL query from its text, without a server."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ _NUMBERS: Final = re.compile(
 
 
 def gives_list(query: str) -> bool:
-    """Whether an instant query surely gives a vector, so a list. What may be a scalar is not.
+    """Return True if an instant query is certain to return a vector, and False if it may return a scalar.
 
-    A selector or a function anywhere makes a vector of the whole, but for `scalar(...)`, `time()` and `pi()`. Takes
-    time linear in the length.
+    Any selector or function makes the whole result a vector, except for `scalar(...)`, `time()` and `pi()`. The running
+    time is linear in the length of the query.
     """
     rest = _NUMBERS.sub(" ", _without_scalar_calls(_STRINGS.sub(" ", query)))
     return re.search(r"[A-Za-z_:{]", rest) is not None
@@ -28,18 +28,18 @@ def gives_list(query: str) -> bool:
 
 def _without_scalar_calls(query: str) -> str:
     kept = list[str]()
-    at = 0
-    while found := _SCALAR_CALL.search(query, at):
-        kept.append(query[at : found.start()])
-        at = _end_of_parentheses(query, found.start(1))
-    return " ".join((*kept, query[at:]))
+    position = 0
+    while match := _SCALAR_CALL.search(query, position):
+        kept.append(query[position : match.start()])
+        position = _end_of_parentheses(query, match.start(1))
+    return " ".join((*kept, query[position:]))
 
 
-def _end_of_parentheses(query: str, at: int) -> int:
-    """The index behind the parenthesis that closes the one at an index, or the end."""
+def _end_of_parentheses(query: str, position: int) -> int:
+    """Return the index after the parenthesis that closes the one at `position`, or the query's length if none does."""
     depth = 0
-    for found in re.compile(r"[()]").finditer(query, at):
-        depth += 1 if found[0] == "(" else -1
+    for match in re.compile(r"[()]").finditer(query, position):
+        depth += 1 if match[0] == "(" else -1
         if not depth:
-            return found.end()
+            return match.end()
     return len(query)

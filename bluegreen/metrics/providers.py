@@ -1,4 +1,4 @@
-"""The providers that are installed, each made when it is first needed."""
+"""Looks up installed metric providers and creates each one on first use."""
 
 from __future__ import annotations
 
@@ -13,37 +13,37 @@ from bluegreen.ports import MetricProvider, Workloads
 
 
 class Providers(Mapping[str, MetricProvider]):
-    """Every installed provider by its name, and those of one's own. Looking one up makes it."""
+    """Maps names to metric providers: all installed ones, plus those in `own`. A lookup creates the provider."""
 
     def __init__(self, context: Context, own: Mapping[str, MetricProvider] | None = None) -> None:
         self._context = context
-        self._made: dict[str, Any] = dict(own or {})
-        self._own = frozenset(self._made)
+        self._instances: dict[str, Any] = dict(own or {})
+        self._own = frozenset(self._instances)
 
     def __getitem__(self, name: str) -> MetricProvider:
-        if name not in self._made:
+        if name not in self._instances:
             try:
-                self._made[name] = find(METRICS, name)(self._context)
+                self._instances[name] = find(METRICS, name)(self._context)
             except NoSuchPlugin as error:
                 raise KeyError(str(error)) from error
-        made: MetricProvider = self._made[name]
-        return made
+        provider: MetricProvider = self._instances[name]
+        return provider
 
     def __iter__(self) -> Iterator[str]:
-        return iter(sorted({*installed(METRICS), *self._made}))
+        return iter(sorted({*installed(METRICS), *self._instances}))
 
     def __len__(self) -> int:
-        return len({*installed(METRICS), *self._made})
+        return len({*installed(METRICS), *self._instances})
 
     def __contains__(self, name: object) -> bool:
-        return name in self._made or name in installed(METRICS)
+        return name in self._instances or name in installed(METRICS)
 
     async def close(self) -> None:
-        """Closes what was made; not one's own."""
-        for name, made in self._made.items():
-            if name not in self._own and hasattr(made, "close"):
+        """Close the providers that this mapping created. Those passed in as `own` stay open."""
+        for name, provider in self._instances.items():
+            if name not in self._own and hasattr(provider, "close"):
                 with suppress(Exception):
-                    await made.close()
+                    await provider.close()
 
 
 @asynccontextmanager
@@ -54,14 +54,15 @@ async def connect(
     services: Mapping[str, str] | None = None,
     own: Mapping[str, MetricProvider] | None = None,
 ) -> AsyncGenerator[Providers]:
-    """The providers for one rollout; `workloads` tells them where a revision's replicas are.
+    """Open the metric providers for one rollout, and close them on exit.
 
-    `services`: the base URL of each Service; None takes those of this machine. `own` are further providers.
+    `workloads` supplies the addresses of a revision's replicas. `services` maps each Service to its base URL, and
+    defaults to the addresses on the local machine. `own` adds custom providers by name.
     """
 
     async def addresses(revision: RevisionId) -> tuple[str, ...]:
-        seen = await workloads.observe(rollout)
-        return next((one.addresses for one in seen.revisions if one.id == revision), ())
+        observed = await workloads.observe(rollout)
+        return next((state.addresses for state in observed.revisions if state.id == revision), ())
 
     context = Context(
         rollout=rollout.name,

@@ -59,7 +59,7 @@ class OptionReader:
 
     _UNKNOWN_KEY_MAX: ClassVar[int | None] = None
 
-    def __init__(self, values: Mapping[str, JSON], *, ignore_nulls: bool = False) -> None:
+    def __init__(self, values: JSON, *, ignore_nulls: bool = False) -> None:
         self._values: Mapping[str, JSON] = values if isinstance(values, Mapping) else {}
         self._ignore_nulls = ignore_nulls
         self._path: tuple[str | int, ...] = ()

@@ -106,7 +106,7 @@ async def test_a_data_plane_that_still_answers_the_old_revision_is_believed_over
     for _ in range(8):
         state = await router.observe()
         assert not state.converged
-        assert "was answered by revision v2, not by revision v1" in state.note
+        assert "was answered by revision v2, expected revision v1" in state.note
         await router.changed()
     plane.header = "v1"
     began = time.monotonic()

@@ -33,15 +33,15 @@ COLUMNS = {
 }
 RATIO = {"results": [{"series": [{"columns": ["time", "ratio", "requests"], "values": [[0, 0.0, 0], [1, 0.5, 2]]}]}]}
 READERS: dict[str, tuple[Callable[[Reply], Any], list[Any]]] = {
-    "prometheus": (prometheus._parse_answer, [vector("1", "NaN"), MATRIX, SCALAR, REFUSAL]),
+    "prometheus": (prometheus._parse_reply, [vector("1", "NaN"), MATRIX, SCALAR, REFUSAL]),
     "datadog, v1": (datadog._parse_v1, [POINTS, {"status": "error", "error": "no such thing"}]),
     "datadog, v2": (datadog._parse_v2, [COLUMNS, {"errors": "no such thing"}]),
-    "graphite": (graphite._parse_answer, [RENDERED]),
-    "influxdb": (lambda reply: influxdb._parse_answer(reply, {}), [ROWS, {"results": [{"error": "no such thing"}]}]),
-    "influxdb, a ratio": (lambda reply: influxdb._parse_answer(reply, {"requests": 1}), [RATIO]),
-    "web": (lambda reply: web._parse_answer(reply, ""), [SAID]),
-    "web, a path": (lambda reply: web._parse_answer(reply, "{$..list[?@.a > 0].a}"), [SAID]),
-    "web, any path": (lambda reply: web._parse_answer(reply, "{$.data['ok','rate','list'][0:9:2]}"), [SAID]),
+    "graphite": (graphite._parse_reply, [RENDERED]),
+    "influxdb": (lambda reply: influxdb._parse_reply(reply, {}), [ROWS, {"results": [{"error": "no such thing"}]}]),
+    "influxdb, a ratio": (lambda reply: influxdb._parse_reply(reply, {"requests": 1}), [RATIO]),
+    "web": (lambda reply: web._parse_reply(reply, ""), [SAID]),
+    "web, a path": (lambda reply: web._parse_reply(reply, "{$..list[?@.a > 0].a}"), [SAID]),
+    "web, any path": (lambda reply: web._parse_reply(reply, "{$.data['ok','rate','list'][0:9:2]}"), [SAID]),
 }
 WRONG: list[Any] = [
     None,

@@ -184,7 +184,7 @@ def test_what_the_real_servers_answer_has_a_value(wire: Wire) -> None:
 def test_the_verdict_can_fail(wire: Wire, monkeypatch: pytest.MonkeyPatch) -> None:
     with monkeypatch.context() as patch:
         patch.setattr("bluegreen.metrics.http.provider.BackendError", ValueError)
-        with pytest.raises(ValueError, match="Graphite does not say"):
+        with pytest.raises(ValueError, match="not valid for Graphite"):
             measured(KINDS["graphite"], wire, http(b'[{"target": 1}]'))
     with monkeypatch.context() as patch:
         patch.setattr("bluegreen.metrics.http.client.masked", lambda said, _secrets: said)

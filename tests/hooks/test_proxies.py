@@ -83,8 +83,8 @@ async def test_this_machine_and_no_proxy_are_asked_directly(
 @pytest.mark.parametrize(
     ("status", "url", "said", "retry"),
     [
-        (407, "http://tickets.example/", "returned HTTP 407 (write its user and password", False),
-        (407, "https://tickets.example/", "returned HTTP 407 (write its user and password", False),
+        (407, "http://tickets.example/", "returned HTTP 407 (add the user name and password", False),
+        (407, "https://tickets.example/", "returned HTTP 407 (add the user name and password", False),
         (502, "https://tickets.example/", "returned HTTP 502", True),
     ],
 )
@@ -96,7 +96,7 @@ async def test_what_a_proxy_refuses_is_told_as_its_own(
             monkeypatch.setenv(name, f"http://bob:{SECRET}@127.0.0.1:{proxy.port}")
         ended = await run(steps, call(url))
     port = 443 if url.startswith("https") else 80
-    assert ended.error.startswith(f"tickets.example:{port} (by the proxy 127.0.0.1:{proxy.port}) {said}")
+    assert ended.error.startswith(f"tickets.example:{port} (via the proxy 127.0.0.1:{proxy.port}) {said}")
     assert ended.retry is retry
     assert SECRET not in ended.error
 
@@ -109,7 +109,7 @@ async def test_the_gateway_takes_the_proxy_too(monkeypatch: pytest.MonkeyPatch) 
         async with forward_proxy({"edge.example:80": port}) as proxy:
             monkeypatch.setenv("HTTP_PROXY", f"127.0.0.1:{proxy.port}")
             assert (await router.observe()).version == there.version
-        with pytest.raises(BackendError, match=rf"edge\.example:80 \(by the proxy 127\.0\.0\.1:{proxy.port}\) cannot"):
+        with pytest.raises(BackendError, match=rf"edge\.example:80 \(via the proxy 127\.0\.0\.1:{proxy.port}\) cannot"):
             await router.observe()
         async with forward_proxy({}, refuses=407) as proxy:
             monkeypatch.setenv("HTTP_PROXY", f"127.0.0.1:{proxy.port}")

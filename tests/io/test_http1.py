@@ -101,21 +101,3 @@ def test_what_is_no_answer_is_said_to_be_none(data: bytes) -> None:
 def test_garbage_is_malformed_or_unfinished_and_nothing_else(data: bytes) -> None:
     with suppress(MalformedResponse):
         read(OK + data)
-
-
-@pytest.mark.parametrize(
-    "rest",
-    [
-        b"Content-Length: 7\r\n\r\nhel\r\nlo",
-        b"Transfer-Encoding: chunked\r\n\r\n5\r\nhel\r\n\r\n1;n=v\r\nl\r\n1\r\no\r\n0\r\nTrailer: a\r\n\r\n",
-        b"\r\nhel\r\nlo",
-    ],
-)
-@given(size=st.integers(1, 120))
-def test_a_body_that_is_kept_is_whole_whatever_pieces_it_comes_in(rest: bytes, size: int) -> None:
-    answer, data = HttpResponse(kept=True), EARLY + OK + b"RETRY-after:  7 \r\n" + rest
-    for begin in range(0, len(data), size):
-        answer.feed(data[begin : begin + size])
-    answer.closed()
-    assert (answer.done, answer.body) == (True, b"hel\r\nlo")
-    assert [answer.header(name) for name in ("retry-after", "link", "after")] == ["7", "", ""]

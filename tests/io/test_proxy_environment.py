@@ -76,6 +76,6 @@ def test_a_proxy_that_cannot_be_used_is_an_error_without_its_password(
     said: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("HTTPS_PROXY", said)
-    with pytest.raises(PermanentBackendError, match="HTTPS_PROXY is no HTTP proxy") as caught:
+    with pytest.raises(PermanentBackendError, match="HTTPS_PROXY is not a valid HTTP proxy") as caught:
         proxy_for(URL("https://shop.example/"))
     assert "s3cret" not in str(caught.value)

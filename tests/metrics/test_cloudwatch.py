@@ -178,7 +178,7 @@ async def test_a_page_to_log_in_is_no_answer(monkeypatch: pytest.MonkeyPatch) ->
 
     async with served(handler) as base, cloudwatch() as made:
         monkeypatch.setenv("AWS_ENDPOINT_URL", base)
-        with pytest.raises(BackendError, match="does not say") as refused:
+        with pytest.raises(BackendError, match="not valid for CloudWatch") as refused:
             await made.measure(query("errors"))
     assert not refused.value.permanent
 
@@ -186,7 +186,7 @@ async def test_a_page_to_log_in_is_no_answer(monkeypatch: pytest.MonkeyPatch) ->
 async def test_nobody_to_ask_may_pass_and_no_credentials_will_not(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("AWS_ENDPOINT_URL", f"http://127.0.0.1:{free_port()}")
     async with cloudwatch() as made:
-        with pytest.raises(BackendError, match="cannot be asked") as refused:
+        with pytest.raises(BackendError, match="the request to CloudWatch failed") as refused:
             await made.measure(query("errors"))
         assert not refused.value.permanent
     monkeypatch.delenv("AWS_ACCESS_KEY_ID")
@@ -219,7 +219,7 @@ async def test_without_aiobotocore_the_extra_is_named(monkeypatch: pytest.Monkey
     for name in [one for one in sys.modules if one.split(".")[0] in ("aiobotocore", "botocore")]:
         monkeypatch.setitem(sys.modules, name, None)
     monkeypatch.setitem(sys.modules, "botocore.exceptions", None)
-    with pytest.raises(PermanentBackendError, match=r"bluegreen\[cloudwatch\]"):
+    with pytest.raises(PermanentBackendError, match=r"pip install '\.\[cloudwatch\]'"):
         await CloudWatch(Context("shop")).measure(query("errors"))
 
 

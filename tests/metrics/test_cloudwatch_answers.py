@@ -88,7 +88,7 @@ LIMIT = {"Code": "MaxMetricsExceeded", "Value": "Maximum number of allowed metri
     ids=["a limit", "a message", "partial data", "pages without end"],
 )
 async def test_a_part_of_the_evidence_is_no_evidence(answer: dict[str, Any], permanent: bool) -> None:
-    with pytest.raises(BackendError, match=r"only a part.*ask for less") as refused:
+    with pytest.raises(BackendError, match=r"incomplete data.*request less data") as refused:
         await measured(SEARCH, answer)
     assert refused.value.permanent is permanent
     assert "s3cret" not in str(refused.value)

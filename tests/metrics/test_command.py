@@ -13,7 +13,7 @@ import pytest
 
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.metrics import Context
-from bluegreen.metrics.command import COMPLAINT_MAX, OUTPUT_MAX, Command
+from bluegreen.metrics.command import OUTPUT_MAX, STDERR_MAX, Command
 from bluegreen.testing.conformance import metrics
 from tests.backends.local.support import eventually
 
@@ -114,7 +114,7 @@ async def test_the_end_of_what_it_complains_of_is_kept_and_fit_to_be_shown() -> 
     assert (found["exitCode"], found["output"]) == (3, 5)
     lines = found["stderr"].splitlines()
     assert lines == [f"no {n}" for n in range(50_000 - len(lines), 50_000)]
-    assert COMPLAINT_MAX - 10 < len(found["stderr"]) <= COMPLAINT_MAX
+    assert STDERR_MAX - 10 < len(found["stderr"]) <= STDERR_MAX
     odd = await script(r"import sys; sys.stderr.buffer.write(b'\x1b[31mno\tway\x00\xff\r\nbye\n')")
     assert odd["stderr"] == "?[31mno?way???\nbye".replace("?", "\N{REPLACEMENT CHARACTER}")
 
@@ -135,7 +135,7 @@ async def test_it_starts_in_its_folder_with_nothing_to_read(tmp_path: Path) -> N
 
 async def test_at_the_limit_it_is_killed_with_its_children(tmp_path: Path) -> None:
     child, began = tmp_path / "child", time.monotonic()
-    with pytest.raises(BackendError, match="did not end within 3 s"):
+    with pytest.raises(BackendError, match="did not exit within 3 s"):
         await script(forks(child, 300), timeout="3s")
     assert time.monotonic() - began < 60
     await eventually(gone(child))

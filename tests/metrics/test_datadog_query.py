@@ -32,7 +32,7 @@ def environment(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_without_an_address_it_is_datadogs_own() -> None:
     """Nobody is asked: what would be is looked at."""
     assert str(_address("", "address").origin()) == "https://api.datadoghq.com"
-    with pytest.raises(PermanentBackendError, match=r"address is no URL.*https://"):
+    with pytest.raises(PermanentBackendError, match=r"address is not an http or https URL.*https://"):
         _address("api.datadoghq.eu", "address")
 
 

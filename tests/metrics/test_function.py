@@ -64,9 +64,7 @@ async def test_a_result_that_is_no_json_is_refused() -> None:
 
 async def test_an_unknown_name_is_refused_when_it_is_loaded_and_when_it_is_measured() -> None:
     function = Function(FUNCTIONS)
-    assert [str(one) for one in function.check({"name": "plian"})] == [
-        "name: there is no function of this name (there is: plain)"
-    ]
+    assert [str(one) for one in function.check({"name": "plian"})] == ["name: unknown function (available: plain)"]
     for query in ({"name": "other"}, {"name": "{{args.x}}"}, {}):
         with pytest.raises(PermanentBackendError):
             await function.measure(query)

@@ -115,7 +115,7 @@ async def test_what_graphite_does_not_say_is_an_error_and_never_no_data(answer: 
 
     async with serving(web.get("/render", render)) as address, Measuring() as measuring:
         outcome = await asked(measuring, f"http://{address}", "target=a")
-    assert "something that Graphite does not say" in outcome.error
+    assert "a response that is not valid for Graphite" in outcome.error
     assert not outcome.no_data
 
 
@@ -126,4 +126,4 @@ def test_what_is_wrong_with_a_query_is_found_when_the_manifest_is_loaded() -> No
     ]
     assert not Graphite.check({"address": "http://{{args.host}}", "query": "target={{args.series}}"})
     (problem,) = Graphite.check({"address": "http://graphite", "query": "from=-10min&target="})
-    assert problem.message == "there is no target in it"
+    assert problem.message == "the query has no target"

@@ -139,7 +139,7 @@ class TestBesideTheRealOne:
     async def test_the_first_rows_of_many_are_not_taken_for_all(self, server: str, measuring: Measuring) -> None:
         """The server is set to give 20."""
         outcome = await asked(measuring, server, "SELECT v FROM many")
-        assert "the first rows only" in outcome.error
+        assert "only the first rows" in outcome.error
         assert (await asked(measuring, server, "SELECT count(v) FROM many")).value == [30]
 
     async def test_a_wrong_password_is_an_error_for_a_person(self, server: str, measuring: Measuring) -> None:
@@ -159,7 +159,7 @@ async def test_an_error_behind_a_good_status_is_one(answer: object) -> None:
 
     async with serving(web.get("/query", query)) as address, Measuring({"password": PASSWORD}) as measuring:
         outcome = await asked(measuring, f"http://{address}", "SELECT 1")
-    assert "could not answer: timed out" in outcome.error
+    assert "could not run the query: timed out" in outcome.error
     assert outcome.retry
 
 
@@ -184,7 +184,7 @@ async def test_what_influxdb_does_not_say_is_an_error_and_never_no_data(answer: 
 
     async with serving(web.get("/query", query)) as address, Measuring({"password": PASSWORD}) as measuring:
         outcome = await asked(measuring, f"http://{address}", "SELECT 1")
-    assert "something that InfluxDB does not say" in outcome.error
+    assert "a response that is not valid for InfluxDB" in outcome.error
     assert not outcome.no_data
 
 

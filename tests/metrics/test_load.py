@@ -240,8 +240,8 @@ async def test_it_follows_no_redirect_and_no_proxy_of_the_environment(monkeypatc
 @pytest.mark.parametrize(
     ("query", "words"),
     [
-        ({"service": "billing"}, "only at the rollout's own Services"),
-        ({"service": "shop"}, "only at the rollout's own Services"),  # it has no address here
+        ({"service": "billing"}, "must be one of the rollout's own Services"),
+        ({"service": "shop"}, "must be one of the rollout's own Services"),  # it has no address here
         ({"path": "//elsewhere/"}, "path"),
         ({"rate": "{{args.rate}}"}, "placeholder"),
     ],
@@ -301,9 +301,13 @@ async def test_it_keeps_the_rules_for_metric_providers(rule: str) -> None:
                 tells=lambda number, answer: answer["statuses"] == {str(200 + number): 5},
                 failing={
                     "not the rollout's own": {**query(200), "service": "s3cret"},
-                    "no header": {**query(200), "headers": {"X": "s3cret\n"}, "rate": "s3cret"},
+                    "a header needs a name without spaces": {
+                        **query(200),
+                        "headers": {"X": "s3cret\n"},
+                        "rate": "s3cret",
+                    },
                 },
-                permanent={"not the rollout's own", "no header"},
+                permanent={"not the rollout's own", "a header needs a name without spaces"},
                 secret="s3cret",
             ),
         )

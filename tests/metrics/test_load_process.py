@@ -149,5 +149,5 @@ async def test_that_it_was_killed_is_no_result() -> None:
             await asyncio.sleep(0.001)
         (sender,) = senders(os.getpid())
         os.kill(sender, signal.SIGKILL)
-        with pytest.raises(BackendError, match="ended early"):
+        with pytest.raises(BackendError, match="exited early"):
             await measuring

@@ -137,7 +137,7 @@ async def test_half_of_the_answer_is_an_error(tmp_path: Path) -> None:
     config = "remote_read: [{url: 'http://127.0.0.1:9/read', read_recent: true}]"
     async with prometheus(tmp_path, config) as url, Measuring() as measuring:
         outcome = await measuring.outcome("prometheus", {"address": url, "query": "vector(1) or up"})
-        assert "a part of the answer only: remote_read: error" in outcome.error
+        assert "a partial response: remote_read: error" in outcome.error
         assert outcome.retry
         assert await measuring.value("prometheus", {"address": url, "query": "vector(1)"}) == [1.0]
 

@@ -296,7 +296,7 @@ async def test_warnings_are_counted_in_the_log(measuring: Measuring, caplog: pyt
 
     async with serving(web.post("/api/v1/query", query)) as address:
         await measuring.value("prometheus", {"address": f"http://{address}", "query": "s3cret_metric"})
-    assert f"{address} gave an answer with 2 warnings" in caplog.text
+    assert f"{address} returned query warnings (2)" in caplog.text
     assert "s3cret_metric" not in caplog.text
 
 

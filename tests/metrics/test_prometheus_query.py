@@ -105,17 +105,17 @@ def test_a_time_that_is_far_too_long_is_refused_at_once(said: str) -> None:
         ({**GOOD, "rangeQuery": {"start": "now()"}}, "rangeQuery.end: required field is missing"),
         (
             {**GOOD, "authentication": {"sigv4": {"region": "x"}}},
-            "authentication.sigv4: AWS's signature (sigv4) is not",
+            "authentication.sigv4: AWS request signing (sigv4) is not",
         ),
         (
             {**GOOD, "authentication": {"google": {}}},
-            "authentication.google: Google's credentials are not supported yet",
+            "authentication.google: Google credentials are not supported yet",
         ),
         (
             {**GOOD, "authentication": {"basicAuth": {"username": "a"}}},
             "authentication.basicAuth.password: required field is missing",
         ),
-        ({**GOOD, "ca": "x", "caCert": "x"}, "caCert: there is a ca as well"),
+        ({**GOOD, "ca": "x", "caCert": "x"}, "caCert: ca and caCert are both set"),
         (
             {
                 **GOOD,
@@ -124,7 +124,7 @@ def test_a_time_that_is_far_too_long_is_refused_at_once(said: str) -> None:
                     "oauth2": {"tokenUrl": "http://token", "clientId": "a", "clientSecret": "b"},
                 },
             },
-            "authentication: one way to authenticate is enough",
+            "authentication: only one authentication method is allowed",
         ),
     ],
 )

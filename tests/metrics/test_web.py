@@ -247,7 +247,7 @@ class TestBesideAService:
 
     async def test_a_certificate_that_is_none_is_refused(self, provider: Web) -> None:
         ca = "-----BEGIN CERTIFICATE-----\nbm9uZQ==\n-----END CERTIFICATE-----\n"
-        with pytest.raises(PermanentBackendError, match="ca holds no certificate"):
+        with pytest.raises(PermanentBackendError, match="ca is not a valid PEM certificate"):
             await provider.measure({"url": "https://127.0.0.1:9/", "ca": ca})
 
     async def test_a_server_that_does_not_speak_tls_is_an_error(self, provider: Web) -> None:
@@ -309,14 +309,17 @@ def test_a_path_that_cannot_be_used_is_found_when_the_manifest_is_loaded(path: s
         ({"url": "http://shop:99999/"}, "url: expected an http or https URL"),
         ({"url": "http://shop/", "jsonpath": "{$.a}"}, "jsonpath: unknown field (did you mean jsonPath?)"),
         ({"url": "http://shop/", "method": "DELETE"}, "method: expected one of GET, POST, PUT"),
-        ({"url": "http://shop/", "body": "x"}, "body: a GET has no body"),
-        ({"url": "http://shop/", "method": "PUT", "body": "x", "jsonBody": {}}, "jsonBody: there is a body as well"),
+        ({"url": "http://shop/", "body": "x"}, "body: a GET request cannot have a body"),
+        (
+            {"url": "http://shop/", "method": "PUT", "body": "x", "jsonBody": {}},
+            "jsonBody: body and jsonBody are both set",
+        ),
         ({"url": "http://shop/", "timeoutSeconds": -1}, "timeoutSeconds: expected a positive number of seconds"),
         ({"url": "http://shop/", "timeoutSeconds": "soon"}, "timeoutSeconds: expected a positive number of seconds"),
         ({"url": "http://shop/", "insecure": "yes"}, "insecure: expected true or false"),
-        ({"url": "http://shop/", "headers": {"X": "y"}}, "headers: a list is needed"),
-        ({"url": "http://shop/", "headers": [{"key": "X"}]}, "headers.0: a header has a key and a value"),
-        ({"url": "http://shop/", "ca": "/etc/ca.pem"}, "ca: a certificate in PEM form"),
+        ({"url": "http://shop/", "headers": {"X": "y"}}, "headers: expected a list"),
+        ({"url": "http://shop/", "headers": [{"key": "X"}]}, "headers.0: a header needs a key and a value"),
+        ({"url": "http://shop/", "ca": "/etc/ca.pem"}, "ca: expected a certificate in PEM format"),
         ({"url": "http://shop/", "authentication": {"sigv4": {"region": "eu"}}}, "authentication.sigv4: AWS's"),
         (
             {"url": "http://shop/", "authentication": {"oauth2": {"clientId": "a"}}},

@@ -1,14 +1,14 @@
-"""Kong with a database, outside a cluster, switched by its Admin API.
+"""The `kong` router, for Kong with a database outside Kubernetes. It switches traffic through the Admin API.
 
     clients -> routes -> the service of a slot -> its `host`, an upstream -> the replicas of one revision
 
-An upstream for each revision that runs is named after it, and a switch changes the service's `host`. The routes, their
-plugins and everything else of the service stay as they are. What Kong must have is in docs/gateways.md.
+Each running revision has an upstream that is named after it. A switch changes the service's `host`. Routes, plugins and
+the service's other settings are not changed. See docs/gateways.md for the required Kong configuration.
 
-Kong has no condition on a write, and something as good for as long as its writers live: names are unique. Each write
-puts a new word into the service's tags, its version. Whoever wants to replace a version first makes a key set that is
-named after it, which one writer alone can, sees that the version still holds, writes, and deletes the key set. One that
-a dead writer has left counts for `CLAIM_S`.
+Kong has no conditional writes, so the router builds a lock from Kong's unique names. Each write stores a new random
+version in the service's tags. A writer first creates a key set that is named after the version it wants to replace.
+Only one writer can succeed. It then checks that the version is unchanged, writes, and deletes the key set. The lock is
+reliable as long as writers stay alive: a key set left by a crashed writer expires after `CLAIM_S`.
 """
 
 from __future__ import annotations
@@ -34,17 +34,22 @@ from bluegreen.io.http_client import ServerResponse
 from bluegreen.ports.options import SETTLE_SECONDS, OptionReader, matching
 
 ANSWER_S: Final = 4.0
+"""Timeout for one request, in seconds."""
 CLAIM_S: Final = 60
+"""Time after which another writer's lock is treated as abandoned, in seconds."""
 SETTLE_S: Final = 12.0
-"""Other nodes ask the database every 5 seconds (`db_update_frequency`), and their workers follow within 5 more
-(`worker_state_update_frequency`)."""
+"""Default settle time, in seconds. Other nodes poll the database every 5 s (`db_update_frequency`), and their workers
+update within another 5 s (`worker_state_update_frequency`)."""
 _TAG: Final = "bluegreen-version-"
 _NAME: Final = r"[A-Za-z0-9._~-]{1,100}"
 
 
 class Kong:
-    """One Kong. Its options: `admin`, the address of its Admin API; `service` and `previewService`, which are the
-    slots; `token`, a Secret, and `tokenHeader`, in which it is sent."""
+    """A router for one Kong installation.
+
+    Options: `admin` is the URL of the Admin API. `service` and `previewService` are the Kong services of the two slots.
+    `token` refers to a Secret, whose value is sent in the header `tokenHeader`.
+    """
 
     def __init__(self, layer: RouterContext) -> None:
         options = OptionReader(layer.options)
@@ -62,131 +67,133 @@ class Kong:
         self._settle_s = options.optional("settleSeconds", SETTLE_SECONDS, SETTLE_S)
         options.finish()
         self.name = layer.name
-        self._mark = f"bluegreen-{layer.rollout.namespace}-{layer.rollout.name}-{layer.name}"
+        self._owner_tag = f"bluegreen-{layer.rollout.namespace}-{layer.rollout.name}-{layer.name}"
         self._checked = False
-        self._refused_s: dict[str, float] = {}
-        """Since when a version was seen to be somebody else's to replace."""
+        self._locked_since_s: dict[str, float] = {}
+        """When each lock held by another writer was first seen, on the event loop's clock."""
 
     async def close(self) -> None:
-        """Closes the connections to Kong."""
+        """Close the connections to Kong."""
         await self._api.close()
 
     async def observe(self) -> RouterState:
-        services, upstreams = await self._look()
+        services, upstreams = await self._read_state()
         active = services[Slot.ACTIVE]
         return RouterState(
             active=self._shown(active, upstreams),
             version=active.version,
             preview=self._shown(services[Slot.PREVIEW], upstreams) if Slot.PREVIEW in services else None,
             preview_version=services[Slot.PREVIEW].version if Slot.PREVIEW in services else None,
-            prepared=frozenset(Target(one, addresses) for one, addresses in upstreams.items()),
+            prepared=frozenset(Target(revision, addresses) for revision, addresses in upstreams.items()),
             settle_s=self._settle_s,
         )
 
     async def prepare(self, targets: Collection[Target]) -> None:
-        services, before = await self._look()
-        shown = {self._shown(one, before) for one in services.values()}
+        services, before = await self._read_state()
+        shown = {self._shown(service, before) for service in services.values()}
         for target in targets:
-            await self._fill(target, before.get(target.revision))
-        for revision in before.keys() - shown - {one.revision for one in targets}:
-            await self._ask("DELETE", f"/upstreams/{self._upstream(revision)}")
+            await self._set_targets(target, before.get(target.revision))
+        for revision in before.keys() - shown - {target.revision for target in targets}:
+            await self._request("DELETE", f"/upstreams/{self._upstream(revision)}")
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
         if slot not in self._services:
-            raise PermanentBackendError(f"layer {self.name} has no preview", remedy="write previewService: NAME")
+            raise PermanentBackendError(f"router {self.name} has no preview slot", remedy="set previewService: NAME")
         changes: dict[str, Any] = {"enabled": not isinstance(revision, Nothing)}
         if not isinstance(revision, Nothing):
             changes["host"] = self._upstream(revision)
-            if (await self._ask("GET", f"/upstreams/{changes['host']}", missing=True)) is None:
-                raise BackendError(f"revision {revision} is not prepared on layer {self.name} yet")
+            if (await self._request("GET", f"/upstreams/{changes['host']}", missing=True)) is None:
+                raise BackendError(f"revision {revision} is not prepared on router {self.name} yet")
         name = self._services[slot]
         async with self._claimed(name, if_version):
-            found = await self._service(slot)
-            if found.version != if_version:
+            service = await self._service(slot)
+            if service.version != if_version:
                 raise Conflict(f"Kong's service {name} changed since it was read")
-            tags = [*found.tags, _TAG + secrets.token_hex(8)]
-            await self._ask("PATCH", f"/services/{quote(name)}", {**changes, "tags": tags})
+            tags = [*service.tags, _TAG + secrets.token_hex(8)]
+            await self._request("PATCH", f"/services/{quote(name)}", {**changes, "tags": tags})
 
     @asynccontextmanager
     async def _claimed(self, service: str, version: str) -> AsyncGenerator[None]:
-        """Nobody else replaces this version of a service meanwhile."""
+        """Hold the lock for replacing this version of a service. Raises `Conflict` if another writer holds it."""
         claim = "bluegreen-" + hashlib.sha256(f"{service} {version}".encode()).hexdigest()[:32]
-        mine = str(uuid.uuid4())
+        claim_id = str(uuid.uuid4())
         now_s = asyncio.get_running_loop().time()
         try:
-            await self._ask("POST", "/key-sets", {"id": mine, "name": claim, "tags": [self._mark]})
-            self._refused_s.clear()
+            await self._request("POST", "/key-sets", {"id": claim_id, "name": claim, "tags": [self._owner_tag]})
+            self._locked_since_s.clear()
             yield
         except Conflict:
-            if now_s - self._refused_s.setdefault(claim, now_s) > CLAIM_S:
-                await self._ask("DELETE", f"/key-sets/{claim}")
+            if now_s - self._locked_since_s.setdefault(claim, now_s) > CLAIM_S:
+                await self._request("DELETE", f"/key-sets/{claim}")
             raise
-        finally:  # also when nobody knows whether it was made
+        finally:  # even if it is unknown whether the key set was created
             with suppress(BackendError):
-                await asyncio.shield(self._ask("DELETE", f"/key-sets/{mine}"))
+                await asyncio.shield(self._request("DELETE", f"/key-sets/{claim_id}"))
 
-    async def _look(self) -> tuple[dict[Slot, _Service], dict[RevisionId, tuple[str, ...]]]:
-        """The services of the slots, and the upstreams of this rollout: their revisions and addresses."""
+    async def _read_state(self) -> tuple[dict[Slot, _Service], dict[RevisionId, tuple[str, ...]]]:
+        """Return the service of each slot, and the addresses in the upstream of each of this rollout's revisions."""
         if not self._checked:
-            about = await self._ask("GET", "/")
-            if about.get("configuration", {}).get("database") == "off":
-                remedy = "give it a database; or change its declarative file, with a `webhook` router"
-                raise PermanentBackendError("this Kong has no database: its Admin API changes nothing", remedy=remedy)
+            node = await self._request("GET", "/")
+            if node.get("configuration", {}).get("database") == "off":
+                remedy = "run Kong with a database, or use a `webhook` router that edits its declarative file"
+                raise PermanentBackendError("Kong has no database, so its Admin API is read-only", remedy=remedy)
             self._checked = True
         services, upstreams = await asyncio.gather(
             asyncio.gather(*map(self._service, self._services)),
-            self._listed("/upstreams", f"tags={quote(self._mark)}"),
+            self._list_all("/upstreams", f"tags={quote(self._owner_tag)}"),
         )
-        targets = await asyncio.gather(*(self._listed(f"/upstreams/{one['id']}/targets") for one in upstreams))
-        revisions = (RevisionId(one["name"].removeprefix(f"{self._mark}-")) for one in upstreams)
-        addresses = (tuple(sorted(one["target"] for one in each)) for each in targets)
+        targets = await asyncio.gather(
+            *(self._list_all(f"/upstreams/{upstream['id']}/targets") for upstream in upstreams)
+        )
+        revisions = (RevisionId(upstream["name"].removeprefix(f"{self._owner_tag}-")) for upstream in upstreams)
+        addresses = (tuple(sorted(target["target"] for target in members)) for members in targets)
         return dict(zip(self._services, services, strict=True)), dict(zip(revisions, addresses, strict=True))
 
-    async def _fill(self, target: Target, before: Sequence[str] | None) -> None:
-        """The revision's upstream has its replicas, and no others. New ones come first."""
+    async def _set_targets(self, target: Target, before: Sequence[str] | None) -> None:
+        """Make the revision's upstream contain exactly its replicas. New targets are added before old ones go."""
         upstream = f"/upstreams/{self._upstream(target.revision)}"
         if before is None:
-            await self._ask("PUT", upstream, {"tags": [self._mark]})
+            await self._request("PUT", upstream, {"tags": [self._owner_tag]})
         for address in sorted(set(target.addresses) - set(before or ())):
-            await self._ask("PUT", f"{upstream}/targets/{quote(address)}", {"target": address, "weight": 100})
+            await self._request("PUT", f"{upstream}/targets/{quote(address)}", {"target": address, "weight": 100})
         for address in sorted(set(before or ()) - set(target.addresses)):
-            await self._ask("DELETE", f"{upstream}/targets/{quote(address)}")
+            await self._request("DELETE", f"{upstream}/targets/{quote(address)}")
 
     def _upstream(self, revision: RevisionId) -> str:
-        return f"{self._mark}-{revision}"
+        return f"{self._owner_tag}-{revision}"
 
     def _shown(self, service: _Service, upstreams: Collection[RevisionId]) -> Shown:
         if not service.enabled:
             return NOTHING
-        found = (one for one in upstreams if self._upstream(one) == service.host)
-        return next(found, Foreign(f"host {service.host}"))
+        matches = (revision for revision in upstreams if self._upstream(revision) == service.host)
+        return next(matches, Foreign(f"host {service.host}"))
 
     async def _service(self, slot: Slot) -> _Service:
         name = self._services[slot]
-        found = await self._ask("GET", f"/services/{quote(name)}", missing=True)
-        if found is None:
-            raise PermanentBackendError(f"Kong has no service {name}", remedy="make it, with a route that leads to it")
-        tags = found.get("tags") or []
+        service = await self._request("GET", f"/services/{quote(name)}", missing=True)
+        if service is None:
+            raise PermanentBackendError(f"Kong has no service {name}", remedy="create it, and add a route to it")
+        tags = service.get("tags") or []
         if "managed-by-ingress-controller" in tags:
-            remedy = "use the layer gatewayApi: what is written here would be taken back"
-            raise PermanentBackendError(f"Kong's service {name} is its Ingress Controller's", remedy=remedy)
-        mine = [one.removeprefix(_TAG) for one in tags if one.startswith(_TAG)]
-        version = f"{''.join(mine)}.{found.get('updated_at')}.{found['host']}.{found.get('enabled', True)}"
-        others = tuple(one for one in tags if not one.startswith(_TAG))
-        return _Service(found["host"], found.get("enabled", True), others, version)
+            remedy = "use the gatewayApi router, because the Ingress Controller would revert changes made here"
+            raise PermanentBackendError(f"Kong's service {name} is managed by its Ingress Controller", remedy=remedy)
+        versions = [tag.removeprefix(_TAG) for tag in tags if tag.startswith(_TAG)]
+        version = f"{''.join(versions)}.{service.get('updated_at')}.{service['host']}.{service.get('enabled', True)}"
+        other_tags = tuple(tag for tag in tags if not tag.startswith(_TAG))
+        return _Service(service["host"], service.get("enabled", True), other_tags, version)
 
-    async def _listed(self, path: str, query: str = "") -> list[Mapping[str, Any]]:
-        found = list[Mapping[str, Any]]()
+    async def _list_all(self, path: str, query: str = "") -> list[Mapping[str, Any]]:
+        items = list[Mapping[str, Any]]()
         offset = ""
         while True:
-            page = await self._ask("GET", f"{path}?size=1000&{query}{offset}")
-            found += page["data"]
+            page = await self._request("GET", f"{path}?size=1000&{query}{offset}")
+            items += page["data"]
             if not page.get("offset"):
-                return found
+                return items
             offset = f"&offset={quote(page['offset'])}"
 
-    async def _ask(self, method: str, path: str, body: object = None, *, missing: bool = False) -> Any:
-        """What Kong answers; None for what is not there, where it may be `missing`."""
+    async def _request(self, method: str, path: str, body: object = None, *, missing: bool = False) -> Any:
+        """Send a request and return its JSON response. For a DELETE, or with `missing`, HTTP 404 returns None."""
         headers = dict[str, str]()
         token = ""
         if self._token is not None:
@@ -217,7 +224,7 @@ class Kong:
 
 @frozen
 class _Service:
-    """A service as it was found. `tags` are those of others."""
+    """A Kong service as it was read. `tags` excludes the version tag."""
 
     host: str
     enabled: bool

@@ -1,9 +1,9 @@
-"""nginx outside a cluster, switched by a file that its configuration includes, and a reload.
+"""The `nginx` router, for nginx outside Kubernetes. It rewrites an included configuration file and reloads nginx.
 
     server -> proxy_pass http://$shop_active -> upstream shop-REVISION -> the replicas
 
-What the configuration must have is in docs/gateways.md. A reload that fails is told in nginx's own log alone, so the
-configuration is tested before anything is written.
+nginx reports a failed reload only in its own log, so the router tests the configuration before it writes anything.
+See docs/gateways.md for the required nginx configuration.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from typing import Final
 
 from attrs import frozen
 
-from bluegreen.backends.gateways.common.file_router import ANSWER_S, FileRouter, FileRoutes, InForce
+from bluegreen.backends.gateways.common.file_router import ANSWER_S, FileRouter, FileRoutes, LoadedRoutes
 from bluegreen.backends.gateways.common.http import JsonApi, safe_excerpt
 from bluegreen.backends.gateways.common.options import api_url
 from bluegreen.backends.router_context import RouterContext
@@ -28,17 +28,21 @@ from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.ports.options import OptionReader, matching
 
 SETTLE_S: Final = 0.25
-"""The old workers accept connections for 100 ms more, once the new ones do."""
+"""Default settle time, in seconds. After a reload, the old workers accept connections for another 100 ms."""
 TEST_S: Final = 8.0
+"""Timeout for testing nginx's configuration, in seconds."""
 _MASTER: Final = "nginx: master process "
-_KEEPS_CONNECTIONS: Final = (1, 27, 4)
+_KEEPALIVE_VERSION: Final = (1, 27, 4)
 """The first version that has `keepalive_min_timeout`."""
 log = logging.getLogger("bluegreen")
 
 
 class Nginx(FileRouter):
-    """One nginx. Its options: `file`, which it includes; `pid`, its own file with the number of its process; `status`,
-    the URL at which it returns `$NAME_status`."""
+    """A router for one nginx instance.
+
+    Options: `file` is the file that nginx includes, `pid` is nginx's PID file, and `status` is the URL at which nginx
+    returns `$NAME_status`.
+    """
 
     def __init__(self, layer: RouterContext) -> None:
         options = OptionReader(layer.options)
@@ -51,21 +55,21 @@ class Nginx(FileRouter):
         self._warned = False
 
     def render(self, routes: FileRoutes) -> str:
-        """A map for each slot, and an upstream for each revision."""
+        """Return nginx configuration with a `map` for each slot and an `upstream` for each revision."""
         name = self._label
-        status = ", ".join(f'"{one}"' for one in (routes.stamp, *(f"${name}_{slot}" for slot in Slot)))
+        status = ", ".join(f'"{value}"' for value in (routes.stamp, *(f"${name}_{slot}" for slot in Slot)))
         lines = [
             "# A rollout writes this file. What you change here counts, once nginx is reloaded.",
             f"map \"\" ${name}_status {{ default '[{status}]'; }}",
             *(f'map "" ${name}_{slot} {{ default "{pool}"; }}' for slot, pool in routes.slots.items()),
         ]
         for pool, addresses in routes.pools.items():
-            servers = " ".join(f"server {one};" for one in addresses or ("127.0.0.1:1 down",))
+            servers = " ".join(f"server {address};" for address in addresses or ("127.0.0.1:1 down",))
             lines.append(f"upstream {pool} {{ {servers} }}")
         return "\n".join((*lines, ""))
 
     def parse(self, text: str) -> FileRoutes:
-        """Comments and white space may be anybody's."""
+        """Parse the included file, ignoring comments and whitespace."""
         text = re.sub(r"^\s*#.*", "", text, flags=re.MULTILINE)
         maps = dict(re.findall(r'map\s+""\s+\$(\w+)\s*\{\s*default\s+["\']?(.*?)["\']?\s*;\s*\}', text))
         upstreams = re.findall(r"upstream\s+(\S+)\s*\{(.*?)\}", text, re.DOTALL)
@@ -76,49 +80,49 @@ class Nginx(FileRouter):
             int(stamp[0]) if stamp else 0,
         )
 
-    async def in_force(self) -> InForce:
-        """What the workers return that accept connections now."""
+    async def in_force(self) -> LoadedRoutes:
+        """Return the routes that nginx's current workers report."""
         response = await self._api.request("GET", "", headers={})
         status = response.json_or_none()
         if not response.ok or not isinstance(status, list):
             message = f"{response.place} returned HTTP {response.status} without the routing status"
             remedy = f"add this to that server block: location = /.bluegreen {{ return 200 ${self._label}_status; }}"
             raise PermanentBackendError(message, remedy=remedy)
-        return InForce(tuple(map(str, status)))
+        return LoadedRoutes(tuple(map(str, status)))
 
     async def check(self) -> None:
-        """Tests the whole configuration as it stands, and warns of one that cuts connections."""
+        """Test the current nginx configuration, and warn once if a reload would close client connections."""
         master = self._master()
         await self.in_force()
         command = [f"/proc/{master.pid}/exe", *master.options, "-v", "-T"]
         try:
-            done = await asyncio.to_thread(
+            result = await asyncio.to_thread(
                 subprocess.run, command, cwd=f"/proc/{master.pid}/cwd", capture_output=True, timeout=TEST_S, check=False
             )
         except (OSError, subprocess.TimeoutExpired) as error:
-            raise BackendError(f"nginx's configuration cannot be tested: {type(error).__name__}") from None
-        said = done.stderr.decode(errors="replace")
-        if done.returncode:
-            why = next((line for line in said.splitlines() if "[emerg]" in line), said)
+            raise BackendError(f"cannot test nginx's configuration: {type(error).__name__}") from None
+        stderr = result.stderr.decode(errors="replace")
+        if result.returncode:
+            reason = next((line for line in stderr.splitlines() if "[emerg]" in line), stderr)
             raise PermanentBackendError(
-                f"nginx refuses its configuration, and nothing was written: {safe_excerpt(why)}",
-                remedy="correct it, and try with nginx -t",
+                f"nginx's configuration is invalid, so nothing was written: {safe_excerpt(reason)}",
+                remedy="correct it, and check it with nginx -t",
             )
-        if not self._warned and (words := _cuts_connections(said, done.stdout.decode(errors="replace"))):
-            log.warning("layer %s: each switch cuts connections that clients keep: %s", self.name, words)
+        if not self._warned and (advice := _cuts_connections(stderr, result.stdout.decode(errors="replace"))):
+            log.warning("router %s: each traffic switch closes clients' keep-alive connections: %s", self.name, advice)
         self._warned = True
 
-    def tell(self) -> None:
-        """Has nginx reload."""
+    def reload(self) -> None:
+        """Send SIGHUP to nginx's master process."""
         try:
             os.kill(self._master().pid, signal.SIGHUP)
         except OSError as error:
             raise PermanentBackendError(
-                f"nginx cannot be told to reload: {error.strerror}", remedy="run as root, or as the user who started it"
+                f"cannot reload nginx: {error.strerror}", remedy="run as root, or as the user who started nginx"
             ) from None
 
     def _master(self) -> _Master:
-        """The process that reloads. Raises `BackendError` unless it is nginx."""
+        """Find nginx's master process. Raises `BackendError` if the PID file does not point to one."""
         try:
             pid = int(Path(self._pid).read_text())
             title = Path(f"/proc/{pid}/cmdline").read_bytes().rstrip(b"\0").decode(errors="replace")
@@ -126,24 +130,24 @@ class Nginx(FileRouter):
             pid = 0
             title = ""
         if not title.startswith(_MASTER):
-            todo = "start nginx on this machine, and write as `pid` what its configuration says"
-            raise BackendError(f"{self._pid} leads to no nginx that runs ({todo})")
-        return _Master(pid, tuple(word for found in re.findall(r" (-[cp]) (\S+)", title) for word in found))
+            remedy = "start nginx on this machine, and set `pid` to the PID file in its configuration"
+            raise BackendError(f"{self._pid} does not point to a running nginx ({remedy})")
+        return _Master(pid, tuple(word for option in re.findall(r" (-[cp]) (\S+)", title) for word in option))
 
 
 @frozen
 class _Master:
-    """nginx's first process, and where it was told that its configuration is."""
+    """nginx's master process, with the `-c` and `-p` options that locate its configuration."""
 
     pid: int
     options: tuple[str, ...]
 
 
 def _cuts_connections(version: str, configuration: str) -> str:
-    """Why a reload does, with the remedy; empty when it does not."""
+    """Return advice if a reload of this nginx closes keep-alive connections, or an empty string if it does not."""
     number = re.search(r"/(\d+)\.(\d+)\.(\d+)", version)
-    if number and tuple(map(int, number.groups())) < _KEEPS_CONNECTIONS:
-        return f"this is nginx {'.'.join(number.groups())}, and 1.27.4 is the first that can do without"
+    if number and tuple(map(int, number.groups())) < _KEEPALIVE_VERSION:
+        return f"this is nginx {'.'.join(number.groups())}; upgrade to 1.27.4 or later to avoid that"
     if not re.search(r"^\s*keepalive_min_timeout\s+[1-9]", configuration, re.MULTILINE):
-        return "write keepalive_min_timeout 10s; into the http block of its configuration"
+        return "add keepalive_min_timeout 10s; to the http block of nginx's configuration"
     return ""

@@ -1,9 +1,9 @@
-"""Traefik outside a cluster, switched by a file in the folder that its file provider watches.
+"""The `traefik` router, for Traefik outside Kubernetes. It rewrites a file that Traefik's file provider watches.
 
-    router -> the service shop_active, weighted, of one -> the service shop-REVISION -> the replicas
+    router -> the weighted service shop_active -> the service shop-REVISION -> the replicas
 
-Where a service is alone any weight does, so the weight is the file's stamp, which Traefik's API shows once it is in
-force. What the configuration must have is in docs/gateways.md.
+A weighted service with one member works with any weight, so the weight stores the file's stamp. Traefik's API shows
+that weight once the file is loaded. See docs/gateways.md for the required Traefik configuration.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from typing import Any, Final
 
 import yaml
 
-from bluegreen.backends.gateways.common.file_router import ANSWER_S, FileRouter, FileRoutes, InForce
+from bluegreen.backends.gateways.common.file_router import ANSWER_S, FileRouter, FileRoutes, LoadedRoutes
 from bluegreen.backends.gateways.common.http import JsonApi
 from bluegreen.backends.gateways.common.options import api_url
 from bluegreen.backends.router_context import RouterContext
@@ -23,13 +23,13 @@ from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.ports.options import OptionReader
 
 SETTLE_S: Final = 0.1
-"""Its entry points get their new routes one after the other, and that of the API may be the first."""
-_API_ON: Final = "serve api@internal at that address, without a login"
+"""Default settle time, in seconds. Entry points get new routes one at a time, and the API's may be the first."""
+_API_REMEDY: Final = "expose api@internal at that address, without authentication"
 _HEADING: Final = "# A rollout writes this file. Keep your own routers and services in another one.\n"
 
 
 class Traefik(FileRouter):
-    """One Traefik. Its options: `file`, in the folder that it watches, and `api`, the address of its API."""
+    """A router for one Traefik. Options: `file` is in a directory that it watches, and `api` is the URL of its API."""
 
     def __init__(self, layer: RouterContext) -> None:
         options = OptionReader(layer.options)
@@ -37,41 +37,41 @@ class Traefik(FileRouter):
         super().__init__(layer, options, api, like="/etc/traefik/dynamic/shop.yaml", settle_s=SETTLE_S)
 
     def render(self, routes: FileRoutes) -> str:
-        """A service for each slot, and one for each revision."""
+        """Return Traefik configuration with a service for each slot and for each revision."""
         slots = {
             f"{self._label}_{slot}": {"weighted": {"services": [{"name": pool, "weight": routes.stamp}]}}
             for slot, pool in routes.slots.items()
         }
         pools = {
-            name: {"loadBalancer": {"servers": [{"url": f"http://{one}"} for one in addresses]}}
+            name: {"loadBalancer": {"servers": [{"url": f"http://{address}"} for address in addresses]}}
             for name, addresses in routes.pools.items()
         }
         return _HEADING + yaml.safe_dump({"http": {"services": {**slots, **pools}}}, sort_keys=False)
 
     def parse(self, text: str) -> FileRoutes:
-        """What Traefik would read there. A file with more than the rollout writes is refused: that would be lost."""
+        """Parse the Traefik file. A file with other content is rejected, because the next write would delete that."""
         try:
-            found = yaml.safe_load(text)
+            document = yaml.safe_load(text)
         except yaml.YAMLError:
-            raise ValueError("no YAML") from None
-        services = dict(found["http"]["services"])
+            raise ValueError("invalid YAML") from None
+        services = dict(document["http"]["services"])
         slots = {slot: _only_service(services.pop(f"{self._label}_{slot}")) for slot in Slot}
-        ours = all(name == self._nobody or name.startswith(f"{self._label}-") for name in services)
-        if not ours or len(found) > 1 or len(found["http"]) > 1:
-            raise ValueError("what is somebody else's")
+        only_own_services = all(name == self._empty_pool or name.startswith(f"{self._label}-") for name in services)
+        if not only_own_services or len(document) > 1 or len(document["http"]) > 1:
+            raise ValueError("the file has content that this router does not manage")
         return FileRoutes(
             {slot: name for slot, (name, _) in slots.items()},
             {name: _addresses(service) for name, service in services.items()},
             slots[Slot.ACTIVE][1],
         )
 
-    async def in_force(self) -> InForce:
-        """What its API shows of both slots."""
+    async def in_force(self) -> LoadedRoutes:
+        """Return the routes that Traefik's API reports for both slots."""
         (active, stamp), (preview, _) = await asyncio.gather(self._slot(Slot.ACTIVE), self._slot(Slot.PREVIEW))
-        return InForce((str(stamp), active, preview))
+        return LoadedRoutes((str(stamp), active, preview))
 
-    def tell(self) -> None:
-        """It watches the folder."""
+    def reload(self) -> None:
+        """Do nothing, because Traefik watches the directory."""
 
     async def _slot(self, slot: Slot) -> tuple[str, int]:
         name = f"{self._label}_{slot}@file"
@@ -82,7 +82,9 @@ class Traefik(FileRouter):
             raise BackendError(f"{response.place} has no service {name} ({remedy})")
         if not response.ok or not isinstance(service, dict):
             message = f"{response.place} returned HTTP {response.status} without a valid Traefik API response"
-            raise BackendError(message) if response.status >= 500 else PermanentBackendError(message, remedy=_API_ON)
+            raise (
+                BackendError(message) if response.status >= 500 else PermanentBackendError(message, remedy=_API_REMEDY)
+            )
         try:
             return _only_service(service)
         except (ValueError, LookupError, TypeError):
@@ -90,10 +92,10 @@ class Traefik(FileRouter):
 
 
 def _only_service(service: Mapping[str, Any]) -> tuple[str, int]:
-    """The name and the weight of the one service to which a slot leads."""
+    """Return the name and weight of the only member of a slot's weighted service."""
     (only,) = service["weighted"]["services"]
     return str(only["name"]), int(only.get("weight", 1))
 
 
 def _addresses(service: Mapping[str, Any]) -> tuple[str, ...]:
-    return tuple(one["url"].removeprefix("http://") for one in service["loadBalancer"]["servers"])
+    return tuple(server["url"].removeprefix("http://") for server in service["loadBalancer"]["servers"])

@@ -1,9 +1,9 @@
-"""HTTP for the providers with a server behind them: one session, bounded, whose errors are for people.
+"""Building blocks for metric providers that query an HTTP server.
 
-What every such provider promises is kept here: an answer has at most 1 MiB and comes in time, no redirect leads to
-another host, and no error holds a header, a password, a token or the rest of a URL.
+They give every such provider the same guarantees. A response is limited to 1 MiB and must arrive within a timeout.
+Redirects to other hosts are not followed. No error contains a header, a password, a token, or a URL's path or query.
 
-`provider` is what such a provider begins with, `client` asks, `access` shows that it may, `failures` has the errors.
+`provider` has the base class, `client` sends requests, `access` handles authentication, and `failures` builds errors.
 """
 
 from __future__ import annotations

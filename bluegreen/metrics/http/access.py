@@ -1,4 +1,4 @@
-"""How a query shows that it may ask: headers, authentication, TLS; and what of it must never be shown."""
+"""Headers, authentication and TLS settings for a metric query, and the masking of their secrets."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from yarl import URL
 from bluegreen.metrics.fields import Fields
 
 HIDDEN: Final = "***"
-_SHORTEST: Final = 4
-"""A secret shorter than this is not looked for in texts: hiding it would make nonsense of them, and hide nothing."""
+_MASKED_LENGTH_MIN: Final = 4
+"""Secrets shorter than this are not masked. Masking them would garble messages without hiding anything."""
 
 
 @frozen
 class OAuth2:
-    """Client credentials (RFC 6749, 4.4)."""
+    """Settings for the OAuth2 client credentials grant (RFC 6749, section 4.4)."""
 
     token_url: URL
     client_id: str
@@ -32,9 +32,9 @@ class OAuth2:
 
 @frozen
 class Access:
-    """What goes with each request of a query. `headers` are found however they are written, large or small.
+    """The headers, OAuth2 credentials and TLS settings for a query's requests.
 
-    `tls`: what aiohttp's `ssl` takes.
+    Header names are case-insensitive. `tls` is passed to aiohttp as `ssl`.
     """
 
     headers: Mapping[str, str] = field(factory=CIMultiDict[str], repr=False, converter=CIMultiDict[str])
@@ -43,10 +43,10 @@ class Access:
 
     @staticmethod
     def of(fields: Fields) -> Access:
-        """What the fields `headers`, `authentication`, `insecure`, `ca` and `caCert` of a query say."""
+        """Build an `Access` from a query's `headers`, `authentication`, `insecure`, `ca` and `caCert` fields."""
         headers = CIMultiDict({"User-Agent": "bluegreen"})
         for name, value in _headers(fields):
-            # Files of secrets end with a line end, which no header may hold.
+            # Secret files end with a newline, which is not allowed in a header.
             headers[name] = value.strip()
         basic, oauth2 = _authentication(fields)
         if basic:
@@ -58,23 +58,23 @@ class Access:
         return Access(headers, oauth2, _tls(fields))
 
     def also(self, name: str, value: str) -> Access:
-        """The same with one more header, or with this value of it."""
+        """Return a copy with this header added or replaced."""
         headers = CIMultiDict(self.headers)
         headers[name] = value
         return evolve(self, headers=headers)
 
     def secrets(self) -> Iterator[str]:
-        """What must not be shown: each header's value, and what stands behind the word `Bearer` or `Basic` in it."""
+        """Yield the values to mask: each header's value, the credentials inside it, and the OAuth2 client secret."""
         for name, value in self.headers.items():
             if name != "User-Agent":
                 yield from (value, value.partition(" ")[2])
             if value.startswith("Basic "):
-                yield from _inside(value.removeprefix("Basic "))
+                yield from _basic_password(value.removeprefix("Basic "))
         if self.oauth2:
             yield self.oauth2.client_secret
 
 
-def _inside(encoded: str) -> Iterator[str]:
+def _basic_password(encoded: str) -> Iterator[str]:
     try:
         yield base64.b64decode(encoded).decode(errors="replace").partition(":")[2]
     except ValueError:
@@ -82,17 +82,17 @@ def _inside(encoded: str) -> Iterator[str]:
 
 
 def basic_of(username: str, password: str) -> str:
-    """The value of the Authorization header for a user and a password."""
+    """Return the `Authorization` header value for HTTP Basic authentication."""
     return "Basic " + base64.b64encode(f"{username}:{password}".encode()).decode()
 
 
-def masked(shown: str, secrets: Iterator[str]) -> str:
-    """The text with each secret, as it is or as a URL has it, replaced by `***`."""
-    words = {form for one in secrets for form in (one, quote(one), quote_plus(one))}
-    for word in sorted(words, key=len, reverse=True):
-        if len(word) >= _SHORTEST:
-            shown = shown.replace(word, HIDDEN)
-    return shown
+def masked(text: str, secrets: Iterator[str]) -> str:
+    """Replace each secret in the text, in plain or URL-encoded form, with `***`."""
+    forms = {form for secret in secrets for form in (secret, quote(secret), quote_plus(secret))}
+    for form in sorted(forms, key=len, reverse=True):
+        if len(form) >= _MASKED_LENGTH_MIN:
+            text = text.replace(form, HIDDEN)
+    return text
 
 
 def _headers(fields: Fields) -> Iterator[tuple[str, str]]:
@@ -100,32 +100,32 @@ def _headers(fields: Fields) -> Iterator[tuple[str, str]]:
     if value is None:
         return
     if not isinstance(value, list):
-        remedy = "write - {key: Authorization, value: Bearer TOKEN}, for instance"
-        fields.wrong("a list is needed", remedy, "headers")
+        remedy = "for example, - {key: Authorization, value: Bearer TOKEN}"
+        fields.wrong("expected a list", remedy, "headers")
         return
-    for index, one in enumerate(value):
-        fits = isinstance(one, Mapping) and sorted(one) == ["key", "value"]
-        if fits and all(isinstance(part, str) for part in one.values()) and one["key"].strip():
-            yield one["key"], one["value"]
+    for index, header in enumerate(value):
+        has_both_keys = isinstance(header, Mapping) and sorted(header) == ["key", "value"]
+        if has_both_keys and all(isinstance(part, str) for part in header.values()) and header["key"].strip():
+            yield header["key"], header["value"]
         else:
-            fields.wrong("a header has a key and a value, both of them texts", "", "headers", index)
+            fields.wrong("a header needs a key and a value, both strings", "", "headers", index)
 
 
 def _authentication(fields: Fields) -> tuple[str, OAuth2 | None]:
-    """The value of the Authorization header, if that is known, and how to get a token, if one is needed."""
-    ways = fields.mapping("authentication")
-    if ways is None:
+    """Read the `authentication` field. Return the Basic `Authorization` value, if any, and the OAuth2 settings."""
+    methods = fields.mapping("authentication")
+    if methods is None:
         return "", None
-    remedy = "put a signing proxy in front, such as aws-sigv4-proxy, and address it"
-    ways.unsupported("sigv4", "AWS's signature (sigv4) is not supported", remedy)
-    if ways.json("google") is not None:  # which means something when it is empty, too
-        remedy = "put Google's frontend for Managed Prometheus in front, and address it"
-        ways.wrong("Google's credentials are not supported yet", remedy, "google")
-    basic, argos, oauth2 = (ways.mapping(key) for key in ("basic", "basicAuth", "oauth2"))
-    ways.refuse_unknown()
-    if sum(one is not None for one in (basic, argos, oauth2)) > 1:
-        fields.wrong("one way to authenticate is enough", "leave one of them", "authentication")
-    basic = basic or argos
+    remedy = "query through a signing proxy, such as aws-sigv4-proxy"
+    methods.unsupported("sigv4", "AWS request signing (sigv4) is not supported", remedy)
+    if methods.json("google") is not None:  # even an empty mapping selects this method
+        remedy = "query through Google's frontend proxy for Managed Prometheus"
+        methods.wrong("Google credentials are not supported yet", remedy, "google")
+    basic, argo_basic, oauth2 = (methods.mapping(key) for key in ("basic", "basicAuth", "oauth2"))
+    methods.refuse_unknown()
+    if sum(method is not None for method in (basic, argo_basic, oauth2)) > 1:
+        fields.wrong("only one authentication method is allowed", "remove the others", "authentication")
+    basic = basic or argo_basic
     return _basic(basic) if basic is not None else "", _oauth2(oauth2) if oauth2 is not None else None
 
 
@@ -137,36 +137,35 @@ def _basic(fields: Fields) -> str:
 
 def _oauth2(fields: Fields) -> OAuth2:
     client_id, client_secret = (fields.any_text(key, wanted=True).strip() for key in ("clientId", "clientSecret"))
-    found = OAuth2(fields.address("tokenUrl"), client_id, client_secret, fields.texts("scopes"))
+    oauth2 = OAuth2(fields.address("tokenUrl"), client_id, client_secret, fields.texts("scopes"))
     fields.refuse_unknown()
-    return found
+    return oauth2
 
 
 def _tls(fields: Fields) -> ssl.SSLContext | bool:
-    """`ca` is trusted instead of the system's certificates, `caCert` beside them."""
+    """Read a query's TLS settings. `ca` replaces the system's trusted certificates, and `caCert` adds to them."""
     insecure = fields.flag("insecure")
-    given = {key: fields.any_text(key).strip() for key in ("ca", "caCert")}
-    if all(given.values()):
-        fields.wrong("there is a ca as well", "leave one of them", "caCert")
-    for key, pem in given.items():
+    certificates = {key: fields.any_text(key).strip() for key in ("ca", "caCert")}
+    if all(certificates.values()):
+        fields.wrong("ca and caCert are both set", "remove one of them", "caCert")
+    for key, pem in certificates.items():
         if not pem or fields.has_placeholder(key):
             continue
         if "-----BEGIN CERTIFICATE-----" not in pem:
-            remedy = "write its text, or {{args.NAME}} of a secret that holds it"
-            fields.wrong("a certificate in PEM form is needed", remedy, key)
+            remedy = "use the certificate's text, or {{args.NAME}} for a secret that holds it"
+            fields.wrong("expected a certificate in PEM format", remedy, key)
         elif not insecure:
             try:
-                return _trusting(pem, beside=key == "caCert")
+                return _tls_context(pem, with_system_cas=key == "caCert")
             except (ssl.SSLError, ValueError):
-                fields.wrong(f"{key} holds no certificate in PEM form", "write one in full", key)
+                fields.wrong(f"{key} is not a valid PEM certificate", "include the complete certificate", key)
     return not insecure
 
 
 @lru_cache(maxsize=64)
-def _trusting(pem: str, *, beside: bool) -> ssl.SSLContext:
-    """A context that trusts these certificates, `beside` the system's or alone. The same for the same text, so that
-    connections are shared."""
+def _tls_context(pem: str, *, with_system_cas: bool) -> ssl.SSLContext:
+    """Return a TLS context that trusts these certificates. It is cached, so that queries can share connections."""
     context = ssl.create_default_context(cadata=pem)
-    if beside:
+    if with_system_cas:
         context.load_default_certs()
     return context

@@ -1,4 +1,4 @@
-"""What providers with a server behind them have in common."""
+"""The base class for metric providers that query an HTTP server."""
 
 from __future__ import annotations
 
@@ -13,20 +13,22 @@ from bluegreen.metrics.fields import Fields, problems_of
 from bluegreen.metrics.http.access import Access
 from bluegreen.metrics.http.client import Http, HttpRequest, Reply
 
-OPEN_S: Final = 600.0
-"""So long may take at most what is left to an argument that is not known yet."""
+PLACEHOLDER_TIMEOUT_S: Final = 600.0
+"""Timeout to assume while the timeout field is still a placeholder, in seconds."""
 
 
 class HttpProvider:
-    """Has connections of its own, `secrets` to read, and a `check` by the same function that reads a query to be
-    measured. A provider below it has `read_query` and `measure`."""
+    """Base class for a metric provider that queries an HTTP server. Subclasses implement `read_query` and `measure`.
+
+    It supplies an HTTP client, `secrets`, and a `check` method that validates queries with `read_query`.
+    """
 
     TIMEOUT_FIELD: ClassVar = "timeout"
-    """The field of a query that says how many seconds a measurement may take."""
+    """The name of the query field that holds the timeout of a measurement, in seconds."""
 
     @staticmethod
     def read_query(fields: Fields) -> Any:
-        """What is asked, read from the fields of a query; what is wrong with it is in `fields.problems`."""
+        """Parse a query from its fields, and record any problems in `fields.problems`."""
         raise NotImplementedError
 
     def __init__(self, context: Context) -> None:
@@ -34,22 +36,24 @@ class HttpProvider:
         self.secrets = context.secrets
 
     async def close(self) -> None:
-        """Ends its connections."""
+        """Close the provider's connections."""
         await self._http.close()
 
     @classmethod
     def check(cls, query: Mapping[str, JSON]) -> Sequence[Problem]:
-        """What is wrong with a query, as far as it can be seen without asking."""
+        """Validate a query without contacting the server, and return its problems."""
         return problems_of(query, cls.read_query)
 
     @classmethod
     def takes_s(cls, query: Mapping[str, JSON]) -> float:
-        """How many seconds a measurement may take, if its query says so: the engine then waits as long."""
+        """Return the query's timeout in seconds, or 0 if it sets none. The engine allows a measurement that long."""
         fields = Fields(query, filled=False)
-        return OPEN_S if fields.has_placeholder(cls.TIMEOUT_FIELD) else fields.limit_s(cls.TIMEOUT_FIELD, 0.0)
+        if fields.has_placeholder(cls.TIMEOUT_FIELD):
+            return PLACEHOLDER_TIMEOUT_S
+        return fields.limit_s(cls.TIMEOUT_FIELD, 0.0)
 
     async def answer(self, request: HttpRequest, access: Access) -> Reply:
-        """The answer, if it is one of 2xx. Raises `BackendError` and `PermanentBackendError`."""
+        """Send a request and return its 2xx response. Otherwise raise `BackendError` or `PermanentBackendError`."""
         reply = await self._http.request(request, access)
         if not reply.ok:
             raise reply.refused()
@@ -58,9 +62,9 @@ class HttpProvider:
 
 @contextmanager
 def parsing(reply: Reply, server: str) -> Generator[None]:
-    """Raises `BackendError` for an answer of another shape than this kind of server gives."""
+    """Convert errors from parsing an unexpected response to `BackendError`. `server` is the expected kind of server."""
     try:
         yield
     except (AttributeError, IndexError, KeyError, OverflowError, TypeError, ValueError):
-        # The text of the exception may hold the secret.
-        raise BackendError(f"{reply.place} answered something that {server} does not say") from None
+        # The original message may contain a secret.
+        raise BackendError(f"{reply.place} returned a response that is not valid for {server}") from None

@@ -1,4 +1,4 @@
-"""InfluxDB, asked in InfluxQL: every version 1, and versions 2 and 3 where a database is mapped."""
+"""The `influxdb` provider, for InfluxQL. It supports InfluxDB 1, and versions 2 and 3 with a mapped database."""
 
 from __future__ import annotations
 
@@ -19,33 +19,33 @@ TIMEOUT_S: Final = 30.0
 
 
 class InfluxDB(HttpProvider):
-    """`provider.influxdb`: the values of all columns but the time, row by row, those without one left out.
+    """The `influxdb` metric provider. The result is a list of all non-null values except the time, row by row.
 
     Its fields are `address`, `database`, `query` (one InfluxQL statement), `username`, `password`, `retentionPolicy`.
     """
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON | NoData | Reading:
-        """One query. No rows, or none with a value in it: `NoData([])`, and never 0; nor is a division by 0.
+        """Run one query. Return `NoData([])`, never 0, if no row has a value. A division by zero has no value.
 
-        Raises `BackendError` and `PermanentBackendError`.
+        Raises `BackendError` or `PermanentBackendError` if the query fails.
         """
         request, access = parse_query("influxdb", query, self.read_query)
-        asked, divisors = with_divisors((request.params or {})["q"])
-        request = evolve(request, params={**(request.params or {}), "q": asked})
-        return _parse_answer(await self.answer(request, access), divisors)
+        statement, divisors = with_divisors((request.params or {})["q"])
+        request = evolve(request, params={**(request.params or {}), "q": statement})
+        return _parse_reply(await self.answer(request, access), divisors)
 
     @staticmethod
     def gives_list(query: Mapping[str, JSON]) -> bool:
-        """Always: one value for each datapoint."""
+        """Return True, because the result is always a list with one value for each datapoint."""
         return True
 
     @staticmethod
     def read_query(fields: Fields) -> tuple[HttpRequest, Access]:
-        """The request, and what goes with it."""
+        """Parse a query into a request and its access settings."""
         if "profile" in fields or "|>" in str(fields.json("query")):
-            remedy = "write address, database and query, the query in InfluxQL"
-            place = "profile" if "profile" in fields else "query"
-            fields.wrong("Argo's profile and queries in Flux are not supported yet", remedy, place)
+            remedy = "set address, database and query, and write the query in InfluxQL"
+            key = "profile" if "profile" in fields else "query"
+            fields.wrong("Argo's profile field and Flux queries are not supported yet", remedy, key)
             return HttpRequest(URL()), Access()
         params = {
             "q": fields.any_text("query", wanted=True),
@@ -59,46 +59,46 @@ class InfluxDB(HttpProvider):
         password = fields.any_text("password")
         if username:
             access = access.also("Authorization", basic_of(username.strip(), password.strip()))
-        # GET, although the query is then part of the URL: a user who may only read can ask so.
+        # GET puts the query in the URL, but it works for a user who has only read access.
         url = fields.address("address") / "query"
         timeout_s = fields.limit_s("timeout", TIMEOUT_S)
         fields.refuse_unknown()
         return HttpRequest(url, params=params, timeout_s=timeout_s), access
 
 
-def _parse_answer(reply: Reply, divisors: Mapping[str, int]) -> NoData | Reading:
-    answer = reply.json()
+def _parse_reply(reply: Reply, divisors: Mapping[str, int]) -> NoData | Reading:
+    document = reply.json()
     with parsing(reply, "InfluxDB"):
-        if "results" not in answer and "error" in answer:
-            raise _error(answer, reply)
-        statements = answer["results"]
+        if "results" not in document and "error" in document:
+            raise _error(document, reply)
+        statements = document["results"]
         if not isinstance(statements, list) or not statements:
-            raise TypeError("a list with one statement's rows is due")
+            raise TypeError("expected a list with the result of one statement")
         if len(statements) > 1:
             raise PermanentBackendError(
                 f"the query has {len(statements)} statements", remedy="write one statement for each metric"
             )
-        for one in (answer, *statements):
-            if "error" in one:
-                raise _error(one, reply)
-        cells = [cell for one in statements for cell in _cells(one, reply.place, divisors)]
+        for result in (document, *statements):
+            if "error" in result:
+                raise _error(result, reply)
+        cells = [cell for result in statements for cell in _cells(result, reply.place, divisors)]
     values = [value for value, _ in cells]
     labels = [label for _, label in cells]
     return Reading(values, labels) if values else NoData([])
 
 
-def _error(said: Mapping[str, Any], reply: Reply) -> BackendError:
-    """An error that came with a good status: the answer had begun when it happened."""
-    if not isinstance(said["error"], str):
-        raise TypeError("an error is a text")
-    return BackendError(f"{reply.place} could not answer: {reply.excerpt(said['error'])}")
+def _error(result: Mapping[str, Any], reply: Reply) -> BackendError:
+    """Return the error in a 2xx response. InfluxDB reports it that way if it occurs after the response has started."""
+    if not isinstance(result["error"], str):
+        raise TypeError("expected the error to be a string")
+    return BackendError(f"{reply.place} could not run the query: {reply.excerpt(result['error'])}")
 
 
 def _cells(statement: Mapping[str, Any], place: str, divisors: Mapping[str, int]) -> Iterator[tuple[JSON, JSON]]:
-    """Each value of a statement's rows, and what it is called: the measurement, its tags, the column."""
+    """Yield each value in a statement's rows with its labels: the measurement, its tags and the column."""
     for series in statement.get("series", ()):
         if series.get("partial") or statement.get("partial"):
-            raise PermanentBackendError(f"{place} gave the first rows only", remedy="aggregate, or limit the query")
+            raise PermanentBackendError(f"{place} returned only the first rows", remedy="aggregate, or limit the query")
         names = {"name": series.get("name", ""), **series.get("tags", {})}
         columns = series["columns"]
         for row in series.get("values", ()):

@@ -1,16 +1,16 @@
-"""Synthetic load: so that a preview that has no traffic has something to measure.
+"""The `load` provider, which generates requests so that a preview without traffic can be measured.
 
     provider:
       load:
         service: shop-preview    # default: the preview Service; or revision: "{{revision}}"
-        rate: 100                # requests per second, sent when they are due, whatever the answers do
+        rate: 100                # requests per second, sent on schedule however slow the responses are
         duration: 10s
         paths: [{path: /, weight: 9}, {path: /cart, method: POST, body: {item: 1}, expect: [201]}]
     successCondition: result.success >= 0.99 && result.p99 < 250
 
-It aims only where the rollout's own Services and replicas are, follows no redirect, and has hard limits.
+It targets only the rollout's own Services and replicas, follows no redirects, and has hard limits.
 
-`plan` reads a query, `targets` makes its requests, `process` starts `sender`, which sends them by `generator`.
+`plan` parses a query and `targets` builds its requests. `process` starts the `sender` script, which runs `generator`.
 """
 
 from __future__ import annotations
@@ -30,53 +30,58 @@ __all__ = ["Histogram", "Load"]
 
 
 class Load:
-    """Sends requests at a steady rate to one of the rollout's own Services, or to the replicas of one revision.
+    """A metric provider that sends requests at a fixed rate to one of the rollout's Services or revisions.
 
-    The result is a map: `count` (requests that were due), `rps` (answers per second), `success` (the share of `count`
-    that was answered as expected), `statuses` ({"200": n}), `p50`, `p90`, `p99`, `p999` and `max` (milliseconds from
-    when a request was due to the end of its answer, or of its timeout; null when every request was refused), `late` (by
-    how many milliseconds the generator itself was late, at the 99th percentile; the others do not contain it), `errors`
-    ({"timeout": n, "refused": n, "reset": n, "unsent": n, ...}). That nothing answers is a result, too: `success` is 0.
+    The result is a map:
+
+    - `count`: the number of scheduled requests.
+    - `rps`: responses per second.
+    - `success`: the fraction of `count` that got an expected status. It is 0, not an error, if nothing responds.
+    - `statuses`: the number of responses by status, such as {"200": n}.
+    - `p50`, `p90`, `p99`, `p999`, `max`: milliseconds from when a request was due until its response ended or timed
+      out. They are null if every request was refused.
+    - `late`: the 99th percentile of the generator's own delay, in milliseconds. The latencies exclude it.
+    - `errors`: the number of errors by kind, such as {"timeout": n, "refused": n, "reset": n, "unsent": n}.
     """
 
     def __init__(self, context: Context) -> None:
         self._context = context
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON:
-        """One load, which takes as long as the query says, and two timeouts longer at most.
+        """Send the load and return its statistics. This takes the query's duration, plus at most two timeouts.
 
-        Raises `PermanentBackendError` for a query that cannot be sent, or that aims at something that is not the
-        rollout's own, and `BackendError` for a revision without replicas.
+        Raises `PermanentBackendError` for an invalid query, or a target that does not belong to the rollout. Raises
+        `BackendError` for a revision without replicas.
         """
         plan = parse_query("load", query, plan_of)
         return await send(schedule(plan, await self._targets(plan)))
 
     @staticmethod
     def check(query: Mapping[str, JSON]) -> Sequence[Problem]:
-        """What is wrong with a query. Whether a Service is the rollout's own is known only when it is measured."""
+        """Validate a query and return its problems. Whether the rollout owns the Service is checked by `measure`."""
         return problems_of(query, plan_of)
 
     @staticmethod
     def takes_s(query: Mapping[str, JSON]) -> float:
-        """How many seconds one measurement takes at most; what is left to an argument counts with its limit."""
+        """Return the longest time a measurement can take, in seconds. A placeholder counts as the field's maximum."""
         fields = Fields(query, filled=False)
         plan = plan_of(fields)
         duration_s = DURATION_MAX_S if fields.has_placeholder("duration") else plan.duration_s
         return duration_s + 2 * (TIMEOUT_MAX_S if fields.has_placeholder("timeout") else plan.timeout_s)
 
     async def _targets(self, plan: LoadPlan) -> list[str]:
-        """The base URLs that requests take turns with."""
+        """Return the base URLs to send requests to, in round-robin order."""
         if plan.revision:
             addresses = await self._context.addresses(RevisionId(plan.revision))
             if not addresses:
-                raise BackendError("the revision that load aims at has no available replicas")
+                raise BackendError("the target revision of the load has no available replicas")
             return [f"http://{address}" for address in addresses]
         services = self._context.services
         service = plan.service or self._context.preview
         if not service:
-            remedy = "give it a service: or a revision:, or the rollout a previewService"
-            raise PermanentBackendError("load has nothing to aim at: the rollout has no preview Service", remedy=remedy)
+            remedy = "set service or revision in the query, or give the rollout a previewService"
+            raise PermanentBackendError("the load has no target: the rollout has no preview Service", remedy=remedy)
         if service not in services:
-            remedy = f"aim at one of these: {', '.join(sorted(services)) or 'none has an address'}"
-            raise PermanentBackendError("load aims only at the rollout's own Services, and this is none", remedy=remedy)
+            remedy = f"use one of these: {', '.join(sorted(services)) or 'none has an address'}"
+            raise PermanentBackendError("the load's target must be one of the rollout's own Services", remedy=remedy)
         return [services[service]]

@@ -1,8 +1,8 @@
-"""The load that the provider `load` sends, from wherever this runs: in a Job beside the Services, for instance.
+"""Runs the `load` provider from the command line, for example in a Job next to the Services.
 
 python -m bluegreen.metrics.load http://shop-preview:8080 '{"rate": 50, "duration": "2m"}'
 
-The result is its last line, as JSON.
+The last line of output is the result, as JSON.
 """
 
 from __future__ import annotations
@@ -16,20 +16,20 @@ from bluegreen.errors import BackendError
 from bluegreen.metrics.context import Context
 from bluegreen.metrics.load import Load
 
-_AIM = "aim"
+_TARGET = "aim"
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Sends the load, and prints what became of it. Returns the exit code: 2 for a query that cannot be sent."""
+    """Send the load and print the result. Return the exit code, which is 2 if the load cannot be sent."""
     parser = argparse.ArgumentParser(
-        prog="python -m bluegreen.metrics.load", description="load, and what becomes of it"
+        prog="python -m bluegreen.metrics.load", description="Send HTTP load to a URL and print statistics as JSON."
     )
-    parser.add_argument("url", help="where to: the address of a Service, with its port")
+    parser.add_argument("url", help="base URL of the target Service, including its port")
     parser.add_argument(
-        "query", nargs="?", type=json.loads, default={}, help="as in a metric, in JSON: rate, duration..."
+        "query", nargs="?", type=json.loads, default={}, help="the fields of a load metric as JSON, such as rate"
     )
     options = parser.parse_args(arguments)
-    load = Load(Context("", preview=_AIM, services={_AIM: options.url}))
+    load = Load(Context("", preview=_TARGET, services={_TARGET: options.url}))
     try:
         result = asyncio.run(load.measure(options.query))
     except BackendError as error:

@@ -1,6 +1,6 @@
-"""Sending requests when they are due, and counting what becomes of each.
+"""Sends requests on schedule and counts their results.
 
-It imports the standard library alone: `sender` says why.
+This module needs only the standard library. See `sender` for the reason.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 class LoadSchedule(NamedTuple):
-    """What is sent, and when. `targets` has a list for each of the `weights`: one kind of request at each place."""
+    """The requests to send and their timing. `targets[i]` has the requests of weight `weights[i]`, one per address."""
 
     rate: float
     requests: int
@@ -34,17 +34,19 @@ class LoadSchedule(NamedTuple):
 
 
 class LoadGenerator:
-    """One load, while it runs.
+    """Runs one load test.
 
-    Latency counts from the moment a request was due, not from when a connection was free for it: a server that stalls
-    cannot hide it by keeping us waiting (coordinated omission). Where this process itself was late, it counts from when
-    it came to the request, and how late that was is a figure of its own. The timeout counts from when a request was
-    sent; one that no connection was free for in as long a time is not sent any more, and counts as an error.
+    Latency is measured from when a request was due, not from when a connection became free. A stalled server therefore
+    cannot hide its delay (coordinated omission). If this process itself is late, latency is measured from when it
+    queued the request, and its own delay is reported separately.
+
+    The timeout starts when a request is sent. A request that waits longer than the timeout for a free connection is
+    not sent, and counts as an error.
     """
 
     def __init__(self, schedule: LoadSchedule) -> None:
         self._schedule = schedule
-        secure = any(one.tls for targets in schedule.targets for one in targets)
+        secure = any(request.tls for targets in schedule.targets for request in targets)
         self._tls = ssl.create_default_context() if secure else None
         self._due: asyncio.Queue[tuple[float, TargetedRequest] | None] = asyncio.Queue()
         self._idle: list[HttpConnection] = []
@@ -57,14 +59,14 @@ class LoadGenerator:
         self._began = self._ended = 0.0
 
     async def run(self) -> JSON:
-        """Sends everything, waits for the last answer or its timeout, and gives the result."""
+        """Send all requests, wait until each has a response or has timed out, and return the result."""
         loop = asyncio.get_running_loop()
         tasks = min(self._schedule.connections, self._schedule.requests)
         try:
             async with asyncio.TaskGroup() as group:
                 for _ in range(tasks):
-                    group.create_task(self._send_what_is_due(loop))
-                await asyncio.sleep(0)  # until all of them wait for a request
+                    group.create_task(self._send_due_requests(loop))
+                await asyncio.sleep(0)  # let every task start waiting for a request
                 self._began = self._ended = loop.time()
                 await self._pace(loop)
                 for _ in range(tasks):
@@ -75,7 +77,7 @@ class LoadGenerator:
         return self._result()
 
     async def _pace(self, loop: asyncio.AbstractEventLoop) -> None:
-        """Hands each request over at the moment it is due."""
+        """Queue each request at the time when it is due."""
         schedule = self._schedule
         choice = random.Random(self._schedule.seed)
         weights = list(accumulate(schedule.weights))
@@ -88,26 +90,26 @@ class LoadGenerator:
             self._late.add((now - due) * 1e6)
             self._due.put_nowait((now, targets[number % len(targets)]))
 
-    async def _send_what_is_due(self, loop: asyncio.AbstractEventLoop) -> None:
-        """One at a time; as many tasks do this as there may be connections."""
-        while (request := await self._due.get()) is not None:
-            due, one = request
+    async def _send_due_requests(self, loop: asyncio.AbstractEventLoop) -> None:
+        """Send queued requests one at a time. One such task runs for each allowed connection."""
+        while (queued := await self._due.get()) is not None:
+            due, request = queued
             error = "unsent"
             if loop.time() - due <= self._schedule.timeout_s:
-                error = await self._send(one)
+                error = await self._send(request)
             self._ended = loop.time()
             if error:
                 self._errors[error] += 1
             if error in _WITH_LATENCY:
                 self._latencies.add((self._ended - due) * 1e6)
 
-    async def _send(self, one: TargetedRequest) -> str:
-        """Sends it and reads the answer to its end. Empty, or what kind of error it ended in."""
+    async def _send(self, request: TargetedRequest) -> str:
+        """Send a request and read the whole response. Return the kind of error, or an empty string if there is none."""
         self._busy += 1
         try:
             async with asyncio.timeout(self._schedule.timeout_s):
-                connection = self._idle_connection(one) or await HttpConnection.to(one, self._tls)
-                status = await connection.ask(one)
+                connection = self._idle_connection(request) or await HttpConnection.connect(request, self._tls)
+                status = await connection.send(request)
         except (OSError, MalformedResponse) as error:
             return _error_kind(error)
         finally:
@@ -115,17 +117,19 @@ class LoadGenerator:
         if connection.usable:
             self._idle.append(connection)
         self._statuses[str(status)] += 1
-        self._succeeded += one.succeeded(status)
+        self._succeeded += request.succeeded(status)
         return ""
 
-    def _idle_connection(self, one: TargetedRequest) -> HttpConnection | None:
-        """The connection to this place that was used last, so that no more are opened than are needed; else room for
-        another one."""
+    def _idle_connection(self, request: TargetedRequest) -> HttpConnection | None:
+        """Return the most recently used idle connection to the request's destination, to keep few connections open.
+
+        If there is none, return None, and close another idle connection if a new one would exceed the limit.
+        """
         for index in range(len(self._idle) - 1, -1, -1):
-            if self._idle[index].place == (one.host, one.port):
-                found = self._idle.pop(index)
-                if found.usable:
-                    return found
+            if self._idle[index].place == (request.host, request.port):
+                connection = self._idle.pop(index)
+                if connection.usable:
+                    return connection
         if len(self._idle) + self._busy > self._schedule.connections:
             self._idle.pop(0).close()
         return None
@@ -150,11 +154,11 @@ class LoadGenerator:
 
 
 _WITH_LATENCY = ("", "timeout", "unsent")
-"""What has a latency: an answer, and the lack of one for the whole timeout. A refusal is quick, and says nothing."""
+"""The results that count towards latency: a response, or a full timeout. A fast refusal would distort it."""
 
 
 def _error_kind(error: OSError | MalformedResponse) -> str:
-    """A word for what went wrong."""
+    """Return the key under which an exception is counted in the result's `errors`."""
     match error:
         case TimeoutError():
             return "timeout"

@@ -1,4 +1,4 @@
-"""Latencies, counted with three significant digits in little memory, as HDR histograms do."""
+"""A compact latency histogram with three significant digits, in the style of HdrHistogram."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ import math
 from collections import Counter
 
 _DIGITS_BITS = 11
-"""Values keep so many leading bits: 1/1024 is the largest error."""
+"""Number of leading bits kept of each value. The largest relative error is 1/1024."""
 
 
 class Histogram:
-    """How often each latency came. Microseconds go in; milliseconds come out."""
+    """A histogram of latencies. It takes microseconds and reports milliseconds."""
 
     def __init__(self) -> None:
         self._counts: Counter[int] = Counter()
@@ -18,7 +18,7 @@ class Histogram:
         self.count = 0
 
     def add(self, microseconds: float) -> None:
-        """One more latency; less than nothing counts as nothing."""
+        """Record a latency. A negative value counts as 0."""
         value = max(int(microseconds), 0)
         shift = max(value.bit_length() - _DIGITS_BITS, 0)
         self._counts[value >> shift << shift] += 1
@@ -27,12 +27,11 @@ class Histogram:
 
     @property
     def max_ms(self) -> float | None:
-        """The largest, exactly; None of nothing."""
+        """The exact maximum latency in milliseconds, or None if the histogram is empty."""
         return self._max_us / 1000 if self.count else None
 
     def quantile_ms(self, share: float) -> float | None:
-        """The least latency that this share (0 to 1) of them does not exceed, rounded up by 0.1% at most; None of
-        nothing."""
+        """Return the latency at the quantile `share` (0 to 1), rounded up by at most 0.1%, or None if there is none."""
         rank = max(math.ceil(round(share * self.count, 6)), 1)
         for value in sorted(self._counts):
             rank -= self._counts[value]

@@ -1,10 +1,10 @@
-"""The process that sends one load, and does nothing else: whatever keeps its driver busy delays no request.
+"""The script that sends one load. It runs in its own process, so that a busy parent cannot delay requests.
 
-A script. Its standard input has the pickled `LoadSchedule`, since arguments and environment can be seen by others, and
-stays open for as long as the result is wanted; the result is printed as JSON.
+It reads a pickled `LoadSchedule` from standard input, because other users can see arguments and the environment. The
+parent keeps standard input open for as long as it wants the result. The result is printed as JSON.
 
-It imports the standard library and the modules beside it that need no more, without the packages around them: those
-take longer to import than many a load lasts.
+It imports only the standard library and modules that need nothing else. It skips the `__init__` of their parent
+packages, which can take longer to import than a short load takes to run.
 """
 
 from __future__ import annotations
@@ -20,24 +20,24 @@ from types import ModuleType
 
 
 def _without_packages() -> None:
-    """Lets the modules of this folder be imported, and nothing of the packages that they are in."""
+    """Register empty parent packages, so that this directory's modules can be imported without running `__init__`."""
     folder = Path(__file__).parent
-    for name, place in (
+    for name, directory in (
         ("bluegreen", folder.parent.parent),
         ("bluegreen.metrics", folder.parent),
         ("bluegreen.metrics.load", folder),
     ):
         package = sys.modules[name] = ModuleType(name)
-        package.__path__ = [str(place)]
+        package.__path__ = [str(directory)]
 
 
 async def _send() -> None:
     from bluegreen.metrics.load.generator import LoadGenerator
 
     generator = LoadGenerator(pickle.load(sys.stdin.buffer))
-    asyncio.get_running_loop().add_reader(sys.stdin.fileno(), os._exit, 1)  # its end: nobody waits any more
+    asyncio.get_running_loop().add_reader(sys.stdin.fileno(), os._exit, 1)  # EOF: the parent stopped waiting
     gc.collect()
-    gc.freeze()  # what is here now is never looked through again
+    gc.freeze()  # later garbage collections skip all existing objects
     sys.stdout.write(json.dumps(await generator.run()))
 
 

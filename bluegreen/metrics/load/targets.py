@@ -1,4 +1,4 @@
-"""A plan and the addresses that it is for, made into the requests themselves: whoever sends them only sends."""
+"""Serialises a plan's requests for each target address in advance, so that the sender only has to write bytes."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _WITH_BODY: Final = ("PATCH", "POST", "PUT")
 
 
 def schedule(plan: LoadPlan, bases: Sequence[str]) -> LoadSchedule:
-    """The load of a plan on the places with these base URLs, which take turns."""
+    """Build the schedule that sends a plan's requests to these base URLs in round-robin order."""
     return LoadSchedule(
         rate=plan.rate,
         requests=plan.requests,

@@ -1,4 +1,4 @@
-"""Prometheus, and what speaks as it does: VictoriaMetrics, Thanos, Mimir. Instant and range queries."""
+"""The `prometheus` provider, for instant and range queries. It also works with VictoriaMetrics, Thanos and Mimir."""
 
 from __future__ import annotations
 
@@ -24,18 +24,18 @@ __all__ = ["Prometheus", "duration", "moment"]
 
 log = logging.getLogger(__name__)
 TIMEOUT_S: Final = 30.0
-"""Argo's default."""
+"""Default request timeout, in seconds. It is the same as Argo's."""
 ADDRESS_VARIABLE: Final = "ARGO_ROLLOUTS_PROMETHEUS_ADDRESS"
-"""Argo's variable for the address of all queries that name none."""
-_REMARK: Final = re.compile(r"PromQL (?:warning|info)\b|[0-9]+ more (?:warning|info) annotations")
-"""Remarks on the query. Any other warning is of a source that did not answer."""
-_WHOLE: Final = {"partial_response": "false", "deny_partial_response": "1"}
-"""Thanos and VictoriaMetrics leave out what a store that is down would have said, unless they are told not to."""
+"""The environment variable with the default server address. Argo uses the same one."""
+_QUERY_WARNING: Final = re.compile(r"PromQL (?:warning|info)\b|[0-9]+ more (?:warning|info) annotations")
+"""Matches warnings about the query itself. Any other warning means that a data source did not respond."""
+_NO_PARTIAL_RESPONSE: Final = {"partial_response": "false", "deny_partial_response": "1"}
+"""Parameters that disable partial responses. Thanos and VictoriaMetrics otherwise omit data from unavailable stores."""
 
 
 @frozen
 class _Range:
-    """As it is written: `now` is known when it is sent."""
+    """The unevaluated fields of a range query. `now` is resolved when the query is sent."""
 
     start: JSON
     end: JSON
@@ -52,126 +52,128 @@ class _PrometheusQuery:
 
 
 class Prometheus(HttpProvider):
-    """`provider.prometheus`, with Argo's fields.
+    """The `prometheus` metric provider, with Argo's fields.
 
-    A vector becomes a list of numbers, a range's matrix one flat list, a scalar a number; labels go beside them.
+    A vector becomes a list of numbers, a matrix one flat list, and a scalar a number. Labels are returned alongside.
     """
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self._strict = set[URL]()  # these refuse parameters that they do not know
+        self._strict = set[URL]()  # endpoints that reject unknown parameters
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON | NoData | Reading:
-        """One query. No series: `NoData([])`.
+        """Run one query. Return `NoData([])` if it matches no series.
 
-        Raises `BackendError`, also where only some of the stores answered, and `PermanentBackendError`.
+        Raises `BackendError` or `PermanentBackendError` if the query fails. A partial response is a `BackendError`.
         """
-        asked = parse_query("prometheus", query, self.read_query)
-        form = {"query": asked.query}
+        parsed = parse_query("prometheus", query, self.read_query)
+        form = {"query": parsed.query}
         path = "query"
-        if asked.range is not None:
-            form |= _range_params(asked.range, time.time())
+        if parsed.range is not None:
+            form |= _range_params(parsed.range, time.time())
             path = "query_range"
-        url = asked.address / "api/v1" / path
-        whole = {} if url in self._strict else _WHOLE
-        reply = await self._ask(asked, url, form | whole)
-        if whole and _refuses_parameters(reply):
-            reply = await self._ask(asked, url, form)
+        url = parsed.address / "api/v1" / path
+        extra_parameters = {} if url in self._strict else _NO_PARTIAL_RESPONSE
+        reply = await self._send(parsed, url, form | extra_parameters)
+        if extra_parameters and _refuses_parameters(reply):
+            reply = await self._send(parsed, url, form)
             if reply.ok:
                 self._strict.add(url)
         if not reply.ok:
             raise reply.refused()
-        return _parse_answer(reply)
+        return _parse_reply(reply)
 
-    async def _ask(self, asked: _PrometheusQuery, url: URL, form: Mapping[str, str]) -> Reply:
-        reply = await self._http.request(HttpRequest(url, "POST", form=form, timeout_s=asked.timeout_s), asked.access)
-        if reply.status in (405, 501):  # a gateway that lets GET pass only
-            reply = await self._http.request(HttpRequest(url, params=form, timeout_s=asked.timeout_s), asked.access)
+    async def _send(self, parsed: _PrometheusQuery, url: URL, form: Mapping[str, str]) -> Reply:
+        reply = await self._http.request(HttpRequest(url, "POST", form=form, timeout_s=parsed.timeout_s), parsed.access)
+        if reply.status in (405, 501):  # a gateway that allows only GET
+            reply = await self._http.request(HttpRequest(url, params=form, timeout_s=parsed.timeout_s), parsed.access)
         return reply
 
     @staticmethod
     def gives_list(query: Mapping[str, JSON]) -> bool:
-        """Whether the result is surely a list: of a range it is, and of whatever is no scalar."""
+        """Return True if the result is certain to be a list: for a range query, or a query that cannot be a scalar."""
         return bool(query.get("rangeQuery")) or promql.gives_list(str(query.get("query") or ""))
 
     @staticmethod
     def read_query(fields: Fields) -> _PrometheusQuery:
-        """The query, and how to ask it."""
-        inside = fields.mapping("rangeQuery")
-        asked = _PrometheusQuery(
+        """Parse a query, including its address, timeout and access settings."""
+        range_fields = fields.mapping("rangeQuery")
+        parsed = _PrometheusQuery(
             fields.address("address", variable=ADDRESS_VARIABLE),
             fields.any_text("query", wanted=True),
-            None if inside is None else _range(inside),
+            None if range_fields is None else _range(range_fields),
             fields.limit_s("timeout", TIMEOUT_S),
             Access.of(fields),
         )
         fields.refuse_unknown()
-        return asked
+        return parsed
 
 
 def _range(fields: Fields) -> _Range:
     for key in ("start", "end"):
-        remedy = 'write now() - duration("1h"), date("2026-01-31"), or an RFC 3339 time'
-        _check_time(fields, key, lambda said: moment(said, 0.0), "that is no point in time", remedy)
-    _check_time(fields, "step", duration, "that is no duration", "write 1m, for instance")
+        remedy = 'use now() - duration("1h"), date("2026-01-31"), or an RFC 3339 time'
+        _check_time(fields, key, lambda value: moment(value, 0.0), "expected a point in time", remedy)
+    _check_time(fields, "step", duration, "expected a duration", "for example, 1m")
     fields.refuse_unknown()
     return _Range(fields.json("start"), fields.json("end"), fields.json("step"))
 
 
 def _check_time(fields: Fields, key: str, read: Callable[[JSON], object], message: str, remedy: str) -> None:
-    said = fields.json(key, wanted=True)
-    if said is not None and not fields.has_placeholder(key):
+    value = fields.json(key, wanted=True)
+    if value is not None and not fields.has_placeholder(key):
         try:
-            read(said)
+            read(value)
         except (ValueError, OverflowError):
             fields.wrong(message, remedy, key)
 
 
 def _refuses_parameters(reply: Reply) -> bool:
-    """Google's managed Prometheus takes none that it does not know, and says so in a form of its own."""
-    return reply.status == 400 and ('"errorType"' not in reply.text or any(name in reply.text for name in _WHOLE))
+    """Return True if the server rejected unknown parameters. Google's Managed Prometheus does, in its own format."""
+    return reply.status == 400 and (
+        '"errorType"' not in reply.text or any(name in reply.text for name in _NO_PARTIAL_RESPONSE)
+    )
 
 
-def _parse_answer(reply: Reply) -> NoData | Reading:
-    """What a good answer says. Raises for one that is not whole, or of another kind."""
-    answer = reply.json()
-    if not isinstance(answer, dict) or answer.get("status") != "success":
+def _parse_reply(reply: Reply) -> NoData | Reading:
+    """Parse a 2xx response. Raises `BackendError` if it is partial, reports a failure, or has the wrong format."""
+    document = reply.json()
+    if not isinstance(document, dict) or document.get("status") != "success":
         raise reply.refused()
-    _check_whole(answer, reply)
+    _check_complete(document, reply)
     with parsing(reply, "Prometheus"):
-        data = answer["data"]
+        data = document["data"]
         return _parse_result(data["resultType"], data["result"], reply)
 
 
-def _check_whole(answer: Mapping[str, Any], reply: Reply) -> None:
-    """Raises `BackendError` when some of the sources did not answer: what they have may be what is looked for."""
-    if answer.get("isPartial"):
-        raise BackendError(f"{reply.place} gave a part of the answer only: some of its stores are down")
-    warnings = answer.get("warnings") or []
-    warnings = [str(one) for one in (warnings if isinstance(warnings, list) else [warnings])]
-    for one in warnings:
-        if not _REMARK.match(one):
-            raise BackendError(f"{reply.place} gave a part of the answer only: {reply.excerpt(one)}")
-    if warnings:  # which may repeat a part of the query, and with it a secret
-        log.warning("%s gave an answer with %d warnings: ask it there to read them", reply.place, len(warnings))
+def _check_complete(document: Mapping[str, Any], reply: Reply) -> None:
+    """Raise `BackendError` if some data sources did not respond, because the missing data may show a problem."""
+    if document.get("isPartial"):
+        raise BackendError(f"{reply.place} returned a partial response: some of its stores are down")
+    warnings = document.get("warnings") or []
+    warnings = [str(warning) for warning in (warnings if isinstance(warnings, list) else [warnings])]
+    for warning in warnings:
+        if not _QUERY_WARNING.match(warning):
+            raise BackendError(f"{reply.place} returned a partial response: {reply.excerpt(warning)}")
+    if warnings:  # their text is not logged, because it may quote a secret from the query
+        log.warning("%s returned query warnings (%d): run the query there to read them", reply.place, len(warnings))
 
 
 def _parse_result(kind: Any, result: Any, reply: Reply) -> NoData | Reading:
     if not isinstance(kind, str):
-        raise TypeError("a word is due")
+        raise TypeError("expected a string")
     if kind == "scalar":
         return Reading(float(result[1]))
     if kind not in ("vector", "matrix"):
-        said = reply.excerpt(kind)
-        raise PermanentBackendError(f"the query gives {reply.place}'s type {said}", remedy="ask for numbers")
+        message = f"{reply.place} returned a result of type {reply.excerpt(kind)}"
+        raise PermanentBackendError(message, remedy="use a query that returns numbers")
     if not isinstance(result, list):
-        raise TypeError("a list of series is due")
+        raise TypeError("expected a list of series")
     values = list[float]()
     labels = list[JSON]()
     for series in result:
         if "histogram" in series or "histograms" in series:
             raise PermanentBackendError(
-                "the query gives native histograms", remedy="ask for a number: histogram_quantile(0.99, ...)"
+                "the query returns native histograms", remedy="query a number, such as histogram_quantile(0.99, ...)"
             )
         for _, value in [series["value"]] if kind == "vector" else series["values"]:
             values.append(float(value))
@@ -179,9 +181,9 @@ def _parse_result(kind: Any, result: Any, reply: Reply) -> NoData | Reading:
     return Reading([*values], labels) if values else NoData([])
 
 
-def _range_params(asked: _Range, now: float) -> dict[str, str]:
-    start = moment(asked.start, now)
-    end = moment(asked.end, now)
+def _range_params(parsed: _Range, now: float) -> dict[str, str]:
+    start = moment(parsed.start, now)
+    end = moment(parsed.end, now)
     if start > end:
-        raise PermanentBackendError("the range of the query ends before it starts", remedy="exchange start and end")
-    return {"start": f"{start:.3f}", "end": f"{end:.3f}", "step": f"{duration(asked.step):.3f}"}
+        raise PermanentBackendError("the range of the query ends before it starts", remedy="swap start and end")
+    return {"start": f"{start:.3f}", "end": f"{end:.3f}", "step": f"{duration(parsed.step):.3f}"}

@@ -1,4 +1,4 @@
-"""Points in time and lengths of time, as a range query writes them for Argo, and as people do."""
+"""Parses the times and durations of a range query, in Argo's expression syntax and in common notations."""
 
 from __future__ import annotations
 
@@ -13,104 +13,104 @@ from bluegreen.core.spec import JSON
 
 _UNITS: Final = {"ms": 0.001, "s": 1, "m": 60, "h": 3600, "d": 86400, "w": 604800, "y": 31536000}
 _DURATION: Final = re.compile(r"([0-9]+(?:\.[0-9]+)?)(ms|[smhdwy])")
-_WORD: Final = re.compile(
+_TOKEN: Final = re.compile(
     r"""\s*(?: (?P<now>now)(?:\s*\(\s*\))? | (?P<function>duration|date)\s*\(\s*(?P<q>["'])(?P<said>[^"']+)(?P=q)\s*\)
     | (?P<plain>[0-9][0-9a-z.]*[a-z]) | (?P<sign>[-+()]) )\s*""",
     re.VERBOSE,
 )
-_WRITTEN_MAX: Final = 200
-"""So many characters has a time: what is longer would only keep the patterns busy."""
+_LENGTH_MAX: Final = 200
+"""Maximum length of a time expression, in characters. It bounds the time spent in regular expressions."""
 
 
 @frozen
 class _Quantity:
-    """Seconds: since 1970 of a point in time, else a length."""
+    """A number of seconds: a Unix time if `is_moment` is set, and otherwise a duration."""
 
     seconds: float
     is_moment: bool = False
 
 
 def moment(said: JSON, now: float) -> float:
-    """Unix seconds for RFC 3339, unix seconds, and sums such as `now() - duration("1h") - 5m` or `date("2026-01-31")`.
+    """Convert a point in time to Unix seconds. Raises `ValueError` if it is invalid.
 
-    Raises `ValueError` for anything else.
+    `said` may be an RFC 3339 time, Unix seconds, `date("2026-01-31")`, or a sum such as `now() - duration("1h") - 5m`.
     """
     if isinstance(said, int | float) and not isinstance(said, bool):
         return float(said)
-    written = _time_text(said)
-    if written.startswith(("now", "date", "duration", "(")):
-        found = _sum(_words(written), now)
-        if not found.is_moment:
-            raise ValueError("a length of time, and no point in it")
-        return found.seconds
+    text = _time_text(said)
+    if text.startswith(("now", "date", "duration", "(")):
+        total = _sum(_tokens(text), now)
+        if not total.is_moment:
+            raise ValueError("expected a point in time, got a duration")
+        return total.seconds
     try:
-        return float(written)
+        return float(text)
     except ValueError:
-        when = datetime.fromisoformat(written)
+        when = datetime.fromisoformat(text)
         if when.tzinfo is None:
-            raise ValueError("a time without its zone") from None
+            raise ValueError("the time has no time zone") from None
         return when.timestamp()
 
 
 def duration(said: JSON) -> float:
-    """Seconds for `90`, `30s`, `1h30m`, `500ms`, `2d`. Raises `ValueError` for anything else, and for nothing."""
+    """Convert a duration such as `90`, `30s`, `1h30m` or `2d` to seconds. Raises `ValueError` if invalid or zero."""
     if isinstance(said, int | float) and not isinstance(said, bool):
-        found = float(said)
+        seconds = float(said)
     else:
-        written = _time_text(said)
-        parts = _DURATION.findall(written)
-        if parts and "".join(number + unit for number, unit in parts) == written:
-            found = sum(float(number) * _UNITS[unit] for number, unit in parts)
+        text = _time_text(said)
+        parts = _DURATION.findall(text)
+        if parts and "".join(number + unit for number, unit in parts) == text:
+            seconds = sum(float(number) * _UNITS[unit] for number, unit in parts)
         else:
-            found = float(written)
-    if not 0 < found < 1e11:
-        raise ValueError("a duration is above 0")
-    return found
+            seconds = float(text)
+    if not 0 < seconds < 1e11:
+        raise ValueError("a duration must be positive")
+    return seconds
 
 
-def _time_text(said: JSON) -> str:
-    if not isinstance(said, str) or len(said) > _WRITTEN_MAX:
-        raise ValueError("that is no text that a time has")
-    return said.strip()
+def _time_text(value: JSON) -> str:
+    if not isinstance(value, str) or len(value) > _LENGTH_MAX:
+        raise ValueError("expected a short string")
+    return value.strip()
 
 
-def _words(written: str) -> Iterator[re.Match[str]]:
-    at = 0
-    while at < len(written):
-        word = _WORD.match(written, at)
-        if word is None:
-            raise ValueError("that is no part of a time")
-        yield word
-        at = word.end()
+def _tokens(text: str) -> Iterator[re.Match[str]]:
+    position = 0
+    while position < len(text):
+        token = _TOKEN.match(text, position)
+        if token is None:
+            raise ValueError("unexpected text in a time expression")
+        yield token
+        position = token.end()
 
 
-def _sum(words: Iterator[re.Match[str]], now: float, *, inside: bool = False) -> _Quantity:
-    """What the words come to, up to their end, or `inside` up to a closing parenthesis."""
-    total = _term(next(words, None), words, now)
-    for word in words:
-        if word["sign"] == ")" and inside:
+def _sum(tokens: Iterator[re.Match[str]], now: float, *, nested: bool = False) -> _Quantity:
+    """Evaluate a sum of terms up to the end of the tokens or, if `nested`, up to a closing parenthesis."""
+    total = _term(next(tokens, None), tokens, now)
+    for token in tokens:
+        if token["sign"] == ")" and nested:
             return total
-        if word["sign"] not in ("+", "-"):
-            raise ValueError("a sign is due")
-        other = _term(next(words, None), words, now)
-        minus = word["sign"] == "-"
+        if token["sign"] not in ("+", "-"):
+            raise ValueError("expected + or -")
+        other = _term(next(tokens, None), tokens, now)
+        minus = token["sign"] == "-"
         if other.is_moment and (minus or total.is_moment):
             raise ValueError("points in time cannot be added")
         seconds = total.seconds - other.seconds if minus else total.seconds + other.seconds
         total = _Quantity(seconds, total.is_moment or other.is_moment)
-    if inside:
-        raise ValueError("a closing parenthesis is due")
+    if nested:
+        raise ValueError("expected a closing parenthesis")
     return total
 
 
-def _term(word: re.Match[str] | None, words: Iterator[re.Match[str]], now: float) -> _Quantity:
-    if word is None or word["sign"] not in (None, "("):
-        raise ValueError("a time is due")
-    if word["sign"]:
-        return _sum(words, now, inside=True)
-    if word["now"]:
+def _term(token: re.Match[str] | None, tokens: Iterator[re.Match[str]], now: float) -> _Quantity:
+    if token is None or token["sign"] not in (None, "("):
+        raise ValueError("expected a time or a duration")
+    if token["sign"]:
+        return _sum(tokens, now, nested=True)
+    if token["now"]:
         return _Quantity(now, is_moment=True)
-    if word["function"] == "date":
-        when = datetime.fromisoformat(word["said"].strip())
+    if token["function"] == "date":
+        when = datetime.fromisoformat(token["said"].strip())
         return _Quantity((when if when.tzinfo else when.replace(tzinfo=UTC)).timestamp(), is_moment=True)
-    return _Quantity(duration(word["said"] or word["plain"]))
+    return _Quantity(duration(token["said"] or token["plain"]))

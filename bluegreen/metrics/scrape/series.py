@@ -1,4 +1,4 @@
-"""Which samples a query means (`http_requests_total{code=~"5.."}`), and one number for each series of two readings."""
+"""Parses selectors such as `http_requests_total{code=~"5.."}`, and computes each series from two scrapes."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ Labels: TypeAlias = frozenset[tuple[str, str]]
 
 @frozen
 class Matcher:
-    """One label's condition. `operator` is one of = != =~ !~; a label that is not there is an empty text."""
+    """A condition on one label. `operator` is one of = != =~ !~. A missing label counts as an empty string."""
 
     label: str
     operator: str
@@ -32,30 +32,30 @@ class Matcher:
     pattern: re.Pattern[str] | None = None
 
     def matches(self, labels: Mapping[str, str]) -> bool:
-        """Whether the labels meet it; a pattern has to fit the whole value."""
-        found = labels.get(self.label, "")
-        same = bool(self.pattern.fullmatch(found)) if self.pattern else found == self.value
+        """Return True if the labels meet the condition. A pattern must match the whole value."""
+        actual = labels.get(self.label, "")
+        same = bool(self.pattern.fullmatch(actual)) if self.pattern else actual == self.value
         return same is not self.operator.startswith("!")
 
 
 @frozen
 class Selector:
-    """A name, and what its labels have to be."""
+    """A metric name with conditions on its labels."""
 
     name: str
     matchers: tuple[Matcher, ...] = ()
 
     def matches(self, names: tuple[str, ...], labels: Mapping[str, str]) -> bool:
-        """Whether a sample that goes by one of these names is meant."""
-        return self.name in names and all(one.matches(labels) for one in self.matchers)
+        """Return True if a sample with one of these names and with these labels is selected."""
+        return self.name in names and all(matcher.matches(labels) for matcher in self.matchers)
 
 
 def selector(text: str) -> Selector:
-    """The selector that a text is. Raises `ValueError`, in words."""
-    found = _SELECTOR.fullmatch(text) if len(text) <= LENGTH_MAX else None
-    if found is None:
-        raise ValueError("it is no metric with labels")
-    return Selector(found[1], tuple(_matcher(*one) for one in re.findall(_MATCHER, found[2] or "")))
+    """Parse a PromQL-style selector. Raises `ValueError`, with a message for the user, if it is invalid."""
+    match = _SELECTOR.fullmatch(text) if len(text) <= LENGTH_MAX else None
+    if match is None:
+        raise ValueError("expected a metric name with optional label matchers")
+    return Selector(match[1], tuple(_matcher(*parts) for parts in re.findall(_MATCHER, match[2] or "")))
 
 
 def _matcher(label: str, operator: str, quoted: str) -> Matcher:
@@ -65,12 +65,12 @@ def _matcher(label: str, operator: str, quoted: str) -> Matcher:
     try:
         return Matcher(label, operator, value, re.compile(value))
     except re.error as error:
-        raise ValueError(f"the pattern of {label} is no regular expression") from error
+        raise ValueError(f"the pattern for {label} is not a valid regular expression") from error
 
 
 @frozen
 class Sample:
-    """One line of an exposition. A counter goes by its name with and without `_total`."""
+    """One sample from a metrics page. For a counter, `names` has the name both with and without `_total`."""
 
     names: tuple[str, ...]
     labels: Labels
@@ -79,7 +79,7 @@ class Sample:
 
 @frozen
 class Pair:
-    """One replica, read twice. `seconds`: the time in between."""
+    """Two scrapes of one replica, taken `seconds` apart."""
 
     before: Sequence[Sample]
     after: Sequence[Sample]
@@ -88,39 +88,39 @@ class Pair:
 
 @frozen
 class Rate:
-    """How fast a counter grows, in units per second, summed over its series and replicas."""
+    """The per-second increase of a counter, summed over its series and replicas."""
 
     of: Selector
 
     def value(self, pairs: Sequence[Pair]) -> float | None:
-        """None when nothing matches."""
-        found = [(increase, pair) for pair in pairs for _, increase in _increases(pair, self.of)]
-        return sum(increase / pair.seconds for increase, pair in found) if found else None
+        """Return the rate, or None if no sample matches."""
+        increases = [(increase, pair) for pair in pairs for _, increase in _increases(pair, self.of)]
+        return sum(increase / pair.seconds for increase, pair in increases) if increases else None
 
 
 @frozen
 class Gauge:
-    """What a gauge shows at the second reading, summed over its series and replicas."""
+    """The value of a gauge at the second scrape, summed over its series and replicas."""
 
     of: Selector
 
     def value(self, pairs: Sequence[Pair]) -> float | None:
-        """None when nothing matches."""
-        found = [one.value for pair in pairs for one in _matching(pair.after, self.of)]
-        return sum(found) if found else None
+        """Return the sum, or None if no sample matches."""
+        values = [sample.value for pair in pairs for sample in _matching(pair.after, self.of)]
+        return sum(values) if values else None
 
 
 @frozen
 class Quantile:
-    """A quantile of what a histogram observed between the readings, over all its series and replicas."""
+    """A quantile of a histogram's observations between the two scrapes, over all of its series and replicas."""
 
     quantile: float
     of: Selector
 
     def value(self, pairs: Sequence[Pair]) -> float | None:
-        """None when nothing matches, or nothing was observed in between.
+        """Return the quantile, or None if no sample matches or nothing was observed between the scrapes.
 
-        Raises `PermanentBackendError` where there are no bounds: of a native histogram the text has the count only.
+        Raises `PermanentBackendError` for a native histogram, for which the text format has a count but no buckets.
         """
         buckets: Counter[float] = Counter()
         for pair in pairs:
@@ -129,29 +129,29 @@ class Quantile:
                 if bound is not None:
                     buckets[float(bound)] += increase / pair.seconds  # type: ignore[assignment]
         if set(buckets) == {math.inf}:
-            message = f"{self.of.name} has no buckets: those of a native histogram are not in the text format"
-            raise PermanentBackendError(message, remedy="let the program show classic buckets too, or ask a Prometheus")
-        found = histogram_quantile(self.quantile, buckets)
-        return None if math.isnan(found) else found
+            message = f"{self.of.name} has no buckets: the text format does not include native histogram buckets"
+            raise PermanentBackendError(message, remedy="expose classic buckets too, or use the prometheus provider")
+        result = histogram_quantile(self.quantile, buckets)
+        return None if math.isnan(result) else result
 
 
 Series: TypeAlias = Rate | Gauge | Quantile
 
 
 def samples(text: str) -> list[Sample]:
-    """The samples of an exposition in Prometheus's text format. Raises `ValueError` for what is none."""
-    found: list[Sample] = []
+    """Parse a page in the Prometheus text format into samples. Raises `ValueError` if the page is invalid."""
+    parsed: list[Sample] = []
     for family in text_string_to_metric_families(text):
-        for one in family.samples:
-            plain = one.name.removesuffix("_total") if family.type == "counter" else one.name
-            found.append(Sample((one.name, plain), frozenset(one.labels.items()), float(one.value)))
-    return found
+        for sample in family.samples:
+            plain = sample.name.removesuffix("_total") if family.type == "counter" else sample.name
+            parsed.append(Sample((sample.name, plain), frozenset(sample.labels.items()), float(sample.value)))
+    return parsed
 
 
 def histogram_quantile(quantile: float, buckets: Mapping[float, float]) -> float:
-    """As Prometheus computes it: linear inside a bucket, and in the last one the highest finite bound.
+    """Estimate a quantile as Prometheus does: linearly within a bucket, or as the highest finite bound in the last.
 
-    `buckets` are cumulative counts (or rates) by their upper bounds. NaN when they say nothing.
+    `buckets` maps upper bounds to cumulative counts or rates. The result is NaN if they hold too little data.
     """
     bounds = sorted(buckets)
     if len(bounds) < 2 or bounds[-1] != math.inf:
@@ -159,12 +159,12 @@ def histogram_quantile(quantile: float, buckets: Mapping[float, float]) -> float
     counts = list[float]()
     highest = 0.0
     for bound in bounds:
-        highest = max(highest, buckets[bound])  # readings of several replicas need not be of one moment
+        highest = max(highest, buckets[bound])  # replicas are scraped at different times, so force monotonicity
         counts.append(highest)
     if not counts[-1]:
         return math.nan
     rank = quantile * counts[-1]
-    index = next((place for place, count in enumerate(counts[:-1]) if count >= rank), len(counts) - 1)
+    index = next((position for position, count in enumerate(counts[:-1]) if count >= rank), len(counts) - 1)
     if index == len(counts) - 1:
         return bounds[-2]
     if index == 0 and bounds[0] <= 0:
@@ -174,13 +174,13 @@ def histogram_quantile(quantile: float, buckets: Mapping[float, float]) -> float
     return begin + (bounds[index] - begin) * ((rank - below) / inside) if inside else math.nan
 
 
-def _matching(found: Iterable[Sample], of: Selector) -> Iterator[Sample]:
-    return (one for one in found if of.matches(one.names, dict(one.labels)))
+def _matching(candidates: Iterable[Sample], of: Selector) -> Iterator[Sample]:
+    return (sample for sample in candidates if of.matches(sample.names, dict(sample.labels)))
 
 
 def _increases(pair: Pair, of: Selector) -> Iterator[tuple[Labels, float]]:
-    """How much each matching counter grew. One that fell began anew; one that was not there began from nothing."""
-    before = {one.labels: one.value for one in _matching(pair.before, of)}
-    for one in _matching(pair.after, of):
-        had = before.get(one.labels, 0.0)
-        yield one.labels, one.value - had if one.value >= had else one.value
+    """Yield the increase of each matching counter. A counter that decreased or is new is taken to start from 0."""
+    before = {sample.labels: sample.value for sample in _matching(pair.before, of)}
+    for sample in _matching(pair.after, of):
+        previous = before.get(sample.labels, 0.0)
+        yield sample.labels, sample.value - previous if sample.value >= previous else sample.value

@@ -1,4 +1,4 @@
-"""JSON over HTTP: any service that can say how it is."""
+"""The `web` provider, which reads a value from any HTTP endpoint that returns JSON or plain text."""
 
 from __future__ import annotations
 
@@ -19,31 +19,31 @@ from bluegreen.ports import NoData, Reading
 __all__ = ["Web", "compiled"]
 
 TIMEOUT_S: Final = 10.0
-"""Argo's default."""
+"""Default request timeout, in seconds. It is the same as Argo's."""
 METHODS: Final = ("GET", "POST", "PUT")
-_AT_ONCE_MAX: Final = 16 * 1024
-"""In a body of more bytes than this a path is followed in a thread: in the largest it can take seconds."""
+_INLINE_BODY_MAX: Final = 16 * 1024
+"""For a body of more bytes than this, the JSONPath is evaluated in a thread. The largest bodies can take seconds."""
 
 
 class Web(HttpProvider):
-    """`provider.web`, with Argo's fields: what `jsonPath` finds first, the whole JSON without one, or plain text."""
+    """The `web` metric provider, with Argo's fields. The result is the first `jsonPath` match, or the whole body."""
 
     TIMEOUT_FIELD: ClassVar = "timeoutSeconds"
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON | NoData | Reading:
-        """One request. Where the path leads to nothing, or to null: `NoData`, since the service answered as it should.
+        """Send one request. Return `NoData` if the path matches nothing or null, because the service did respond.
 
-        Raises `BackendError` and `PermanentBackendError`, also for a status other than 2xx.
+        Raises `BackendError` or `PermanentBackendError` if the request fails or its status is not 2xx.
         """
         request, access, path = parse_query("web", query, self.read_query)
         reply = await self.answer(request, access)
-        if path and len(reply.body) > _AT_ONCE_MAX:
-            return await asyncio.to_thread(_parse_answer, reply, path)
-        return _parse_answer(reply, path)
+        if path and len(reply.body) > _INLINE_BODY_MAX:
+            return await asyncio.to_thread(_parse_reply, reply, path)
+        return _parse_reply(reply, path)
 
     @staticmethod
     def read_query(fields: Fields) -> tuple[HttpRequest, Access, str]:
-        """The request, what goes with it, and the JSONPath of the value."""
+        """Parse a query into a request, its access settings and the JSONPath of the value."""
         url = fields.address("url")
         method = fields.choice("method", "GET", METHODS)
         body = _body(fields, method)
@@ -58,51 +58,51 @@ class Web(HttpProvider):
 
 
 def _body(fields: Fields, method: str) -> bytes:
-    """What is sent. An empty text is as good as none."""
+    """Return the request body from the `body` or `jsonBody` field. An empty string counts as absent."""
     text = fields.any_text("body")
     structure = fields.json("jsonBody")
-    given = [key for key, one in (("body", text), ("jsonBody", structure)) if one is not None and one != ""]
+    set_keys = [key for key, value in (("body", text), ("jsonBody", structure)) if value is not None and value != ""]
     if structure is not None and not isinstance(structure, Mapping | list):
-        fields.wrong("a mapping or a list is needed", "", "jsonBody")
-    if len(given) == 2:
-        fields.wrong("there is a body as well", "leave one of them", "jsonBody")
-    if given and method == "GET" and not fields.has_placeholder("method"):
-        fields.wrong("a GET has no body", "write method: POST", given[0])
+        fields.wrong("expected a mapping or a list", "", "jsonBody")
+    if len(set_keys) == 2:
+        fields.wrong("body and jsonBody are both set", "remove one of them", "jsonBody")
+    if set_keys and method == "GET" and not fields.has_placeholder("method"):
+        fields.wrong("a GET request cannot have a body", "set method: POST", set_keys[0])
     return text.encode() if structure is None else json.dumps(structure).encode()
 
 
 def _path(fields: Fields) -> str:
     path = fields.json("jsonPath") or ""
-    remedy = "write {$.data.ok}, for instance"
+    remedy = "for example, {$.data.ok}"
     if not isinstance(path, str):
-        fields.wrong("a text is needed", remedy, "jsonPath")
+        fields.wrong("expected a string", remedy, "jsonPath")
         return ""
     if not fields.has_placeholder("jsonPath"):
         try:
             compiled(path)
         except ValueError as error:
-            fields.wrong(f"that is no JSONPath: {error}", remedy, "jsonPath")
+            fields.wrong(f"invalid JSONPath: {error}", remedy, "jsonPath")
     return path
 
 
-def _parse_answer(reply: Reply, path: str) -> JSON | NoData | Reading:
+def _parse_reply(reply: Reply, path: str) -> JSON | NoData | Reading:
     try:
         body = reply.json()
     except BackendError:
         if path and reply.body.strip():
-            raise  # a page in HTML, say: nothing to take for an answer
+            raise  # for example an HTML page, which must not be taken for a result
         return reply.body.decode(errors="replace")
     if path:
         try:
             body = _first(path, body)
         except (JSONPathError, RecursionError) as error:
-            message = f"the jsonPath cannot be followed in what {reply.place} answered"
-            raise PermanentBackendError(message, remedy="write a simpler one") from error
+            message = f"cannot evaluate the jsonPath on the response from {reply.place}"
+            raise PermanentBackendError(message, remedy="use a simpler path") from error
     return NoData() if body is None else Reading(body)
 
 
 def _first(path: str, body: JSON) -> JSON:
-    """The first value to which a path leads, or null."""
-    if isinstance(body, str):  # the library would read the text once more
-        return body if any(not one.segments for one in compiled(path)) else None
+    """Return the first value that a JSONPath matches, or None."""
+    if isinstance(body, str):  # the library would parse the string as JSON again
+        return body if any(not query.segments for query in compiled(path)) else None
     return next((match.value for query in compiled(path) for match in query.finditer(body)), None)

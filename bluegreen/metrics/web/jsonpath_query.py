@@ -1,8 +1,8 @@
-"""Paths as Argo writes them, for client-go's JSONPath, and as RFC 9535 has them: one library follows both.
+"""Compiles JSONPath in both the client-go dialect that Argo uses and RFC 9535, using one RFC 9535 library.
 
-A path that is of RFC 9535 once its braces are gone means what it means there. What only client-go's parser takes is
-translated: keys as they stand (`{.codes.5xx}`, `{.labels.app/name}`), escaped dots, `['a.b']` for `.a.b`, several pairs
-of braces, and `{range}`. The first value counts, as in Argo.
+A path that is valid RFC 9535 without its braces keeps its standard meaning. Syntax that only client-go accepts is
+translated: literal keys (`{.codes.5xx}`, `{.labels.app/name}`), escaped dots, `['a.b']` for `.a.b`, several pairs of
+braces, and `{range}`. As in Argo, the first match is the result.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from jsonpath import JSONPath, JSONPathEnvironment, JSONPathError
 
 LENGTH_MAX: Final = 1000
 _QUERIES_MAX: Final = 20
-"""A path may stand for so many: each key with a dot in it, in a choice of keys, makes another."""
+"""Maximum number of queries that one path may expand to. In a union of keys, each key with a dot adds a query."""
 _QUOTED: Final = r"""'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*\""""
 _BRACES: Final = re.compile(rf"\{{((?:\\.|{_QUOTED}|[^{{}}'\"\\])*)\}}")
 _STEP: Final = re.compile(
@@ -40,43 +40,43 @@ _UNESCAPED_DOT: Final = re.compile(r"(?<!\\)\.")
 
 @lru_cache(maxsize=256)
 def compiled(path: str) -> tuple[JSONPath, ...]:
-    """The queries that a path stands for: the first value of the first that finds any is meant.
+    """Compile a JSONPath into a sequence of queries. The result is the first match of the first query that has any.
 
-    Raises `ValueError`, in words.
+    Raises `ValueError`, with a message for the user, if the path is invalid.
     """
     if len(path) > LENGTH_MAX:
-        raise ValueError(f"it is longer than {LENGTH_MAX} characters")
+        raise ValueError(f"the path is longer than {LENGTH_MAX} characters")
     plain = path.strip()
     if plain.startswith("{") and plain.endswith("}"):
         plain = plain[1:-1].strip()
     if "}" in plain or plain.startswith("range "):
-        return _translated(path, "")
+        return _translate(path, "")
     try:
         standard = _query(_from_root(plain))
     except JSONPathError as error:
-        return _translated(path, str(error).splitlines()[0])
+        return _translate(path, str(error).splitlines()[0])
     if _NESTED_KEY.search(plain):
         with suppress(ValueError):
-            return (*_translated(path, ""), standard)
+            return (*_translate(path, ""), standard)
     return (standard,)
 
 
-def _translated(path: str, refusal: str) -> tuple[JSONPath, ...]:
-    """The queries of a path that client-go's parser takes. `refusal`: what the library says of it."""
-    found = list[JSONPath]()
+def _translate(path: str, standard_error: str) -> tuple[JSONPath, ...]:
+    """Translate a client-go path into RFC 9535 queries. `standard_error` is the library's error for the original."""
+    translated = list[JSONPath]()
     queries = [*_queries(path if "{" in path else f"{{{path}}}")]
-    if len(queries) > _QUERIES_MAX or sum(".." in one for one in queries) > 1:
-        raise ValueError("it stands for too many paths, or has more than one ..")
+    if len(queries) > _QUERIES_MAX or sum(".." in query for query in queries) > 1:
+        raise ValueError("the path expands to too many queries, or has more than one ..")
     try:
-        for one in queries:
-            found.append(_query(one))
-            if found[-1].singular_query():
-                break  # where it finds nothing, client-go looks no further
+        for query in queries:
+            translated.append(_query(query))
+            if translated[-1].singular_query():
+                break  # client-go does not try later queries if this one matches nothing
     except JSONPathError as error:
-        raise ValueError(refusal or str(error).splitlines()[0]) from error
-    if not found:
-        raise ValueError("there is no path in it")
-    return tuple(found)
+        raise ValueError(standard_error or str(error).splitlines()[0]) from error
+    if not translated:
+        raise ValueError("the expression contains no path")
+    return tuple(translated)
 
 
 def _from_root(plain: str) -> str:
@@ -87,86 +87,89 @@ def _from_root(plain: str) -> str:
 
 
 def _query(plain: str) -> JSONPath:
-    """A path of RFC 9535, without its regular expressions, which can be made to take for ever."""
+    """Compile an RFC 9535 path. Regular expression functions are disabled, because they can take unbounded time."""
     _, _, filters = plain.partition("?")
     if plain.count("..") > 1 or ".." in filters or "$" in filters:
-        # Each would look at everything for everything: minutes, in an answer of the largest size.
-        raise ValueError("one .. is enough, and a filter has none and no $")
+        # These take quadratic time, which means minutes for a response of the maximum size.
+        raise ValueError("only one .. is allowed, and a filter must not contain .. or $")
     environment = JSONPathEnvironment(strict=True)
     for name in ("match", "search"):
         del environment.function_extensions[name]
-    found = environment.compile(plain)
-    assert isinstance(found, JSONPath), "RFC 9535 has no other"
-    return found
+    query = environment.compile(plain)
+    assert isinstance(query, JSONPath), "RFC 9535 has no compound paths"
+    return query
 
 
 def _queries(template: str) -> Iterator[str]:
-    """The queries of each pair of braces, one after the other."""
+    """Yield the queries for each pair of braces in a template, in order."""
     before, *_ = template.partition("{")
     if before.strip():
-        raise ValueError("a text before the path would be the value: begin with {")
+        raise ValueError("the path must start with {, because text before it would become the result")
     ranges = [["$"]]
     for pair in _BRACES.finditer(template):
-        words = pair[1].strip()
-        if words.startswith("range "):
-            ranges.append(_paths(ranges[-1], words.removeprefix("range ")))
-        elif words == "end":
+        expression = pair[1].strip()
+        if expression.startswith("range "):
+            ranges.append(_paths(ranges[-1], expression.removeprefix("range ")))
+        elif expression == "end":
             if len(ranges) == 1:
-                raise ValueError("there is an {end} without its {range}")
+                raise ValueError("{end} has no matching {range}")
             ranges.pop()
-        elif not _LITERAL.fullmatch(words):
-            yield from _paths(ranges[-1], words)
+        elif not _LITERAL.fullmatch(expression):
+            yield from _paths(ranges[-1], expression)
     if re.search(r"[{}]", _BRACES.sub("", template)):
-        raise ValueError("a brace is missing, or one too many")
+        raise ValueError("the braces are unbalanced")
 
 
-def _paths(bases: Sequence[str], words: str) -> list[str]:
-    """Each of these paths, continued by these words."""
+def _paths(bases: Sequence[str], expression: str) -> list[str]:
+    """Append the steps of an expression to each base path, and return all resulting paths."""
     paths = list(bases)
-    at = 0
+    position = 0
     deep = ""
-    while at < len(words):
-        step = _STEP.match(words, at)
-        if step is None or (step["key"] and at and not deep and words[at] != "."):
-            raise ValueError(f"{words[at : at + 20]!r} is no step of a path")
-        at = step.end()
+    while position < len(expression):
+        step = _STEP.match(expression, position)
+        if step is None or (step["key"] and position and not deep and expression[position] != "."):
+            raise ValueError(f"{expression[position : position + 20]!r} is not a valid path step")
+        position = step.end()
         if step["deep"]:
             deep = ".."
         elif step["here"] is None:
-            paths = [f"{path}{deep}{one}" for one in _segments(step) for path in paths]
+            paths = [f"{path}{deep}{segment}" for segment in _segments(step) for path in paths]
             deep = ""
             if len(paths) > _QUERIES_MAX:
-                raise ValueError("it stands for too many paths")
+                raise ValueError("the path expands to too many queries")
     return paths
 
 
 def _segments(step: re.Match[str]) -> list[str]:
-    """What a step chooses, in RFC 9535's words; several choices where it is one of several."""
+    """Translate one step into RFC 9535 segments. A union gives one segment for each alternative."""
     if step["key"] is not None:
         return ["[*]"] if step["key"] == "*" else [_key(step["key"])]
     if step["filter"] is not None:
         return [f"[?{_condition(step['filter'].strip())}]"]
-    choices = [one.strip() for one in _CHOICE.findall(step["inside"])]
-    return ["".join(map(_key, _UNESCAPED_DOT.split(one[1:-1]))) if one[:1] in "'\"" else f"[{one}]" for one in choices]
+    choices = [choice.strip() for choice in _CHOICE.findall(step["inside"])]
+    return [
+        "".join(map(_key, _UNESCAPED_DOT.split(choice[1:-1]))) if choice[:1] in "'\"" else f"[{choice}]"
+        for choice in choices
+    ]
 
 
-def _key(words: str) -> str:
-    plain = _ESCAPED.sub(r"\1", words)
+def _key(expression: str) -> str:
+    plain = _ESCAPED.sub(r"\1", expression)
     return f"[{json.dumps(plain)}]"
 
 
-def _condition(words: str) -> str:
-    compared = _COMPARISON.fullmatch(words)
+def _condition(expression: str) -> str:
+    compared = _COMPARISON.fullmatch(expression)
     if compared and compared[2] not in _COMPARISONS:
-        raise ValueError(f"a filter compares with {', '.join(_COMPARISONS)}")
-    return f"{_side(compared[1])}{compared[2]}{_side(compared[3])}" if compared else _side(words)
+        raise ValueError(f"a filter supports only the operators {', '.join(_COMPARISONS)}")
+    return f"{_side(compared[1])}{compared[2]}{_side(compared[3])}" if compared else _side(expression)
 
 
-def _side(words: str) -> str:
-    """A value, or a path from the item that is looked at."""
-    words = words.strip()
-    if _LITERAL.fullmatch(words):
-        return words
-    if "$" in words:
-        raise ValueError("a filter begins with the item, @, and has no $")
-    return _paths(["@"], words)[0]
+def _side(expression: str) -> str:
+    """Translate one operand of a filter: a literal, or a path relative to the current item."""
+    expression = expression.strip()
+    if _LITERAL.fullmatch(expression):
+        return expression
+    if "$" in expression:
+        raise ValueError("a path in a filter must start with @ and must not contain $")
+    return _paths(["@"], expression)[0]

@@ -1,12 +1,13 @@
-"""An Application Load Balancer of AWS, switched by a rule of its listener.
+"""The `alb` router, which switches an AWS Application Load Balancer with a listener rule.
 
     clients -> listener -> the rule for the active slot -> one of `targetGroups` -> the replicas of one revision
 
-Each revision that runs has a target group, whose health AWS checks before any traffic moves. The user's own rule for
-the service stays as it is, behind ours: whoever deletes ours is back there. What AWS must have is in docs/gateways.md.
+Each running revision has a target group, which AWS health-checks before any traffic moves. The user's own rule for the
+service is never changed. It comes after the router's rule, so deleting the router's rule restores the original routing.
+See docs/gateways.md for the required AWS resources.
 
-Where to read on: `rules` (the compare-and-swap), `overlap` (other rules for the same requests), `target_groups`
-(replicas and their health), `options`, `client`.
+See also `rules` (the compare-and-swap), `overlap` (other rules for the same requests), `target_groups` (replicas and
+their health), `options` and `client`.
 """
 
 from __future__ import annotations
@@ -28,19 +29,22 @@ from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError
 
 GROUP: Final = "bluegreen.dev/group/"
-"""Before a target group's name: the tag of the ledger that says which revision it is for."""
+"""Prefix of the ledger rule's tags. Each tag's key ends with a target group's name, and its value is the revision."""
 _NO_REQUEST: Final = ({"Field": "source-ip", "SourceIpConfig": {"Values": ["192.0.2.1/32"]}},)
-"""Nobody has this address: it is for documentation (RFC 5737)."""
+"""A condition that matches no request, because the address is reserved for documentation (RFC 5737)."""
 _POSITIONS: Final = {Slot.ACTIVE: Position.ACTIVE, Slot.PREVIEW: Position.PREVIEW}
-_ANSWERS_503: Final = {
+_RESPOND_503: Final = {
     "Type": "fixed-response",
     "FixedResponseConfig": {"StatusCode": "503", "ContentType": "text/plain", "MessageBody": "nothing to preview"},
 }
 
 
 class Alb:
-    """One listener. Its options: `listener`, its ARN; `hosts` and `paths`, which say what requests are the rollout's;
-    `priorities`, `targetGroups`, and `previewHosts` or `previewHeader`."""
+    """A router for one ALB listener.
+
+    Options: `listener` is the listener's ARN. `hosts` and `paths` select the rollout's requests. `priorities` and
+    `targetGroups` are reserved for the router. `previewHosts` or `previewHeader` selects preview requests.
+    """
 
     def __init__(self, layer: RouterContext) -> None:
         self._options = read(layer.options)
@@ -51,53 +55,55 @@ class Alb:
         self._groups = TargetGroups(self._elb, self._options.groups)
 
     async def close(self) -> None:
-        """Closes the connection to AWS."""
+        """Close the connection to AWS."""
         await self._elb.close()
 
     async def changed(self) -> None:
-        """Returns when it is time to look again: AWS tells nobody of changes."""
+        """Wait for the next polling interval. AWS has no change notifications."""
         await asyncio.sleep(MOVING_S if self._groups.moving else STEADY_S)
 
     async def observe(self) -> RouterState:
         self._elb.throttle.check()
         rules = await self._listener.read()
-        groups = await self._groups.look()
+        groups = await self._groups.observe()
         ledger = _ledger(rules)
-        prepared = {ledger[one.name]: one for one in groups if one.name in ledger}
+        prepared = {ledger[group.name]: group for group in groups if group.name in ledger}
         live = _group(rules.at(Position.ACTIVE), groups)
         first = ahead(rules, self._options.active)
-        notes = [f"{_words(first)} comes before ours, and takes its requests"] if first else []
+        notes = [f"{_describe(first)} comes before the rollout's rule and takes its requests"] if first else []
         return RouterState(
             active=self._shown(rules, Slot.ACTIVE, groups),
             version=_version(rules, Slot.ACTIVE),
             preview=self._shown(rules, Slot.PREVIEW, groups) if self._options.preview else None,
             preview_version=_version(rules, Slot.PREVIEW) if self._options.preview else None,
             converged=first is None and (live is None or bool(live.up)),
-            prepared=frozenset(Target(revision, one.up) for revision, one in prepared.items()),
-            drained=not any(one.draining for one in groups if one is not live),
-            in_flight=frozenset(revision for revision, one in prepared.items() if one.draining and one is not live),
-            note="; ".join([*notes, *_waiting(prepared)]),
+            prepared=frozenset(Target(revision, group.up) for revision, group in prepared.items()),
+            drained=not any(group.draining for group in groups if group is not live),
+            in_flight=frozenset(
+                revision for revision, group in prepared.items() if group.draining and group is not live
+            ),
+            note="; ".join([*notes, *_health_notes(prepared)]),
             settle_s=self._options.settle_s,
         )
 
     async def prepare(self, targets: Collection[Target]) -> None:
         self._elb.throttle.check()
-        wanted = {one.revision: one.addresses for one in targets}
+        desired = {target.revision: target.addresses for target in targets}
         rules = await self._listener.read()
-        groups = await self._groups.look()
+        groups = await self._groups.observe()
         before = _ledger(rules)
         shown = {self._shown(rules, slot, groups) for slot in Slot}
-        ledger = assign(before, wanted, shown, {one.name: one.states for one in groups})
+        ledger = assign(before, desired, shown, {group.name: group.states for group in groups})
         if rules.owned(Position.LEDGER) is None:
-            _refuse_used(groups, {one for each in targets for one in each.addresses})
+            _refuse_used(groups, {address for target in targets for address in target.addresses})
         if ledger != before or rules.owned(Position.LEDGER) is None:
             tags = {GROUP + name: revision for name, revision in ledger.items()}
-            await self._listener.write(rules, Position.LEDGER, _NO_REQUEST, _to_all(groups), tags)
+            await self._listener.write(rules, Position.LEDGER, _NO_REQUEST, _forward_to_all(groups), tags)
         for group in groups:
             revision = ledger.get(group.name)
-            if revision is None or revision in wanted:
-                await self._groups.fill(group, wanted[revision] if revision else ())
-        require_all(ledger, wanted, "target group", "targetGroups")
+            if revision is None or revision in desired:
+                await self._groups.fill(group, desired[revision] if revision else ())
+        require_all(ledger, desired, "target group", "targetGroups")
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
         rules = await self._listener.read()
@@ -106,60 +112,64 @@ class Alb:
             raise Conflict("the listener's rule changed since it was read")
         conditions = self._options.active if slot is Slot.ACTIVE else self._options.preview
         if conditions is None:
-            raise PermanentBackendError(f"layer {self.name} has no preview", remedy="write previewHosts: [HOST]")
+            raise PermanentBackendError(f"router {self.name} has no preview slot", remedy="set previewHosts: [HOST]")
         if isinstance(revision, Nothing):
-            return await self._listener.write(rules, position, conditions, _ANSWERS_503)
-        name = next((name for name, one in _ledger(rules).items() if one == revision), None)
+            return await self._listener.write(rules, position, conditions, _RESPOND_503)
+        name = next((name for name, assigned in _ledger(rules).items() if assigned == revision), None)
         if name is None:
-            raise BackendError(f"revision {revision} is not prepared on layer {self.name} yet")
+            raise BackendError(f"revision {revision} is not prepared on router {self.name} yet")
         if position is Position.ACTIVE and rules.at(position) is None:
             self._check_behind(rules)
-        await self._listener.write(rules, position, conditions, _to_one((await self._groups.arns())[name]))
+        await self._listener.write(rules, position, conditions, _forward_to_group((await self._groups.arns())[name]))
 
     def _shown(self, rules: ListenerRules, slot: Slot, groups: Collection[TargetGroup]) -> Shown:
-        """The revision to which the slot's rule leads. Where there is no rule of ours, somebody else's may serve."""
+        """Return what a slot routes to. If the slot has no rule yet, one of the user's rules may get its requests."""
         rule = rules.at(_POSITIONS[slot])
         if rule is None:
-            serves = behind(rules, self._options.active)[0] if slot is Slot.ACTIVE else None
-            return Foreign(_words(serves)) if serves and serves.forward else NOTHING
+            fallback = behind(rules, self._options.active)[0] if slot is Slot.ACTIVE else None
+            return Foreign(_describe(fallback)) if fallback and fallback.forward else NOTHING
         if rules.owned(_POSITIONS[slot]) and rule.forward is None:
             return NOTHING
         group = _group(rule, groups)
-        return _ledger(rules).get(group.name, Foreign(f"target group {group.name}")) if group else Foreign(_words(rule))
+        return (
+            _ledger(rules).get(group.name, Foreign(f"target group {group.name}")) if group else Foreign(_describe(rule))
+        )
 
     def _check_behind(self, rules: ListenerRules) -> None:
-        """Before there is a rule of ours for the first time: it must hide nothing but the one that it replaces."""
-        serves, some = behind(rules, self._options.active)
-        if some:
+        """Check that the router's first active rule would shadow only the rule that it replaces."""
+        fallback, partial = behind(rules, self._options.active)
+        if partial:
             raise PermanentBackendError(
-                f"{_words(some[0])} is for some of these requests, and would get none behind ours",
-                remedy=f"write `priorities` between {some[-1].priority} and the rule that leads to the service",
+                f"{_describe(partial[0])} matches some of the rollout's requests, and would be shadowed by its rule",
+                remedy=f"set `priorities` between {partial[-1].priority} and the rule that routes to the service",
             )
-        if serves and len(serves.actions) > 1:
+        if fallback and len(fallback.actions) > 1:
             raise PermanentBackendError(
-                f"{_words(serves)} has the action {serves.actions[0]['Type']}, and a rule before it would skip that",
-                remedy="let the service itself ask for the login, or switch at a layer behind this load balancer",
+                f"{_describe(fallback)} has the action {fallback.actions[0]['Type']}, which an earlier rule would skip",
+                remedy="authenticate in the service itself, or switch traffic at a router behind this load balancer",
             )
 
 
-def _refuse_used(groups: Collection[TargetGroup], ours: Collection[str]) -> None:
-    """Before the groups are ours: what is registered there without any replica of ours is somebody else's."""
-    if used := next((one for one in groups if one.registered and not one.registered & set(ours)), None):
+def _refuse_used(groups: Collection[TargetGroup], replicas: Collection[str]) -> None:
+    """Before first use, reject a target group that has targets but none of this rollout's replicas."""
+    if used := next((group for group in groups if group.registered and not group.registered & set(replicas)), None):
         raise PermanentBackendError(
-            f"the target group {used.name} has targets that are not of this rollout: {min(used.registered)}",
-            remedy="name target groups that nothing else uses, or deregister them",
+            f"the target group {used.name} has targets that do not belong to this rollout: {min(used.registered)}",
+            remedy="use target groups that nothing else uses, or deregister those targets",
         )
 
 
-def _to_one(arn: str) -> dict[str, Any]:
-    """Leads to one group. Its weight means nothing, and tells our write from what a person makes of the rule."""
+def _forward_to_group(arn: str) -> dict[str, Any]:
+    """Return an action that forwards to one group. The random weight only tells this write from a manual edit."""
     return _forward([{"TargetGroupArn": arn, "Weight": random.randrange(2, 1000)}], {"Enabled": False})
 
 
-def _to_all(groups: Collection[TargetGroup]) -> dict[str, Any]:
-    """Names all groups, since AWS checks the health only of those that some rule names. With stickiness: without, it
-    would refuse a group whose targets have it."""
-    named = [{"TargetGroupArn": one.arn, "Weight": 1} for one in groups]
+def _forward_to_all(groups: Collection[TargetGroup]) -> dict[str, Any]:
+    """Return an action that names all groups, because AWS health-checks only the groups that some rule names.
+
+    Stickiness is enabled, because AWS would otherwise reject a group that has target stickiness.
+    """
+    named = [{"TargetGroupArn": group.arn, "Weight": 1} for group in groups]
     return _forward(named, {"Enabled": True, "DurationSeconds": 1})
 
 
@@ -169,15 +179,15 @@ def _forward(groups: list[dict[str, Any]], stickiness: Mapping[str, Any]) -> dic
 
 
 def _group(rule: ListenerRule | None, groups: Collection[TargetGroup]) -> TargetGroup | None:
-    """The group that gets all requests of a rule. None where sessions may stay with another one."""
+    """Return the group that gets all of a rule's requests, or None if there is none or sticky sessions are enabled."""
     config = (rule.forward or {}).get("ForwardConfig", {}) if rule else {}
-    live = [one["TargetGroupArn"] for one in config.get("TargetGroups", ()) if one.get("Weight", 1)]
+    live = [entry["TargetGroupArn"] for entry in config.get("TargetGroups", ()) if entry.get("Weight", 1)]
     sticky = config.get("TargetGroupStickinessConfig", {}).get("Enabled")
-    return next((one for one in groups if [one.arn] == live and not sticky), None)
+    return next((group for group in groups if [group.arn] == live and not sticky), None)
 
 
 def _ledger(rules: ListenerRules) -> dict[str, RevisionId]:
-    """Which revision each target group is for."""
+    """Return the revision of each target group, as stored in the ledger rule's tags."""
     rule = rules.owned(Position.LEDGER)
     tags = rule.tags.items() if rule else ()
     return {key.removeprefix(GROUP): RevisionId(value) for key, value in tags if key.startswith(GROUP)}
@@ -188,13 +198,15 @@ def _version(rules: ListenerRules, slot: Slot) -> str:
     return rule.version if rule else "none"
 
 
-def _waiting(prepared: Mapping[RevisionId, TargetGroup]) -> Iterator[str]:
-    """Which replicas get no requests yet, and what AWS says why."""
+def _health_notes(prepared: Mapping[RevisionId, TargetGroup]) -> Iterator[str]:
+    """Yield a note for each registered replica that gets no requests yet, with the reason from AWS."""
     for revision, group in sorted(prepared.items()):
         for address in sorted(group.registered - set(group.up)):
-            state, why = group.states[address]
-            yield f"AWS sends nothing to {address} of revision {revision}: {state}" + (f" ({why})" if why else "")
+            state, reason = group.states[address]
+            yield f"AWS is not routing to {address} of revision {revision}: {state}" + (
+                f" ({reason})" if reason else ""
+            )
 
 
-def _words(rule: ListenerRule) -> str:
+def _describe(rule: ListenerRule) -> str:
     return f"the listener's rule {rule.priority}" if rule.conditions else "the listener's default action"

@@ -1,4 +1,4 @@
-"""AWS's API for load balancers, with its refusals in the words of this project."""
+"""A client for the AWS Elastic Load Balancing API that converts AWS errors to bluegreen's."""
 
 from __future__ import annotations
 
@@ -16,22 +16,22 @@ from bluegreen.ports import Secrets
 
 CONNECT_S: Final = 2.0
 ANSWER_S: Final = 4.0
-"""So long one request may take."""
+"""Timeout for reading one response, in seconds."""
 _THROTTLED: Final = re.compile(r"Throttl|RequestLimitExceeded|TooManyRequests|SlowDown")
-_PASSING: Final = re.compile(r"Internal|Unavailable|Timeout")
-_LOST: Final = frozenset({"PriorityInUse", "RuleNotFound"})
-"""What AWS says when somebody else changed the rules first."""
-_KEYS: Final = re.compile(r"Token|Signature|AuthFailure|UnrecognizedClient|OptInRequired")
+_TRANSIENT: Final = re.compile(r"Internal|Unavailable|Timeout")
+_CONFLICTS: Final = frozenset({"PriorityInUse", "RuleNotFound"})
+"""The error codes that mean that another writer changed the rules first."""
+_BAD_CREDENTIALS: Final = re.compile(r"Token|Signature|AuthFailure|UnrecognizedClient|OptInRequired")
 _REMEDIES: Final = {
-    "ListenerNotFound": "write the listener's ARN as it is now, and see that the credentials are of its account",
-    "TargetGroupNotFound": "make the target groups that targetGroups names",
-    "TooManyRules": "ask AWS for more rules per load balancer: a release needs four, and one more for a moment",
-    "InvalidTarget": "make the target groups in the network of the replicas, with the target type ip",
+    "ListenerNotFound": "set listener to the current ARN, and check that the credentials are for the same account",
+    "TargetGroupNotFound": "create the target groups that targetGroups names",
+    "TooManyRules": "request a higher quota of rules per load balancer: a rollout needs four, and briefly a fifth",
+    "InvalidTarget": "create the target groups in the replicas' network, with target type ip",
 }
 
 
 class ElbClient:
-    """One connection to the API, made when it is first used. Credentials are looked for anew after a refusal."""
+    """The API client for one load balancer. It connects on first use, and reloads credentials if AWS rejects them."""
 
     def __init__(self, options: AlbOptions, secrets: Secrets | None) -> None:
         self._options = options
@@ -42,25 +42,26 @@ class ElbClient:
         self._opening = asyncio.Lock()
 
     async def call(self, operation: str, **arguments: Any) -> Any:
-        """The answer to one operation. Raises `Conflict` when the rules are others by now, else `BackendError`."""
+        """Call an API operation. Raises `Conflict` if the rules changed concurrently, or another `BackendError`."""
         try:
             from botocore.exceptions import BotoCoreError, ClientError  # type: ignore[import-untyped]
             from botocore.parsers import ResponseParserError  # type: ignore[import-untyped]
         except ImportError:
-            remedy = "pip install 'bluegreen[aws]'"
-            raise PermanentBackendError("the router alb needs aiobotocore, which is not here", remedy=remedy) from None
+            remedy = "install the `aws` extra, for example with pip install '.[aws]' in a clone of bluegreen"
+            message = "the alb router needs aiobotocore, which is not installed"
+            raise PermanentBackendError(message, remedy=remedy) from None
         try:
-            answer = await getattr(await self._connected(), operation)(**arguments)
+            response = await getattr(await self._connected(), operation)(**arguments)
         except ClientError as error:
-            said = error.response.get("Error", {})
-            raise await self._refusal(str(said.get("Code", "")), str(said.get("Message", ""))) from None
+            details = error.response.get("Error", {})
+            raise await self._api_error(str(details.get("Code", "")), str(details.get("Message", ""))) from None
         except (BotoCoreError, ResponseParserError, ValueError) as error:
-            raise _failure(type(error).__name__) from None
-        self.throttle.answered()
-        return answer
+            raise _botocore_error(type(error).__name__) from None
+        self.throttle.reset()
+        return response
 
     async def close(self) -> None:
-        """Closes the connection, if there is one."""
+        """Close the connection, if one is open."""
         self._client = None
         await self._open.aclose()
 
@@ -69,49 +70,48 @@ class ElbClient:
             if self._client is None:
                 from aiobotocore.config import AioConfig  # type: ignore[import-untyped]
 
-                # Trying again is the engine's affair.
+                # The engine does the retrying.
                 config = AioConfig(connect_timeout=CONNECT_S, read_timeout=ANSWER_S, retries={"total_max_attempts": 1})
                 keys = dict[str, str]()
                 if self._options.keys:
                     names = ("aws_access_key_id", "aws_secret_access_key")
                     for name, ref in zip(names, self._options.keys, strict=True):
                         keys[name] = await read_secret(self._secrets, ref, "the credentials for AWS")
-                made = new_session().create_client(
+                client_context = new_session().create_client(
                     "elbv2",
                     region_name=self._options.region,
                     endpoint_url=self._options.endpoint,
                     config=config,
                     **keys,
                 )
-                self._client = await self._open.enter_async_context(made)
+                self._client = await self._open.enter_async_context(client_context)
             return self._client
 
-    async def _refusal(self, code: str, words: str) -> BackendError:
-        """What an error code means. AWS's own words are passed on only where they can hold no credentials."""
+    async def _api_error(self, code: str, aws_message: str) -> BackendError:
+        """Return the error for an AWS error code. AWS's message is included only if it cannot contain credentials."""
         name = code.removesuffix("Exception")
-        said = f"AWS refused: {name if re.fullmatch(r'[A-Za-z0-9.]{1,80}', name) else 'an error without a code'}"
+        code_name = name if re.fullmatch(r"[A-Za-z0-9.]{1,80}", name) else "an error without a code"
+        message = f"AWS rejected the request: {code_name}"
         if _THROTTLED.search(name):
-            return self.throttle.refused()
-        if name in _LOST:
+            return self.throttle.rate_limited()
+        if name in _CONFLICTS:
             return Conflict("the listener's rules changed since they were read")
-        if _KEYS.search(name):
+        if _BAD_CREDENTIALS.search(name):
             await self.close()
             remedy = "check the credentials, and the clock of this machine"
-            return PermanentBackendError(said, remedy=remedy)
+            return PermanentBackendError(message, remedy=remedy)
         if "AccessDenied" in name or "Unauthorized" in name:
-            remedy = "allow these credentials what docs/gateways.md lists for an ALB"
-            return PermanentBackendError(said, remedy=remedy)
-        if not name or name.isdecimal() or _PASSING.search(name):
-            return BackendError(said)
-        about = "".join(one if one.isprintable() else " " for one in words[:200]).strip()
-        return PermanentBackendError(f"{said}: {about}", remedy=_REMEDIES.get(name, "correct the router's options"))
+            remedy = "grant these credentials the permissions that docs/gateways.md lists for an ALB"
+            return PermanentBackendError(message, remedy=remedy)
+        if not name or name.isdecimal() or _TRANSIENT.search(name):
+            return BackendError(message)
+        detail = "".join(char if char.isprintable() else " " for char in aws_message[:200]).strip()
+        return PermanentBackendError(f"{message}: {detail}", remedy=_REMEDIES.get(name, "correct the router's options"))
 
 
-def _failure(kind: str) -> BackendError:
-    """What botocore could not do."""
+def _botocore_error(kind: str) -> BackendError:
+    """Return the error for a botocore exception. `kind` is the name of its class."""
     if "Credential" in kind or "Token" in kind or "Profile" in kind:
-        remedy = (
-            "write credentials into the router's options, or give this process a role, a profile or AWS_... variables"
-        )
-        return PermanentBackendError(f"there are no AWS credentials to ask with: {kind}", remedy=remedy)
-    return BackendError(f"AWS cannot be asked: {kind}")
+        remedy = "set credentials in the router's options, or give this process a role, a profile or AWS_... variables"
+        return PermanentBackendError(f"no usable AWS credentials were found: {kind}", remedy=remedy)
+    return BackendError(f"the request to AWS failed: {kind}")

@@ -1,4 +1,4 @@
-"""How other rules of the listener stand to ours: whether they are for the same requests, or for some of them."""
+"""Finds the other rules of a listener that match all or some of the rollout's requests."""
 
 from __future__ import annotations
 
@@ -14,51 +14,54 @@ _CONFIG: Final = {"host-header": "HostHeaderConfig", "path-pattern": "PathPatter
 
 
 class Overlap(Enum):
-    """What a rule would take of the requests that are ours."""
+    """How many of the rollout's requests a rule matches."""
 
     NONE = "none"
     SOME = "some"
     ALL = "all"
 
 
-def overlap(rule: ListenerRule, ours: Conditions) -> Overlap:
-    """Regular expressions are not judged: they count as none."""
-    if any(config.get("RegexValues") for one in rule.conditions for config in one.values() if isinstance(config, dict)):
+def overlap(rule: ListenerRule, conditions: Conditions) -> Overlap:
+    """Return how many of the requests selected by `conditions` a rule matches. Rules with regexes count as none."""
+    configs = (config for condition in rule.conditions for config in condition.values() if isinstance(config, dict))
+    if any(config.get("RegexValues") for config in configs):
         return Overlap.NONE
-    hosts = values(ours, "host-header")
+    hosts = values(conditions, "host-header")
     patterns = values(rule.conditions, "host-header")
-    if hosts and patterns and not any(fnmatchcase(one.lower(), each.lower()) for one in hosts for each in patterns):
+    host_matches = any(fnmatchcase(host.lower(), pattern.lower()) for host in hosts for pattern in patterns)
+    if hosts and patterns and not host_matches:
         return Overlap.NONE
-    mine = values(ours, "path-pattern") or ["*"]
-    theirs = values(rule.conditions, "path-pattern") or ["*"]
-    if any(fnmatchcase(one, each) for one in mine for each in theirs):
-        whole = {one["Field"] for one in rule.conditions} <= _CONFIG.keys()
-        return Overlap.ALL if whole else Overlap.SOME
-    return Overlap.SOME if any(fnmatchcase(each, one) for one in mine for each in theirs) else Overlap.NONE
+    paths = values(conditions, "path-pattern") or ["*"]
+    rule_paths = values(rule.conditions, "path-pattern") or ["*"]
+    if any(fnmatchcase(path, rule_path) for path in paths for rule_path in rule_paths):
+        only_host_and_path = {condition["Field"] for condition in rule.conditions} <= _CONFIG.keys()
+        return Overlap.ALL if only_host_and_path else Overlap.SOME
+    is_narrower = any(fnmatchcase(rule_path, path) for path in paths for rule_path in rule_paths)
+    return Overlap.SOME if is_narrower else Overlap.NONE
 
 
-def ahead(rules: ListenerRules, ours: Conditions) -> ListenerRule | None:
-    """A rule before ours that takes all of its requests."""
-    before = (one for one in rules.all if one.priority < rules.first)
-    return next((one for one in before if overlap(one, ours) is Overlap.ALL), None)
+def ahead(rules: ListenerRules, conditions: Conditions) -> ListenerRule | None:
+    """Return a rule that comes before the rollout's rules and takes all of their requests, if there is one."""
+    before = (rule for rule in rules.all if rule.priority < rules.first)
+    return next((rule for rule in before if overlap(rule, conditions) is Overlap.ALL), None)
 
 
-def behind(rules: ListenerRules, ours: Conditions) -> tuple[ListenerRule | None, list[ListenerRule]]:
-    """The rule that gets these requests if we have none, and those before it that get some of them."""
-    others = [one for one in rules.all if one.priority > rules.first + Position.ACTIVE and OWNER not in one.tags]
-    some = list[ListenerRule]()
-    for one in others:
-        match overlap(one, ours):
+def behind(rules: ListenerRules, conditions: Conditions) -> tuple[ListenerRule | None, list[ListenerRule]]:
+    """Return the rule that would get all these requests without the rollout's rule, and earlier partial matches."""
+    others = [rule for rule in rules.all if rule.priority > rules.first + Position.ACTIVE and OWNER not in rule.tags]
+    partial = list[ListenerRule]()
+    for rule in others:
+        match overlap(rule, conditions):
             case Overlap.ALL:
-                return one, some
+                return rule, partial
             case Overlap.SOME:
-                some.append(one)
+                partial.append(rule)
             case Overlap.NONE:
                 pass
-    return None, some
+    return None, partial
 
 
 def values(conditions: Collection[Mapping[str, Any]], kind: str) -> list[str]:
-    """What the conditions of this kind compare with."""
-    found = [one for one in conditions if one["Field"] == kind]
-    return [value for one in found for value in one.get(_CONFIG[kind], one).get("Values", ())]
+    """Return the values of all conditions of one kind, such as `host-header`."""
+    selected = [condition for condition in conditions if condition["Field"] == kind]
+    return [value for condition in selected for value in condition.get(_CONFIG[kind], condition).get("Values", ())]

@@ -1,14 +1,14 @@
-"""The rules of a listener, and a compare-and-swap on them.
+"""The rules of an ALB listener, and a compare-and-swap operation on them.
 
-AWS has no condition on a write, and something as good: no two rules of a listener have the same priority. Each thing
-that is switched has one rule, at a priority of its own, and a write puts another rule there:
+AWS has no conditional writes, so the router relies on rule priorities being unique. Each `Position` has one rule at a
+fixed priority. A write replaces that rule in three steps:
 
-    1. the new rule is made further behind, where the present one hides it
-    2. one call exchanges the priorities of both. It is refused if somebody has put another rule there, or taken the
-       present one away: its priority is in use, or the rule is not found
-    3. what is behind is deleted
+    1. Create the new rule at a later priority, where the current rule shadows it.
+    2. Swap the two priorities in one call. AWS rejects the call if another writer has replaced or deleted the current
+       rule, because the priority is in use or the rule is not found.
+    3. Delete the old rule.
 
-So a rule that has been replaced never comes back, however late a write lands, and at no moment is there none.
+A replaced rule therefore never returns, however late a write lands, and the position always has a rule.
 """
 
 from __future__ import annotations
@@ -30,13 +30,16 @@ from bluegreen.errors import BackendError, Conflict, PermanentBackendError
 OWNER: Final = "bluegreen.dev/rollout"
 POSITION: Final = "bluegreen.dev/position"
 MANAGED: Final = "elbv2.k8s.aws/cluster"
-"""The tag of what the AWS Load Balancer Controller makes. It deletes all rules there that it has not made."""
+"""The tag on resources of the AWS Load Balancer Controller, which deletes every rule that it did not create."""
 _TRIES: Final = 3
 
 
 class Position(IntEnum):
-    """What has a rule of its own, each at a priority of its own. The preview's comes before the active one,
-    whose conditions may hold for it too."""
+    """The router's rules, as offsets from its first priority.
+
+    The preview rule comes before the active rule, whose conditions may also match preview requests. The ledger rule
+    matches no requests. Its tags store the revision of each target group.
+    """
 
     PREVIEW = 0
     ACTIVE = 1
@@ -45,7 +48,7 @@ class Position(IntEnum):
 
 @frozen
 class ListenerRule:
-    """One rule. The listener's default comes last. `tags` are known only of those at our priorities."""
+    """One listener rule. The default rule sorts last. `tags` are read only for rules at the router's priorities."""
 
     arn: str
     priority: int
@@ -55,49 +58,51 @@ class ListenerRule:
 
     @property
     def forward(self) -> Mapping[str, Any] | None:
-        """The last action, if it forwards."""
+        """The rule's last action if that is a forward action, otherwise None."""
         last = self.actions[-1] if self.actions else {}
         return last if last.get("Type") == "forward" else None
 
     @property
     def version(self) -> str:
-        """Differs for every rule that was ever made, and for whatever somebody made of it."""
+        """A hash that is unique to this rule, and changes when its conditions or actions are edited."""
         text = json.dumps([self.arn, self.conditions, self.actions], sort_keys=True)
         return hashlib.sha256(text.encode()).hexdigest()[:20]
 
 
 @frozen
 class ListenerRules:
-    """All rules of the listener at one look, in their order; `first` is the first priority that is ours."""
+    """All rules of a listener in priority order, as they were read. `first` is the router's first priority."""
 
     all: tuple[ListenerRule, ...]
     first: int
     owner: str
 
     def at(self, position: Position) -> ListenerRule | None:
-        """What stands there, whoever made it."""
-        return next((one for one in self.all if one.priority == self.first + position), None)
+        """Return the rule at a position, even if this router did not create it."""
+        return next((rule for rule in self.all if rule.priority == self.first + position), None)
 
     def owned(self, position: Position) -> ListenerRule | None:
-        """Our rule at a position."""
-        found = self.at(position)
-        return found if found is not None and found.tags.get(OWNER) == self.owner else None
+        """Return the rule at a position if this router created it."""
+        rule = self.at(position)
+        return rule if rule is not None and rule.tags.get(OWNER) == self.owner else None
 
     def hidden(self, position: Position) -> list[ListenerRule]:
-        """What writes that did not come to their end have left there."""
+        """Return the shadowed rules that interrupted writes to this position have left behind."""
         behind = range(self.first + len(Position), self.first + PRIORITIES)
-        mine = (one for one in self.all if one.priority in behind and one.tags.get(OWNER) == self.owner)
-        return [one for one in mine if one.tags.get(POSITION) == position.name]
+        owned = (rule for rule in self.all if rule.priority in behind and rule.tags.get(OWNER) == self.owner)
+        return [rule for rule in owned if rule.tags.get(POSITION) == position.name]
 
     def free(self) -> list[int]:
-        """Priorities behind our rules that nobody has, in any order."""
-        used = {one.priority for one in self.all}
-        found = [one for one in range(self.first + len(Position), self.first + PRIORITIES) if one not in used]
-        return random.sample(found, len(found))
+        """Return the unused priorities in the router's range that come after its rules, in random order."""
+        used = {rule.priority for rule in self.all}
+        unused = [
+            priority for priority in range(self.first + len(Position), self.first + PRIORITIES) if priority not in used
+        ]
+        return random.sample(unused, len(unused))
 
 
 class Listener:
-    """One listener of an ALB, of which some priorities are ours."""
+    """An ALB listener on which a range of priorities is reserved for the router."""
 
     def __init__(self, elb: ElbClient, arn: str, first: int, owner: str) -> None:
         self._elb = elb
@@ -108,45 +113,49 @@ class Listener:
         self._checked = False
 
     async def read(self) -> ListenerRules:
-        """The rules as they are now. A rule's tags are asked for once."""
+        """Read the listener's current rules. The tags of each rule are fetched once and then cached."""
         if not self._checked:
             await self._refuse_managed()
-        found = list[Mapping[str, Any]]()
+        described = list[Mapping[str, Any]]()
         marker = dict[str, str]()
         while True:
             page = await self._elb.call("describe_rules", ListenerArn=self._arn, **marker)
-            found += page["Rules"]
+            described += page["Rules"]
             if not page.get("NextMarker"):
                 break
             marker = {"Marker": page["NextMarker"]}
-        rules = [(HIGHEST + 1 if one["Priority"] == "default" else int(one["Priority"]), one) for one in found]
-        ours = [one["RuleArn"] for at, one in rules if self._first <= at < self._first + PRIORITIES]
-        await self._read_tags(ours)
-        made = (
-            ListenerRule(one["RuleArn"], at, one["Conditions"], one["Actions"], self._tags.get(one["RuleArn"], {}))
-            for at, one in rules
+        rules = [
+            (HIGHEST + 1 if entry["Priority"] == "default" else int(entry["Priority"]), entry) for entry in described
+        ]
+        reserved = [entry["RuleArn"] for priority, entry in rules if self._first <= priority < self._first + PRIORITIES]
+        await self._read_tags(reserved)
+        parsed = (
+            ListenerRule(
+                entry["RuleArn"], priority, entry["Conditions"], entry["Actions"], self._tags.get(entry["RuleArn"], {})
+            )
+            for priority, entry in rules
         )
-        return ListenerRules(tuple(sorted(made, key=lambda one: one.priority)), self._first, self._owner)
+        return ListenerRules(tuple(sorted(parsed, key=lambda rule: rule.priority)), self._first, self._owner)
 
     async def _refuse_managed(self) -> None:
         load_balancer = self._arn.rpartition("/")[0].replace(":listener/", ":loadbalancer/")
-        answer = await self._elb.call("describe_tags", ResourceArns=[load_balancer, self._arn])
-        if MANAGED in [tag["Key"] for one in answer["TagDescriptions"] for tag in one["Tags"]]:
+        response = await self._elb.call("describe_tags", ResourceArns=[load_balancer, self._arn])
+        if MANAGED in [tag["Key"] for description in response["TagDescriptions"] for tag in description["Tags"]]:
             raise PermanentBackendError(
-                "this load balancer is the AWS Load Balancer Controller's, which deletes the rules of others",
-                remedy="write the layer gatewayApi, with pools, or name a load balancer that no controller manages",
+                "the AWS Load Balancer Controller manages this load balancer, and deletes rules that it did not create",
+                remedy="use the gatewayApi router with pools, or a load balancer that no controller manages",
             )
         self._checked = True
 
     async def _read_tags(self, arns: Sequence[str]) -> None:
         known = {arn: tags for arn, tags in self._tags.items() if arn in arns}
-        if new := [one for one in arns if one not in known]:
+        if new := [arn for arn in arns if arn not in known]:
             try:
-                answer = await self._elb.call("describe_tags", ResourceArns=new)
+                response = await self._elb.call("describe_tags", ResourceArns=new)
             except Conflict as gone:
                 raise BackendError("the listener's rules changed while they were read") from gone
-            for one in answer["TagDescriptions"]:
-                known[one["ResourceArn"]] = {tag["Key"]: tag.get("Value", "") for tag in one["Tags"]}
+            for description in response["TagDescriptions"]:
+                known[description["ResourceArn"]] = {tag["Key"]: tag.get("Value", "") for tag in description["Tags"]}
         self._tags = known
 
     async def write(
@@ -157,12 +166,12 @@ class Listener:
         action: Mapping[str, Any],
         tags: Mapping[str, str] | None = None,
     ) -> None:
-        """Puts another rule at a position. Raises `Conflict` if the one that was seen there is no longer there."""
+        """Replace the rule at a position. Raises `Conflict` if the rule in `seen` has been replaced or deleted."""
         before = seen.at(position)
         if before is not None and seen.owned(position) is None:
             raise PermanentBackendError(
-                f"the listener has a rule with the priority {before.priority} that is not of {self._owner}",
-                remedy=f"give it another priority, or write other `priorities`: {PRIORITIES} from there are ours",
+                f"the listener's rule with priority {before.priority} does not belong to {self._owner}",
+                remedy=f"move that rule, or change `priorities`: the router needs {PRIORITIES} in a row from there",
             )
         named = {OWNER: self._owner, POSITION: position.name, **(tags or {})}
         rule = {
@@ -176,24 +185,23 @@ class Listener:
         else:
             new, priority = await self._hide(rule, seen.free())
             await self._exchange(new, before, priority)
-        # Whoever made these has seen an older rule at the position: what they still try is refused.
-        for one in (*filter(None, [before]), *seen.hidden(position)):
-            await self._delete(one.arn)
+        # The writers of the shadowed rules saw an older rule at this position, so AWS will reject their swaps.
+        for obsolete in (*filter(None, [before]), *seen.hidden(position)):
+            await self._delete(obsolete.arn)
 
     async def _hide(self, rule: Mapping[str, Any], free: Sequence[int]) -> tuple[str, int]:
-        """Makes the rule behind all of ours."""
+        """Create the rule at a free priority after the router's rules, and return its ARN and that priority."""
         for priority in free[:_TRIES]:
             with suppress(Conflict):
                 return await self._create(rule, priority), priority
-        message = (
-            f"the listener has no free priority from {self._first + len(Position)} on, where {PRIORITIES} are ours"
-        )
+        start = self._first + len(Position)
+        message = f"the listener has no free priority from {start} on, among the router's {PRIORITIES} priorities"
         raise BackendError(message)
 
     async def _create(self, rule: Mapping[str, Any], priority: int) -> str:
-        made: str = (await self._elb.call("create_rule", Priority=priority, **rule))["Rules"][0]["RuleArn"]
-        self._tags[made] = {tag["Key"]: tag["Value"] for tag in rule["Tags"]}
-        return made
+        arn: str = (await self._elb.call("create_rule", Priority=priority, **rule))["Rules"][0]["RuleArn"]
+        self._tags[arn] = {tag["Key"]: tag["Value"] for tag in rule["Tags"]}
+        return arn
 
     async def _exchange(self, new: str, before: ListenerRule, priority: int) -> None:
         order = [{"RuleArn": new, "Priority": before.priority}, {"RuleArn": before.arn, "Priority": priority}]
@@ -204,6 +212,6 @@ class Listener:
             raise
 
     async def _delete(self, arn: str) -> None:
-        """What cannot be deleted now hides behind another rule, and goes with the next write."""
+        """Delete a rule, ignoring errors. A leftover rule is shadowed, and the next write deletes it."""
         with suppress(BackendError):
             await self._elb.call("delete_rule", RuleArn=arn)

@@ -1,4 +1,4 @@
-"""The target groups: which replicas each of them has, and what AWS says of their health."""
+"""ALB target groups: the replicas in each group, and their health according to AWS."""
 
 from __future__ import annotations
 
@@ -13,15 +13,16 @@ from bluegreen.backends.gateways.common.addresses import join_address, split_add
 from bluegreen.errors import PermanentBackendError
 
 STEADY_S: Final = 5.0
-"""So often health is asked for while nothing changes. Requests to AWS are few, and shared by the whole account."""
+"""Health polling interval while nothing changes, in seconds. The API quota is small and shared by the account."""
 MOVING_S: Final = 2.0
+"""Health polling interval while a target is unhealthy or draining, in seconds."""
 _UNCHECKED: Final = "Target.HealthCheckDisabled"
-_AT_ONCE: Final = 100
+_BATCH_SIZE: Final = 100
 
 
 @frozen
 class TargetGroup:
-    """One target group at a look: the state of each address, and AWS's reason for it."""
+    """An observed target group. `states` maps each address to its health state and the reason from AWS."""
 
     name: str
     arn: str
@@ -29,25 +30,31 @@ class TargetGroup:
 
     @property
     def registered(self) -> frozenset[str]:
-        """The addresses that are to get requests, healthy or not."""
+        """The registered addresses, healthy or not. Draining addresses are excluded."""
         gone = ("draining", "Target.NotRegistered")
-        return frozenset(one for one, (state, why) in self.states.items() if state != gone[0] and why != gone[1])
+        return frozenset(
+            address for address, (state, reason) in self.states.items() if state != gone[0] and reason != gone[1]
+        )
 
     @property
     def up(self) -> tuple[str, ...]:
         """The addresses that get requests, sorted."""
         return tuple(
-            sorted(one for one, (state, why) in self.states.items() if state == "healthy" or why == _UNCHECKED)
+            sorted(
+                address
+                for address, (state, reason) in self.states.items()
+                if state == "healthy" or reason == _UNCHECKED
+            )
         )
 
     @property
     def draining(self) -> bool:
-        """Some of what was deregistered may still have requests in flight."""
+        """True if a deregistered target may still have requests in flight."""
         return any("draining" in state for state, _ in self.states.values())
 
 
 class TargetGroups:
-    """The target groups of one rollout, by the names in its manifest."""
+    """The target groups that one rollout's manifest names."""
 
     def __init__(self, elb: ElbClient, names: Sequence[str]) -> None:
         self._elb = elb
@@ -58,11 +65,11 @@ class TargetGroups:
 
     @property
     def moving(self) -> bool:
-        """Some address is neither healthy nor gone."""
-        return any(one.draining or set(one.up) != one.registered for one in self._seen)
+        """True if any target was unhealthy or draining at the last observation."""
+        return any(group.draining or set(group.up) != group.registered for group in self._seen)
 
-    async def look(self) -> tuple[TargetGroup, ...]:
-        """All of them, seen a few seconds ago at most."""
+    async def observe(self) -> tuple[TargetGroup, ...]:
+        """Return all target groups with their health. The result is cached for a few seconds."""
         now_s = asyncio.get_running_loop().time()
         if now_s - self._seen_s >= (MOVING_S if self.moving else STEADY_S):
             arns = await self.arns()
@@ -71,36 +78,36 @@ class TargetGroups:
         return self._seen
 
     async def arns(self) -> Mapping[str, str]:
-        """The ARN of each name; asked for once."""
+        """Return the ARN of each target group by its name. The result is cached."""
         if not self._arns:
-            found = (await self._elb.call("describe_target_groups", Names=list(self._names)))["TargetGroups"]
-            if other := next((one for one in found if one.get("TargetType") != "ip"), None):
-                message = f"the target group {other['TargetGroupName']} is for {other.get('TargetType')}s"
-                remedy = "make one of the target type ip: replicas are registered by their addresses"
+            groups = (await self._elb.call("describe_target_groups", Names=list(self._names)))["TargetGroups"]
+            if other := next((group for group in groups if group.get("TargetType") != "ip"), None):
+                message = f"the target group {other['TargetGroupName']} has target type {other.get('TargetType')}"
+                remedy = "create one with target type ip, because replicas are registered by address"
                 raise PermanentBackendError(message, remedy=remedy)
-            self._arns = {one["TargetGroupName"]: one["TargetGroupArn"] for one in found}
+            self._arns = {group["TargetGroupName"]: group["TargetGroupArn"] for group in groups}
         return self._arns
 
     async def fill(self, group: TargetGroup, addresses: Collection[str]) -> None:
-        """The group has these addresses, and no others. New ones come first; those that go finish their requests."""
+        """Make a group contain exactly these addresses. New ones are registered first, and removed ones drain."""
         new = sorted(set(addresses) - group.registered)
         gone = sorted(group.registered - set(addresses))
         for operation, changed in (("register_targets", new), ("deregister_targets", gone)):
-            for first in range(0, len(changed), _AT_ONCE):
-                self._seen_s = float("-inf")  # also when it fails or is cancelled
-                some = [_target(one) for one in changed[first : first + _AT_ONCE]]
-                await self._elb.call(operation, TargetGroupArn=group.arn, Targets=some)
+            for first in range(0, len(changed), _BATCH_SIZE):
+                self._seen_s = float("-inf")  # invalidate the cache first, in case the call fails or is cancelled
+                batch = [_target(address) for address in changed[first : first + _BATCH_SIZE]]
+                await self._elb.call(operation, TargetGroupArn=group.arn, Targets=batch)
 
     async def _health(self, name: str, arn: str) -> TargetGroup:
         try:
-            answer = await self._elb.call("describe_target_health", TargetGroupArn=arn)
+            response = await self._elb.call("describe_target_health", TargetGroupArn=arn)
         except PermanentBackendError:
-            self._arns = {}  # it may have been made anew, under the same name
+            self._arns = {}  # the group may have been recreated under the same name
             raise
         states = dict[str, tuple[str, str]]()
-        for one in answer["TargetHealthDescriptions"]:
-            target = one["Target"]
-            health = one["TargetHealth"]
+        for description in response["TargetHealthDescriptions"]:
+            target = description["Target"]
+            health = description["TargetHealth"]
             states[join_address(target["Id"], target["Port"])] = (health["State"], health.get("Reason") or "")
         return TargetGroup(name, arn, states)
 

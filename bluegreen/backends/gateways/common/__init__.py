@@ -1,6 +1,9 @@
-"""What the adapters of systems with a management API share.
+"""Code that the gateway routers share.
 
-`options` reads what a manifest says under a router's key, `http` asks an API that speaks JSON, `throttle` leaves one
-alone once its quota is used up, `pools` gives each revision one of a fixed number of places, and `addresses` takes
-those of replicas apart.
+- `options`: the API URL and secret options.
+- `http`: a client for JSON management APIs.
+- `throttle`: backoff after a rate-limit error.
+- `pools`: assigns each revision to one of a fixed number of pools.
+- `addresses`: splits and joins replica addresses.
+- `file_router`: the base class for proxies that are configured by a file.
 """

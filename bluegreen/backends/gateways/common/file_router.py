@@ -1,9 +1,10 @@
-"""What routers have in common whose proxy reads a file: nginx, Envoy, Traefik.
+"""The base class for routers whose proxy is configured by a file: nginx, Envoy and Traefik.
 
-    the proxy's own routes -> `NAME_active` or `NAME_preview`, as the file says -> `NAME-REVISION` -> its replicas
+    the proxy's own routes -> `NAME_active` or `NAME_preview`, defined in the file -> `NAME-REVISION` -> its replicas
 
-A write puts a whole new file in the place of the old one. Whoever writes has a lock beside the file, and looks first
-whether it is still the one that was seen: what a person changed counts, too. The proxy is asked what it goes by.
+Each write replaces the whole file atomically. The writer holds a lock file in the same directory. Before it switches
+traffic, it checks that the file has not changed since it was read, so manual edits are detected too. The router queries
+the proxy to find out which routes it has loaded.
 """
 
 from __future__ import annotations
@@ -33,16 +34,19 @@ from bluegreen.errors import BackendError, Conflict, PermanentBackendError
 from bluegreen.ports.options import SETTLE_SECONDS, OptionReader, matching
 
 ANSWER_S: Final = 4.0
+"""Timeout for one request to the proxy's API, in seconds."""
 LOCK_S: Final = 4.0
+"""Timeout for acquiring the lock file, in seconds."""
 LATE_S: Final = 10.0
-"""A proxy that has not followed by then may never have heard of the write: its writer died, or could not tell it."""
+"""If the proxy has not loaded the file after this many seconds, it may have missed the write. The writer may have
+crashed, or failed to trigger a reload."""
 
 
 @frozen
 class FileRoutes:
-    """What a file says. The slots name pools of replicas, by the names that the proxy has for them.
+    """The routes in a proxy's file. `slots` maps each slot to a pool name, and `pools` maps that name to addresses.
 
-    `stamp` is a random number, new with each write.
+    `stamp` is a random number that changes with every write.
     """
 
     slots: Mapping[Slot, str] = field(factory=dict[Slot, str])
@@ -51,35 +55,36 @@ class FileRoutes:
 
     @property
     def mark(self) -> tuple[str, ...]:
-        """What tells these routes from others, in few words."""
+        """A short fingerprint that identifies these routes: the stamp, and the pool of each slot."""
         return (str(self.stamp), *(self.slots.get(slot, "") for slot in Slot))
 
 
 @frozen
-class InForce:
-    """What a proxy goes by, as `FileRoutes.mark`, and the pools to which requests are in flight, if it knows."""
+class LoadedRoutes:
+    """The routes that a proxy has loaded, as a `FileRoutes.mark`. `busy` lists pools with open requests, if known."""
 
     mark: tuple[str, ...]
     busy: frozenset[str] | None = None
 
 
 @frozen
-class _Found:
+class _FileState:
     routes: FileRoutes
     version: str
     age_s: float
 
 
 class FileRouter(ABC):
-    """One proxy, and the file that it reads, which is this rollout's alone. Its name, less the ending, is in all names.
+    """A router for one proxy that reads its routes from a file. The file must belong to this rollout alone.
 
-    Each kind of proxy says how routes are written and read, how it is told, and what it goes by.
+    The file's name, without its extension, prefixes all route names. A subclass implements the file format, the reload
+    and the query for the loaded routes.
     """
 
     def __init__(
         self, layer: RouterContext, options: OptionReader, api: JsonApi, *, like: str, settle_s: float
     ) -> None:
-        """`like` is an example of the file's path, with the ending that it needs."""
+        """`like` is an example path for error messages. The real file must have the same extension."""
         name = rf"/([^\s;]*/)?[A-Za-z][A-Za-z0-9_]*{re.escape(Path(like).suffix)}"
         remedy = f"use a path like {like}; the file name prefixes the route names, so use only letters, digits and _"
         self._file = Path(options.required("file", matching(name, "the path of the file that the proxy reads", remedy)))
@@ -89,92 +94,91 @@ class FileRouter(ABC):
         self._api = api
         self._label = self._file.stem
         self._has_preview = bool(layer.rollout.strategy.preview_service)
-        self._followed: tuple[tuple[str, ...], float] = (), 0.0
-        """The mark that was in force at the last look, and since when."""
+        self._loaded: tuple[tuple[str, ...], float] = (), 0.0
+        """The mark that the proxy had loaded at the last observation, and when that mark was first seen."""
 
     @abstractmethod
     def render(self, routes: FileRoutes) -> str:
-        """The file's text."""
+        """Return the file content for these routes."""
 
     @abstractmethod
     def parse(self, text: str) -> FileRoutes:
-        """What the file's text says. Raises `ValueError`, `LookupError` or `TypeError` when it is no such text."""
+        """Parse the file content. Raises `ValueError`, `LookupError` or `TypeError` if its format is wrong."""
 
     @abstractmethod
-    async def in_force(self) -> InForce:
-        """What the proxy goes by now."""
+    async def in_force(self) -> LoadedRoutes:
+        """Query the proxy for the routes that it currently uses."""
 
     async def check(self) -> None:
-        """Raises `BackendError` when the proxy would not take what is written."""
+        """Raise `BackendError` if the proxy would not be able to load a new file."""
         await self.in_force()
 
     @abstractmethod
-    def tell(self) -> None:
-        """Tells the proxy that there is another file, unless it sees that by itself."""
+    def reload(self) -> None:
+        """Make the proxy load the new file, unless the proxy detects changes by itself."""
 
     async def close(self) -> None:
-        """Closes the connections to the proxy."""
+        """Close the connections to the proxy."""
         await self._api.close()
 
     async def observe(self) -> RouterState:
-        found = self._read()
-        now = await self.in_force()
-        routes = found.routes
+        file = self._read()
+        loaded = await self.in_force()
+        routes = file.routes
         at_s = asyncio.get_running_loop().time()
-        if now.mark != self._followed[0]:
-            self._followed = now.mark, at_s
-        same = now.mark == routes.mark
-        converged = same and at_s - self._followed[1] >= self._settle_s
+        if loaded.mark != self._loaded[0]:
+            self._loaded = loaded.mark, at_s
+        is_loaded = loaded.mark == routes.mark
+        converged = is_loaded and at_s - self._loaded[1] >= self._settle_s
         live = routes.slots.get(Slot.ACTIVE)
-        busy = now.busy or frozenset()
-        forgotten = not same and found.age_s > LATE_S  # to prepare again is to write, and to tell, again
+        busy = loaded.busy or frozenset()
+        forgotten = not is_loaded and file.age_s > LATE_S  # preparing again rewrites the file and triggers a reload
         return RouterState(
             active=self._shown(routes, Slot.ACTIVE),
-            version=found.version,
+            version=file.version,
             preview=self._shown(routes, Slot.PREVIEW) if self._has_preview else None,
             converged=converged,
             preview_followed=converged if self._has_preview else None,
             prepared=frozenset() if forgotten else frozenset(self._targets(routes)),
             drained=not busy - {live},
             in_flight=frozenset(
-                one.revision for one in self._targets(routes) if self._pool(one.revision) in busy - {live}
+                target.revision for target in self._targets(routes) if self._pool(target.revision) in busy - {live}
             ),
-            note="" if same else f"{self._api.place} does not go by {self._file} yet",
+            note="" if is_loaded else f"{self._api.place} has not loaded {self._file} yet",
             settle_s=0,
         )
 
     async def prepare(self, targets: Collection[Target]) -> None:
-        wanted = {self._pool(one.revision): tuple(sorted(map(_address, one.addresses))) for one in targets}
+        desired = {self._pool(target.revision): tuple(sorted(map(_address, target.addresses))) for target in targets}
         await self.check()
-        now = await self.in_force()
+        loaded = await self.in_force()
         async with self._locked():
-            found = self._read()
-            shown = {
-                name: found.routes.pools[name] for name in found.routes.slots.values() if name in found.routes.pools
-            }
-            routes = evolve(found.routes, pools={self._nobody: (), **shown, **wanted})
-            if routes != found.routes or (now.mark != routes.mark and found.age_s > LATE_S):
+            file = self._read()
+            shown = {name: file.routes.pools[name] for name in file.routes.slots.values() if name in file.routes.pools}
+            routes = evolve(file.routes, pools={self._empty_pool: (), **shown, **desired})
+            if routes != file.routes or (loaded.mark != routes.mark and file.age_s > LATE_S):
                 self._write(routes)
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
-        pool = self._nobody if isinstance(revision, Nothing) else self._pool(revision)
+        pool = self._empty_pool if isinstance(revision, Nothing) else self._pool(revision)
         await self.check()
         async with self._locked():
-            found = self._read()
-            if found.version != if_version:
+            file = self._read()
+            if file.version != if_version:
                 raise Conflict(f"{self._file} changed since it was read")
-            if pool not in {self._nobody, *found.routes.pools}:
-                raise BackendError(f"revision {revision} is not prepared on layer {self.name} yet")
-            self._write(evolve(found.routes, slots={**found.routes.slots, slot: pool}))
+            if pool not in {self._empty_pool, *file.routes.pools}:
+                raise BackendError(f"revision {revision} is not prepared on router {self.name} yet")
+            self._write(evolve(file.routes, slots={**file.routes.slots, slot: pool}))
 
     @property
-    def _nobody(self) -> str:
-        """The pool that has no replicas, for a slot that shows nothing."""
+    def _empty_pool(self) -> str:
+        """The name of the pool without replicas, for a slot that routes to no revision."""
         return f"{self._label}_nobody"
 
     def _pool(self, revision: RevisionId) -> str:
         if not re.fullmatch(r"[A-Za-z0-9_.-]+", revision):
-            raise PermanentBackendError(f"{revision!r} is no name for a proxy", remedy="use letters, digits, - _ and .")
+            remedy = "use only letters, digits and the characters - _ ."
+            raise PermanentBackendError(f"revision {revision!r} is not a valid name for the proxy", remedy=remedy)
         return f"{self._label}-{revision}"
 
     def _targets(self, routes: FileRoutes) -> Generator[Target]:
@@ -183,41 +187,43 @@ class FileRouter(ABC):
                 yield Target(RevisionId(name.removeprefix(start)), tuple(sorted(addresses)))
 
     def _shown(self, routes: FileRoutes, slot: Slot) -> Shown:
-        name = routes.slots.get(slot, self._nobody)
-        if name == self._nobody:
+        name = routes.slots.get(slot, self._empty_pool)
+        if name == self._empty_pool:
             return NOTHING
-        return next((one.revision for one in self._targets(routes) if self._pool(one.revision) == name), Foreign(name))
+        return next(
+            (target.revision for target in self._targets(routes) if self._pool(target.revision) == name), Foreign(name)
+        )
 
-    def _read(self) -> _Found:
-        with self._readable(), self._file.open() as file:
-            about = os.fstat(file.fileno())
+    def _read(self) -> _FileState:
+        with self._translating_file_errors(), self._file.open() as file:
+            stat = os.fstat(file.fileno())
             text = file.read()
         try:
             routes = self.parse(text)
         except (ValueError, LookupError, TypeError, AttributeError):
-            remedy = "put it back as it was, or begin with the one in the manual"
-            raise PermanentBackendError(f"{self._file} is not as the rollout writes it", remedy=remedy) from None
-        version = hashlib.sha256(f"{about.st_mtime_ns} {about.st_ino} {text}".encode()).hexdigest()[:20]
-        return _Found(routes, version, time.time() - about.st_mtime)
+            remedy = "restore the file, or replace it with the initial file from docs/gateways.md"
+            raise PermanentBackendError(f"{self._file} is not in the expected format", remedy=remedy) from None
+        version = hashlib.sha256(f"{stat.st_mtime_ns} {stat.st_ino} {text}".encode()).hexdigest()[:20]
+        return _FileState(routes, version, time.time() - stat.st_mtime)
 
     def _write(self, routes: FileRoutes) -> None:
-        """Nothing is awaited between a look at the file and this."""
+        """Replace the file and reload the proxy. It is synchronous, so no task runs between a read and this write."""
         new = self._file.with_name(f".{self._file.name}.new")
-        slots = {slot: routes.slots.get(slot, self._nobody) for slot in Slot}
-        whole = FileRoutes(slots, {self._nobody: (), **routes.pools}, secrets.randbelow(2**31 - 1) + 1)
-        with self._readable():
+        slots = {slot: routes.slots.get(slot, self._empty_pool) for slot in Slot}
+        stamped = FileRoutes(slots, {self._empty_pool: (), **routes.pools}, secrets.randbelow(2**31 - 1) + 1)
+        with self._translating_file_errors():
             with new.open("w") as file:
-                file.write(self.render(whole))
+                file.write(self.render(stamped))
                 file.flush()
                 os.fsync(file.fileno())
             shutil.copymode(self._file, new)
             new.rename(self._file)
-        self.tell()
+        self.reload()
 
     @asynccontextmanager
     async def _locked(self) -> AsyncGenerator[None]:
-        """No other engine writes the file meanwhile."""
-        with self._readable():
+        """Hold the lock that keeps other engines from writing the file."""
+        with self._translating_file_errors():
             lock = self._file.with_name(f".{self._file.name}.lock").open("w")
         with lock:
             until_s = time.monotonic() + LOCK_S
@@ -226,20 +232,20 @@ class FileRouter(ABC):
                     fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
                     break
                 if time.monotonic() > until_s:
-                    raise BackendError(f"somebody else has had the lock of {self._file} for {LOCK_S:g} s")
+                    raise BackendError(f"another process has held the lock for {self._file} for {LOCK_S:g} s")
                 await asyncio.sleep(0.01)
             yield
 
     @contextmanager
-    def _readable(self) -> Generator[None]:
-        """Errors of the file system, in words."""
+    def _translating_file_errors(self) -> Generator[None]:
+        """Convert file system errors to `PermanentBackendError`."""
         try:
             yield
         except FileNotFoundError:
-            remedy = "begin with the one in the manual"
-            raise PermanentBackendError(f"there is no {self._file}", remedy=remedy) from None
+            remedy = "create it from the initial file in docs/gateways.md"
+            raise PermanentBackendError(f"{self._file} does not exist", remedy=remedy) from None
         except OSError as error:
-            remedy = "let this user read and write it, and its folder"
+            remedy = "give this user read and write access to the file and its directory"
             raise PermanentBackendError(f"{self._file}: {error.strerror}", remedy=remedy) from None
 
 
@@ -249,4 +255,4 @@ def _address(text: str) -> str:
         ipaddress.ip_address(host.strip("[]"))
         return f"{host}:{int(port)}"
     except ValueError:
-        raise BackendError(f"a proxy needs an address like 10.0.0.7:8080 for each replica, and got {text}") from None
+        raise BackendError(f"the proxy needs a replica address like 10.0.0.7:8080, but got {text}") from None

@@ -1,4 +1,4 @@
-"""Pools with fixed names, of which each revision that runs gets one."""
+"""Assigns each running revision to one of a fixed set of named pools, such as target groups."""
 
 from __future__ import annotations
 
@@ -10,27 +10,32 @@ from bluegreen.errors import BackendError
 
 def assign(
     before: Mapping[str, RevisionId],
-    wanted: Mapping[RevisionId, Collection[str]],
-    shown: Collection[object],
-    there: Mapping[str, Collection[str]],
+    desired: Mapping[RevisionId, Collection[str]],
+    routed: Collection[object],
+    members: Mapping[str, Collection[str]],
 ) -> dict[str, RevisionId]:
-    """The revision of each pool: one for all that are wanted or shown, as far as there are any.
+    """Return the revision of each pool. Every desired or routed revision gets a pool, as long as one is free.
 
-    `there` has the addresses in each pool. One that has a revision's replicas already is its own, though nothing says
-    so: what did was lost. Else the emptiest is taken.
+    `before` is the previous assignment, and `members` has the addresses in each pool. A revision without a pool gets a
+    free pool that already contains its replicas, which happens if the stored assignment was lost. Otherwise it gets the
+    free pool with the fewest members.
     """
-    found = {name: one for name, one in before.items() if name in there and (one in wanted or one in shown)}
-    free = sorted(there.keys() - found.keys(), key=lambda name: (len(there[name]), name))
-    for revision in sorted(wanted.keys() - found.values()):
-        mine = [name for name in free if set(there[name]) & set(wanted[revision])] or free
-        if mine:
-            found[mine[0]] = revision
-            free.remove(mine[0])
-    return found
+    assigned = {
+        name: revision
+        for name, revision in before.items()
+        if name in members and (revision in desired or revision in routed)
+    }
+    free = sorted(members.keys() - assigned.keys(), key=lambda name: (len(members[name]), name))
+    for revision in sorted(desired.keys() - assigned.values()):
+        candidates = [name for name in free if set(members[name]) & set(desired[revision])] or free
+        if candidates:
+            assigned[candidates[0]] = revision
+            free.remove(candidates[0])
+    return assigned
 
 
-def require_all(assigned: Mapping[str, RevisionId], wanted: Collection[RevisionId], pool: str, option: str) -> None:
-    """Raises `BackendError` when a revision has found no pool."""
-    if left := sorted(set(wanted) - set(assigned.values())):
-        message = f"no {pool} is free for revision {left[0]}: {', '.join(sorted(assigned))} have others"
-        raise BackendError(f"{message} (add one to `{option}`, or wait until one is gone)")
+def require_all(assigned: Mapping[str, RevisionId], desired: Collection[RevisionId], pool: str, option: str) -> None:
+    """Raise `BackendError` if a desired revision has no pool. The message uses the terms `pool` and `option`."""
+    if unassigned := sorted(set(desired) - set(assigned.values())):
+        message = f"no {pool} is free for revision {unassigned[0]}: other revisions use {', '.join(sorted(assigned))}"
+        raise BackendError(f"{message} (add one to `{option}`, or wait until an old revision is scaled down)")

@@ -1,4 +1,4 @@
-"""Patience with an API that has refused to answer since its quota is used up."""
+"""Backoff after an API rate-limit error."""
 
 from __future__ import annotations
 
@@ -8,13 +8,15 @@ from typing import Final
 from bluegreen.errors import BackendError
 
 FIRST_S: Final = 1.0
+"""Backoff after the first rate-limit error, in seconds."""
 LAST_S: Final = 30.0
+"""Maximum backoff, in seconds, unless the API requests a longer one."""
 
 
 class Throttle:
-    """Whether an API may be asked. After a refusal it is left alone for a while, twice as long after each more.
+    """Tracks the backoff for one rate-limited API. The delay doubles with each consecutive rate-limit error.
 
-    Looks keep to it. A write is tried all the same: it is rare, and may be what takes traffic back.
+    Observations respect the backoff. A traffic switch is sent regardless, because it is rare and may be a rollback.
     """
 
     def __init__(self, system: str) -> None:
@@ -23,21 +25,21 @@ class Throttle:
         self._until_s = float("-inf")
 
     def check(self) -> None:
-        """Raises `BackendError` while the API is to be left alone."""
+        """Raise `BackendError` if the backoff has not ended yet."""
         left_s = self._until_s - asyncio.get_running_loop().time()
         if left_s > 0:
-            message = f"{self._system} has refused more requests for now, and is asked again in {left_s:.0f} s"
+            message = f"{self._system} is rate limiting requests; retrying in {left_s:.0f} s"
             raise BackendError(message, retry_after_s=left_s)
 
-    def refused(self, asked_s: float | None = None) -> BackendError:
-        """The error for a request that was refused for its rate. `asked_s`: so long the API wants to be left alone."""
+    def rate_limited(self, retry_after_s: float | None = None) -> BackendError:
+        """Start a backoff and return the error to raise. `retry_after_s` is the delay that the API requested."""
         now_s = asyncio.get_running_loop().time()
-        wait_s = asked_s if asked_s is not None else self._wait_s
-        if now_s >= self._until_s:  # of several requests at once, all are refused
+        wait_s = retry_after_s if retry_after_s is not None else self._wait_s
+        if now_s >= self._until_s:  # concurrent requests are all rejected, and must double the delay only once
             self._wait_s = min(2 * self._wait_s, LAST_S)
         self._until_s = max(self._until_s, now_s + wait_s)
-        return BackendError(f"{self._system} refuses requests for their rate", retry_after_s=wait_s)
+        return BackendError(f"{self._system} rejected a request: rate limit exceeded", retry_after_s=wait_s)
 
-    def answered(self) -> None:
-        """A request was answered: the next refusal is a first one."""
+    def reset(self) -> None:
+        """Reset the backoff delay after a successful request."""
         self._wait_s = FIRST_S

@@ -1,12 +1,12 @@
-"""An Application Load Balancer of Google Cloud, switched in its URL map.
+"""The `googleCloud` router, which switches a Google Cloud Application Load Balancer by editing its URL map.
 
     clients -> host rule -> path matcher -> one of `backendServices` -> the replicas of one revision
 
-Each revision that runs has a backend service, whose health Google checks before any traffic moves. What Google must
-have is in docs/gateways.md.
+Each running revision has a backend service, which Google health-checks before any traffic moves. See docs/gateways.md
+for the required Google Cloud resources.
 
-Where to read on: `url_map` (what is written, and why no fingerprint comes again), `services` (replicas and their
-health), `options`, `client`.
+See also `url_map` (what is written, and why a fingerprint never repeats), `services` (replicas and their health),
+`options` and `client`.
 """
 
 from __future__ import annotations
@@ -18,7 +18,14 @@ from bluegreen.backends.gateways.common.pools import assign, require_all
 from bluegreen.backends.gateways.google_cloud.client import ComputeClient
 from bluegreen.backends.gateways.google_cloud.options import read
 from bluegreen.backends.gateways.google_cloud.services import MOVING_S, STEADY_S, BackendServices
-from bluegreen.backends.gateways.google_cloud.url_map import UrlMap, pointed, remembered, remembering, shown, warmed
+from bluegreen.backends.gateways.google_cloud.url_map import (
+    UrlMap,
+    pointed,
+    shown,
+    stored_revisions,
+    with_all_services,
+    with_stored_revisions,
+)
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import Nothing, RouterState, Slot, Target
 from bluegreen.core.spec import RevisionId
@@ -26,8 +33,11 @@ from bluegreen.errors import BackendError, Conflict, PermanentBackendError
 
 
 class GoogleCloud:
-    """One URL map. Its options: `urlMap`; `pathMatcher` and `previewPathMatcher`, which are the slots;
-    `backendServices`, which it may fill with replicas."""
+    """A router for one Google Cloud URL map.
+
+    Options: `urlMap` is the URL map. `pathMatcher` and `previewPathMatcher` are the path matchers of the two slots.
+    `backendServices` lists the backend services that the router may fill with replicas.
+    """
 
     def __init__(self, layer: RouterContext) -> None:
         self._options = read(layer.options)
@@ -36,32 +46,32 @@ class GoogleCloud:
         self._services = BackendServices(self._compute, self._options.scope, self._options.services)
 
     async def close(self) -> None:
-        """Closes the connections to Google."""
+        """Close the connections to Google Cloud."""
         await self._compute.close()
 
     async def changed(self) -> None:
-        """Returns when it is time to look again: Google tells nobody of changes."""
+        """Wait for the next polling interval. Google Cloud has no change notifications."""
         await asyncio.sleep(MOVING_S if self._services.moving else STEADY_S)
 
     async def observe(self) -> RouterState:
         self._compute.throttle.check()
-        url_map = await self._map()
-        services = await self._services.look()
+        url_map = await self._read_map()
+        services = await self._services.observe()
         matcher = url_map.matcher(self._options.active)
         preview = self._options.preview
-        having = remembered(matcher)
-        active = shown(matcher, having)
-        up = {having[one.name]: one.up for one in services if one.name in having}
+        assigned = stored_revisions(matcher)
+        active = shown(matcher, assigned)
+        up = {assigned[service.name]: service.up for service in services if service.name in assigned}
         waiting = (
-            f"Google Cloud has not found {address} of revision {having[one.name]} healthy"
-            for one in services
-            for address, healthy in sorted(one.addresses.items())
-            if one.name in having and not healthy
+            f"Google Cloud does not report {address} of revision {assigned[service.name]} as healthy"
+            for service in services
+            for address, healthy in sorted(service.addresses.items())
+            if service.name in assigned and not healthy
         )
         return RouterState(
             active=active,
             version=url_map.fingerprint,
-            preview=shown(url_map.matcher(preview), having) if preview else None,
+            preview=shown(url_map.matcher(preview), assigned) if preview else None,
             converged=not isinstance(active, str) or bool(up.get(RevisionId(active))),
             prepared=frozenset(Target(revision, addresses) for revision, addresses in up.items()),
             note="; ".join(waiting),
@@ -71,43 +81,49 @@ class GoogleCloud:
     async def prepare(self, targets: Collection[Target]) -> None:
         self._compute.throttle.check()
         await self._compute.finish_changes()
-        wanted = {one.revision: one.addresses for one in targets}
-        url_map = await self._map()
-        there = await self._services.there()
+        desired = {target.revision: target.addresses for target in targets}
+        url_map = await self._read_map()
+        members = await self._services.members()
         matcher = url_map.matcher(self._options.active)
-        before = remembered(matcher)
+        before = stored_revisions(matcher)
         slots = [matcher, *([url_map.matcher(self._options.preview)] if self._options.preview else [])]
-        having = assign(before, wanted, [shown(one, before) for one in slots], there)
+        assigned = assign(before, desired, [shown(slot_matcher, before) for slot_matcher in slots], members)
         if not before:
-            _refuse_used(there, {one for each in targets for one in each.addresses})
-        warm = warmed(matcher, self._urls)
-        if having != before or warm != matcher:
-            await self._write(url_map.changed(remembering(warm, having)))
-        for name, addresses in there.items():
-            revision = having.get(name)
-            if revision is None or revision in wanted:
-                await self._services.fill(name, addresses, wanted[revision] if revision else ())
-        require_all(having, wanted, "backend service", "backendServices")
+            _refuse_used(members, {address for target in targets for address in target.addresses})
+        extended = with_all_services(matcher, self._urls)
+        if assigned != before or extended != matcher:
+            await self._write(url_map.changed(with_stored_revisions(extended, assigned)))
+        for name, addresses in members.items():
+            revision = assigned.get(name)
+            if revision is None or revision in desired:
+                await self._services.fill(name, addresses, desired[revision] if revision else ())
+        require_all(assigned, desired, "backend service", "backendServices")
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
-        url_map = await self._map()
+        url_map = await self._read_map()
         if url_map.fingerprint != if_version:
             raise Conflict("the URL map changed since it was read")
         name = self._options.active if slot is Slot.ACTIVE else self._options.preview
         if not name:
-            raise PermanentBackendError(f"layer {self.name} has no preview", remedy="write previewPathMatcher: NAME")
+            raise PermanentBackendError(
+                f"router {self.name} has no preview slot", remedy="set previewPathMatcher: NAME"
+            )
         matcher = url_map.matcher(name)
         active = url_map.matcher(self._options.active)
-        having = remembered(active)
-        to = revision if isinstance(revision, Nothing) else next((one for one in having if having[one] == revision), "")
-        if not to:
-            raise BackendError(f"revision {revision} is not prepared on layer {self.name} yet")
-        new = pointed(matcher, self._urls, to)
+        assigned = stored_revisions(active)
+        destination = (
+            revision
+            if isinstance(revision, Nothing)
+            else next((service for service in assigned if assigned[service] == revision), "")
+        )
+        if not destination:
+            raise BackendError(f"revision {revision} is not prepared on router {self.name} yet")
+        new = pointed(matcher, self._urls, destination)
         if slot is Slot.ACTIVE:
-            return await self._write(url_map.changed(remembering(new, having)))
-        await self._write(url_map.changed(new, remembering(active, having)))
+            return await self._write(url_map.changed(with_stored_revisions(new, assigned)))
+        await self._write(url_map.changed(new, with_stored_revisions(active, assigned)))
 
-    async def _map(self) -> UrlMap:
+    async def _read_map(self) -> UrlMap:
         await self._compute.finish_changes(self._options.url_map)
         return UrlMap.read(await self._compute.get(self._options.url_map))
 
@@ -116,13 +132,13 @@ class GoogleCloud:
 
     @property
     def _urls(self) -> list[str]:
-        return [f"{self._options.scope}/backendServices/{one}" for one in self._options.services]
+        return [f"{self._options.scope}/backendServices/{name}" for name in self._options.services]
 
 
-def _refuse_used(there: dict[str, frozenset[str]], ours: Collection[str]) -> None:
-    """Before the services are ours: what is there without any replica of ours is somebody else's."""
-    if used := next((name for name, one in there.items() if one and not one & set(ours)), None):
+def _refuse_used(members: dict[str, frozenset[str]], replicas: Collection[str]) -> None:
+    """Before first use, reject a backend service that has endpoints but none of this rollout's replicas."""
+    if used := next((name for name, addresses in members.items() if addresses and not addresses & set(replicas)), None):
         raise PermanentBackendError(
-            f"the backend service {used} has endpoints that are not of this rollout: {min(there[used])}",
-            remedy="name backend services that nothing else uses, or detach them",
+            f"the backend service {used} has endpoints that do not belong to this rollout: {min(members[used])}",
+            remedy="use backend services that nothing else uses, or detach those endpoints",
         )

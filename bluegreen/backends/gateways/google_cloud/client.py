@@ -1,4 +1,4 @@
-"""Google's Compute Engine API, with its refusals in the words of this project."""
+"""A client for the Compute Engine API that converts Google's errors to bluegreen's."""
 
 from __future__ import annotations
 
@@ -16,17 +16,18 @@ from bluegreen.io.http_client import ServerResponse
 from bluegreen.ports import Secrets
 
 ANSWER_S: Final = 4.0
-"""So long one request may take, and an operation until it is done: `DONE_S`."""
+"""Timeout for one request, in seconds."""
 DONE_S: Final = 8.0
+"""How long to wait for an operation to finish, in seconds."""
 QUOTA_S: Final = 30.0
-"""Quotas are counted by the minute: a refusal lasts until the next one begins."""
+"""Backoff after a quota error, in seconds. Quotas are per minute, so the error lasts until the next minute starts."""
 _SCOPES: Final = ("https://www.googleapis.com/auth/compute",)
 _QUOTA: Final = ("rateLimitExceeded", "userRateLimitExceeded", "quotaExceeded")
 _NOT_READY: Final = ("resourceNotReady", "RESOURCE_NOT_READY")
 
 
 class ComputeClient:
-    """Asks for one load balancer. Its credentials are read when a token is needed."""
+    """The Compute Engine API client for one load balancer. Credentials are read whenever a new token is needed."""
 
     def __init__(self, options: GoogleCloudOptions, secrets: Secrets | None) -> None:
         self._options = options
@@ -36,71 +37,74 @@ class ComputeClient:
         self._credentials: Any = None
         self._signing_in = asyncio.Lock()
         self._unfinished: dict[asyncio.Task[Any], str] = {}
-        """The requests that begin operations which were not seen to end, each with its path."""
+        """The tasks that submitted operations not yet seen to finish, each with the path of its resource."""
 
     async def close(self) -> None:
-        """Ends what is left of its connections."""
+        """Cancel pending requests and close the connections."""
         unfinished = self._unfinished
         self._unfinished = {}
-        for begun in unfinished:
-            begun.cancel()
+        for submission in unfinished:
+            submission.cancel()
         await asyncio.gather(*unfinished, return_exceptions=True)
         await self._api.close()
 
     async def get(self, path: str) -> Any:
-        """An object."""
-        return await self._ask("GET", path)
+        """Return the resource at a path."""
+        return await self._request("GET", path)
 
     async def post(self, path: str, body: object = None) -> Any:
-        """The answer to a question that is asked by POST, and changes nothing."""
-        return await self._ask("POST", path, body or {})
+        """Send a read-only POST request, such as `getHealth`, and return the response."""
+        return await self._request("POST", path, body or {})
 
     async def change(self, method: str, path: str, body: object) -> None:
-        """Begins an operation, and returns when it is done. Raises `Conflict` for an old fingerprint."""
-        begun = asyncio.create_task(self._ask(method, f"{path}?requestId={uuid.uuid4()}", body))
-        self._unfinished[begun] = path
-        done = await self._finish(begun, path)
-        begun.result()  # raises if it was refused at once
+        """Start an operation and wait until it is done. Raises `Conflict` if the fingerprint is outdated."""
+        submission = asyncio.create_task(self._request(method, f"{path}?requestId={uuid.uuid4()}", body))
+        self._unfinished[submission] = path
+        done = await self._finish(submission, path)
+        submission.result()  # raises if the request was rejected immediately
         if errors := done.get("error", {}).get("errors"):
             self._raise_for_error(int(done.get("httpErrorStatusCode", 400)), errors[0].get("code", ""), errors[0])
 
     async def finish_changes(self, of: str = "") -> None:
-        """Waits for operations whose caller was cancelled or gave up, on the object `of` or on all: Google goes on with
-        them, so that what is read before their end does not stay. Raises `BackendError` when one is still not done."""
-        for begun, path in list(self._unfinished.items()):
-            if of in ("", path):
-                await self._finish(begun, path)
+        """Wait for operations whose caller was cancelled or timed out. `of` limits this to the resource at one path.
 
-    async def _finish(self, begun: asyncio.Task[Any], path: str) -> Any:
-        """The operation once it is done; an empty one if it never began. Cancelling this leaves it unfinished."""
+        Google continues such operations, so anything read before they finish may be about to change. Raises
+        `BackendError` if an operation does not finish in time.
+        """
+        for submission, path in list(self._unfinished.items()):
+            if of in ("", path):
+                await self._finish(submission, path)
+
+    async def _finish(self, submission: asyncio.Task[Any], path: str) -> Any:
+        """Wait for an operation and return it, or `{}` if it never started. If cancelled, it remains unfinished."""
         scope = path.split("/networkEndpointGroups/")[0].split("/urlMaps/")[0]
-        await asyncio.wait([begun])
-        operation = {} if begun.exception() else begun.result()
+        await asyncio.wait([submission])
+        operation = {} if submission.exception() else submission.result()
         try:
             async with asyncio.timeout(DONE_S):
-                pause_s = 0.01  # it may return before the operation is done, and at once
+                pause_s = 0.01  # the `wait` call may return immediately, before the operation is done
                 while operation and operation.get("status") != "DONE":
                     wait = f"{scope}/operations/{operation['name']}/wait"
-                    operation = await self._ask("POST", wait, timeout_s=2 * DONE_S)
+                    operation = await self._request("POST", wait, timeout_s=2 * DONE_S)
                     await asyncio.sleep(pause_s)
                     pause_s = min(2 * pause_s, 0.5)
         except TimeoutError:
-            message = f"Google Cloud has accepted a change, and has not made it within {DONE_S:g} s"
+            message = f"Google Cloud accepted a change, but did not apply it within {DONE_S:g} s"
             raise BackendError(message) from None
-        except PermanentBackendError:  # Google has forgotten it, or will never tell
-            self._unfinished.pop(begun, None)
+        except PermanentBackendError:  # the operation has expired, or its status can never be read
+            self._unfinished.pop(submission, None)
             raise
-        self._unfinished.pop(begun, None)
+        self._unfinished.pop(submission, None)
         return operation
 
-    async def _ask(self, method: str, path: str, body: object = None, timeout_s: float | None = None) -> Any:
+    async def _request(self, method: str, path: str, body: object = None, timeout_s: float | None = None) -> Any:
         token = await self._token()
         headers = {"Authorization": f"Bearer {token}"}
         response = await self._api.request(method, path, body, headers=headers, timeout_s=timeout_s)
         document = response.json_or_none()
         if not response.ok or not isinstance(document, dict):
             self._raise_for_response(response, document, token)
-        self.throttle.answered()
+        self.throttle.reset()
         return document
 
     def _raise_for_response(self, response: ServerResponse, document: Any, token: str) -> NoReturn:
@@ -118,7 +122,7 @@ class ComputeClient:
         """Raise the exception for an API error. HTTP 403 is transient for an exceeded quota, otherwise permanent."""
         message = f"Google Cloud returned HTTP {status} {reason}".strip()
         if reason in _QUOTA or status == 429:
-            raise self.throttle.refused(retry_after_s or QUOTA_S)
+            raise self.throttle.rate_limited(retry_after_s or QUOTA_S)
         if status == 412:
             raise Conflict("the URL map changed since it was read")
         if reason in _NOT_READY:
@@ -133,41 +137,40 @@ class ComputeClient:
         raise PermanentBackendError(f"{message}: {detail}", remedy=remedy)
 
     async def _token(self) -> str:
-        """A token that holds for a while. google-auth is not asynchronous, and gets a thread."""
+        """Return a valid access token. google-auth is synchronous, so it runs in a thread."""
         async with self._signing_in:
             if self._credentials is None or not self._credentials.valid:
                 key = self._options.key
-                told = await read_secret(self._secrets, key, "the credentials for Google Cloud") if key else ""
-                self._credentials = await asyncio.to_thread(_signed_in, told)
+                key_json = await read_secret(self._secrets, key, "the credentials for Google Cloud") if key else ""
+                self._credentials = await asyncio.to_thread(_load_credentials, key_json)
             return str(self._credentials.token)
 
 
-def _signed_in(key: str) -> Any:
-    """Credentials with a fresh token: those of a service account's key, or those that Google's programs would find."""
+def _load_credentials(key: str) -> Any:
+    """Return credentials with a fresh token, from a service account key or else Application Default Credentials."""
     try:
         import google.auth
         from google.auth.exceptions import GoogleAuthError
         from google.auth.transport.requests import Request
         from google.oauth2.service_account import Credentials
     except ImportError:
-        remedy = "pip install 'bluegreen[google]'"
-        raise PermanentBackendError(
-            "the router googleCloud needs google-auth, which is not here", remedy=remedy
-        ) from None
+        remedy = "install the `google` extra, for example with pip install '.[google]' in a clone of bluegreen"
+        message = "the googleCloud router needs google-auth, which is not installed"
+        raise PermanentBackendError(message, remedy=remedy) from None
     try:
         if key:
-            found: Any = Credentials.from_service_account_info(json.loads(key), scopes=_SCOPES)  # type: ignore[no-untyped-call]
+            credentials: Any = Credentials.from_service_account_info(json.loads(key), scopes=_SCOPES)  # type: ignore[no-untyped-call]
         else:
-            found, _ = google.auth.default(scopes=_SCOPES)
-        found.refresh(Request())
+            credentials, _ = google.auth.default(scopes=_SCOPES)
+        credentials.refresh(Request())
     except (ValueError, TypeError, AttributeError):
-        remedy = "put the whole JSON file of a service account's key into the Secret"
-        raise PermanentBackendError(
-            "the credentials for Google Cloud are no key of a service account", remedy=remedy
-        ) from None
+        remedy = "store the complete JSON key file of a service account in the Secret"
+        message = "the Google Cloud credentials are not a valid service account key"
+        raise PermanentBackendError(message, remedy=remedy) from None
     except GoogleAuthError as error:
+        message = f"cannot get a Google Cloud access token: {type(error).__name__}"
         if error.retryable:
-            raise BackendError(f"Google Cloud gives no token now: {type(error).__name__}") from None
-        remedy = "write credentials into the router's options, and see that the account may be used"
-        raise PermanentBackendError(f"Google Cloud gives no token: {type(error).__name__}", remedy=remedy) from None
-    return found
+            raise BackendError(message) from None
+        remedy = "set credentials in the router's options, and check that the account is enabled"
+        raise PermanentBackendError(message, remedy=remedy) from None
+    return credentials

@@ -1,4 +1,4 @@
-"""The backend services: which replicas their network endpoint groups have, and which of them are healthy."""
+"""Google Cloud backend services: the replicas in their network endpoint groups, and the health of those replicas."""
 
 from __future__ import annotations
 
@@ -13,20 +13,21 @@ from bluegreen.backends.gateways.google_cloud.client import ComputeClient
 from bluegreen.errors import PermanentBackendError
 
 STEADY_S: Final = 5.0
-"""So often health is asked for while nothing changes; requests count against the project's quota."""
+"""Health polling interval while nothing changes, in seconds. Requests count against the project's quota."""
 MOVING_S: Final = 2.0
-_AT_ONCE: Final = 500
+"""Health polling interval while an endpoint is unhealthy, in seconds."""
+_BATCH_SIZE: Final = 500
 
 
 @frozen
 class BackendService:
-    """One backend service at a look. `url` is as routes name it, `group` the URL of its endpoint group."""
+    """An observed backend service. `url` is its name in routes, and `group` is the URL of its endpoint group."""
 
     name: str
     url: str
     group: str
     addresses: Mapping[str, bool]
-    """Those that Google checks, and whether it found them healthy."""
+    """Maps each address that Google health-checks to True if it is healthy."""
 
     @property
     def up(self) -> tuple[str, ...]:
@@ -35,7 +36,7 @@ class BackendService:
 
 
 class BackendServices:
-    """The backend services of one rollout, by the names in its manifest."""
+    """The backend services that one rollout's manifest names."""
 
     def __init__(self, compute: ComputeClient, scope: str, names: Sequence[str]) -> None:
         self._compute = compute
@@ -47,11 +48,11 @@ class BackendServices:
 
     @property
     def moving(self) -> bool:
-        """Some address is not healthy yet, or no longer."""
-        return any(not all(one.addresses.values()) for one in self._seen)
+        """True if any endpoint was unhealthy at the last observation."""
+        return any(not all(service.addresses.values()) for service in self._seen)
 
-    async def look(self) -> tuple[BackendService, ...]:
-        """All of them, seen a few seconds ago at most."""
+    async def observe(self) -> tuple[BackendService, ...]:
+        """Return all backend services with their health. The result is cached for a few seconds."""
         now_s = asyncio.get_running_loop().time()
         if now_s - self._seen_s >= (MOVING_S if self.moving else STEADY_S):
             self._seen = tuple(await asyncio.gather(*map(self._health, self._names)))
@@ -59,34 +60,35 @@ class BackendServices:
         return self._seen
 
     async def check(self) -> None:
-        """Finds each service's endpoint group. Raises `PermanentBackendError` for one that cannot be switched."""
+        """Find each service's endpoint group. Raises `PermanentBackendError` if a service cannot be switched."""
         for name in self._names:
-            found = await self._compute.get(f"{self._scope}/backendServices/{name}")
-            if (affinity := found.get("sessionAffinity", "NONE")) != "NONE":
-                message = f"the backend service {name} has the session affinity {affinity}, which keeps clients on it"
-                remedy = "take it off: after a promotion they would go on to the old revision"
+            service = await self._compute.get(f"{self._scope}/backendServices/{name}")
+            if (affinity := service.get("sessionAffinity", "NONE")) != "NONE":
+                message = f"the backend service {name} has session affinity {affinity}, which pins clients to it"
+                remedy = "disable session affinity, or clients would stay on the old revision after a promotion"
                 raise PermanentBackendError(message, remedy=remedy)
-            groups = [one.get("group", "") for one in found.get("backends", ())]
+            groups = [backend.get("group", "") for backend in service.get("backends", ())]
             if len(groups) != 1 or "/networkEndpointGroups/" not in groups[0]:
-                remedy = "give it one, of the type NON_GCP_PRIVATE_IP_PORT, which nothing else uses"
-                raise PermanentBackendError(f"the backend service {name} has not one endpoint group", remedy=remedy)
+                message = f"the backend service {name} must have exactly one network endpoint group"
+                remedy = "give it one group of type NON_GCP_PRIVATE_IP_PORT that nothing else uses"
+                raise PermanentBackendError(message, remedy=remedy)
             self._groups[name] = groups[0]
 
-    async def there(self) -> dict[str, frozenset[str]]:
-        """The addresses in each service's endpoint group, healthy or not."""
+    async def members(self) -> dict[str, frozenset[str]]:
+        """Return the addresses in each service's endpoint group, whether healthy or not."""
         await self.check()
-        found = await asyncio.gather(*(self._endpoints(self._groups[name]) for name in self._names))
-        return dict(zip(self._names, found, strict=True))
+        addresses = await asyncio.gather(*(self._endpoints(self._groups[name]) for name in self._names))
+        return dict(zip(self._names, addresses, strict=True))
 
     async def fill(self, name: str, before: Collection[str], addresses: Collection[str]) -> None:
-        """The service has these addresses, and no others. New ones come first; those that go finish their requests."""
+        """Make a service contain exactly these addresses. New ones are attached first, and removed ones drain."""
         group = _path(self._groups[name])
         new = sorted(set(addresses) - set(before))
         gone = sorted(set(before) - set(addresses))
         for method, changed in (("attach", new), ("detach", gone)):
-            for first in range(0, len(changed), _AT_ONCE):
-                self._seen_s = float("-inf")  # also when it fails or is cancelled
-                endpoints = [_endpoint(one) for one in changed[first : first + _AT_ONCE]]
+            for first in range(0, len(changed), _BATCH_SIZE):
+                self._seen_s = float("-inf")  # invalidate the cache first, in case the call fails or is cancelled
+                endpoints = [_endpoint(address) for address in changed[first : first + _BATCH_SIZE]]
                 path = f"{group}/{method}NetworkEndpoints"
                 await self._compute.change("POST", path, {"networkEndpoints": endpoints})
 
@@ -95,23 +97,23 @@ class BackendServices:
             await self.check()
         path = f"{self._scope}/backendServices/{name}"
         group = self._groups[name]
-        answer = await self._compute.post(f"{path}/getHealth", {"group": group})
-        states = {_address(one): one.get("healthState") == "HEALTHY" for one in answer.get("healthStatus", ())}
+        health = await self._compute.post(f"{path}/getHealth", {"group": group})
+        states = {_address(status): status.get("healthState") == "HEALTHY" for status in health.get("healthStatus", ())}
         return BackendService(name, path, group, states)
 
     async def _endpoints(self, group: str) -> frozenset[str]:
-        found = set[str]()
+        addresses = set[str]()
         token = ""
         while True:
             page = await self._compute.post(f"{_path(group)}/listNetworkEndpoints{token}")
-            found |= {_address(one["networkEndpoint"]) for one in page.get("items", ())}
+            addresses |= {_address(item["networkEndpoint"]) for item in page.get("items", ())}
             if not page.get("nextPageToken"):
-                return frozenset(found)
+                return frozenset(addresses)
             token = f"?pageToken={page['nextPageToken']}"
 
 
 def _path(url: str) -> str:
-    """Google names objects by whole URLs, of any of its hosts."""
+    """Return the `projects/...` path of a resource URL. Google returns full URLs, with any of its host names."""
     return url[url.index("projects/") :]
 
 

@@ -1,7 +1,8 @@
-"""A path matcher of a URL map as a slot: where it leads by default, and which backend service has which revision.
+"""Uses a URL map's path matcher as a slot. Its default route selects the backend service that gets the traffic.
 
-A URL map's `fingerprint` is a hash of what is in it, and a write with an old one is refused. So that none comes again,
-each write puts a new word into the description of the active path matcher, beside what is remembered there:
+A URL map's `fingerprint` is a hash of its content, and Google rejects a write with an outdated one. To keep a
+fingerprint from ever repeating, each write puts a random nonce into the active path matcher's description. The
+description also stores the revision of each backend service:
 
     Shop, for everybody [bluegreen 1f0c9a52 shop-1=9d8f7c shop-2=64b7d9]
 """
@@ -21,53 +22,57 @@ from bluegreen.core.spec import RevisionId
 from bluegreen.errors import PermanentBackendError
 
 Matcher: TypeAlias = Mapping[str, Any]
-_REMEMBERED: Final = re.compile(r" ?\[bluegreen [0-9a-f]+((?: [a-z0-9-]+=[A-Za-z0-9_.-]+)*)\]")
+_STORED: Final = re.compile(r" ?\[bluegreen [0-9a-f]+((?: [a-z0-9-]+=[A-Za-z0-9_.-]+)*)\]")
 _ABORTED: Final = {"abort": {"httpStatus": 503, "percentage": 100.0}}
-"""What makes the load balancer answer by itself."""
+"""A fault injection policy that makes the load balancer itself respond with HTTP 503."""
 
 
 @frozen
 class UrlMap:
-    """The URL map at one look."""
+    """A URL map as it was read."""
 
     fingerprint: str
     matchers: Sequence[Matcher]
     name: str
 
     @staticmethod
-    def read(found: Mapping[str, Any]) -> UrlMap:
-        """An answer of Google's."""
-        return UrlMap(found["fingerprint"], found.get("pathMatchers", ()), found["name"])
+    def read(resource: Mapping[str, Any]) -> UrlMap:
+        """Build a `UrlMap` from an API response."""
+        return UrlMap(resource["fingerprint"], resource.get("pathMatchers", ()), resource["name"])
 
     def matcher(self, name: str) -> Matcher:
-        """The path matcher of this name."""
-        if found := next((one for one in self.matchers if one["name"] == name), None):
-            return found
-        remedy = f"make one, with a host rule that leads to it, or name one of {[one['name'] for one in self.matchers]}"
+        """Return the path matcher with this name. Raises `PermanentBackendError` if there is none."""
+        if match := next((matcher for matcher in self.matchers if matcher["name"] == name), None):
+            return match
+        names = [matcher["name"] for matcher in self.matchers]
+        remedy = f"create it with a host rule that routes to it, or use one of {names}"
         raise PermanentBackendError(f"the URL map {self.name} has no path matcher {name}", remedy=remedy)
 
     def changed(self, *matchers: Matcher) -> dict[str, Any]:
-        """What to send so that these path matchers are as given, and nothing else changes: a list is replaced whole."""
-        new = {one["name"]: one for one in matchers}
-        return {"fingerprint": self.fingerprint, "pathMatchers": [new.get(one["name"], one) for one in self.matchers]}
+        """Return a PATCH body that replaces these path matchers. It has all others too: a PATCH replaces the list."""
+        new = {matcher["name"]: matcher for matcher in matchers}
+        return {
+            "fingerprint": self.fingerprint,
+            "pathMatchers": [new.get(matcher["name"], matcher) for matcher in self.matchers],
+        }
 
 
-def remembered(matcher: Matcher) -> dict[str, RevisionId]:
-    """Which revision each backend service has."""
-    found = _REMEMBERED.search(matcher.get("description", ""))
-    pairs = (one.split("=") for one in found[1].split()) if found else ()
+def stored_revisions(matcher: Matcher) -> dict[str, RevisionId]:
+    """Return the revision of each backend service, as stored in the path matcher's description."""
+    match = _STORED.search(matcher.get("description", ""))
+    pairs = (pair.split("=") for pair in match[1].split()) if match else ()
     return {name: RevisionId(revision) for name, revision in pairs}
 
 
-def remembering(matcher: Matcher, services: Mapping[str, RevisionId]) -> Matcher:
-    """The same with this in its description, and with a word that was never there."""
+def with_stored_revisions(matcher: Matcher, services: Mapping[str, RevisionId]) -> Matcher:
+    """Return a copy of the path matcher whose description stores these revisions and a new nonce."""
     pairs = "".join(f" {name}={revision}" for name, revision in sorted(services.items()))
-    own = _REMEMBERED.sub("", matcher.get("description", ""))
-    return {**matcher, "description": f"{own} [bluegreen {secrets.token_hex(4)}{pairs}]".strip()}
+    user_text = _STORED.sub("", matcher.get("description", ""))
+    return {**matcher, "description": f"{user_text} [bluegreen {secrets.token_hex(4)}{pairs}]".strip()}
 
 
 def shown(matcher: Matcher, services: Mapping[str, RevisionId]) -> Shown:
-    """The revision to which all requests are led that no rule of the path matcher takes."""
+    """Return what the path matcher's default route points to. That route gets all requests that match no rule."""
     action = matcher.get("defaultRouteAction", {})
     if action.get("faultInjectionPolicy", {}).get("abort", {}).get("percentage") == 100:
         return NOTHING
@@ -77,8 +82,8 @@ def shown(matcher: Matcher, services: Mapping[str, RevisionId]) -> Shown:
     return services.get(live[0], Foreign(f"backend service {live[0]}"))
 
 
-def warmed(matcher: Matcher, urls: Sequence[str]) -> Matcher:
-    """Leads where it did, and names all these services: Google checks the health only of those that are named."""
+def with_all_services(matcher: Matcher, urls: Sequence[str]) -> Matcher:
+    """Add the missing services to the route with weight 0. Google health-checks only services that a route names."""
     weights = _weights(matcher)
     known = {_name(url) for url in weights}
     missing = {url: 0 for url in urls if _name(url) not in known}
@@ -86,7 +91,7 @@ def warmed(matcher: Matcher, urls: Sequence[str]) -> Matcher:
 
 
 def pointed(matcher: Matcher, urls: Sequence[str], to: str | Nothing) -> Matcher:
-    """Leads to one of these services alone, or to nobody."""
+    """Return a copy of the path matcher that routes only to the service `to`, or returns HTTP 503 for `NOTHING`."""
     if isinstance(to, Nothing):
         new = _routed(matcher, _weights(matcher) or dict.fromkeys(urls, 1))
         new["defaultRouteAction"]["faultInjectionPolicy"] = _ABORTED
@@ -98,16 +103,16 @@ def pointed(matcher: Matcher, urls: Sequence[str], to: str | Nothing) -> Matcher
 
 
 def _weights(matcher: Matcher) -> dict[str, int]:
-    """The services that a path matcher names, with their weights; whatever it does else is not ours."""
+    """Return the weight of each backend service in the path matcher's default route. Other settings are ignored."""
     if "defaultService" in matcher:
         return {matcher["defaultService"]: 1}
     listed = matcher.get("defaultRouteAction", {}).get("weightedBackendServices", ())
-    return {one["backendService"]: one.get("weight", 0) for one in listed}
+    return {entry["backendService"]: entry.get("weight", 0) for entry in listed}
 
 
 def _routed(matcher: Matcher, weights: Mapping[str, int]) -> dict[str, Any]:
-    """Google takes one of a default service, a redirect and weights."""
-    kept = {key: one for key, one in matcher.items() if key not in ("defaultService", "defaultUrlRedirect")}
+    """Return a copy with these weights. Google allows only one of a default service, a redirect and weights."""
+    kept = {key: value for key, value in matcher.items() if key not in ("defaultService", "defaultUrlRedirect")}
     listed = [{"backendService": url, "weight": weight} for url, weight in weights.items()]
     return {**kept, "defaultRouteAction": {**matcher.get("defaultRouteAction", {}), "weightedBackendServices": listed}}
 

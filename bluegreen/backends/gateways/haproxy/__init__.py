@@ -1,8 +1,9 @@
-"""HAProxy, in front of the replicas: a backend for each revision that runs, and one map entry that says which is live.
+"""The `haproxy` router. Each running revision has an HAProxy backend, and one map entry selects the live one.
 
-    clients -> frontend -> use_backend, as the map says -> one of `backends` -> the replicas of one revision
+    clients -> frontend -> use_backend, from the map -> one of `backends` -> the replicas of one revision
 
-All of it goes over the stats socket: nothing is reloaded. What the configuration must have is in docs/gateways.md.
+All changes go through the stats socket, so HAProxy is never reloaded. See docs/gateways.md for the required HAProxy
+configuration.
 """
 
 from __future__ import annotations
@@ -34,13 +35,16 @@ _MAP: Final = matching(
 
 
 class HAProxy:
-    """One HAProxy process. Its options: `socket`, the path of its stats socket, or `host:port`; `map`, the name of the
-    map that its frontends ask; `backends`, which it may fill with replicas."""
+    """A router for one HAProxy process.
+
+    Options: `socket` is the path or `host:port` of the stats socket. `map` is the name of the map that the frontends
+    use. `backends` lists the backends that the router may fill with replicas.
+    """
 
     def __init__(self, layer: RouterContext) -> None:
         options = OptionReader(layer.options)
         self._runtime = Runtime(options.required("socket", _SOCKET))
-        self._switch = RoutingMap(options.required("map", _MAP))
+        self._map = RoutingMap(options.required("map", _MAP))
         self._backends = options.unique_names(
             "backends",
             r"[A-Za-z0-9_.:-]+",
@@ -58,48 +62,53 @@ class HAProxy:
             return self._state(entry.routes, entry.version, await self._pools(haproxy))
 
     async def prepare(self, targets: Collection[Target]) -> None:
-        wanted = {one.revision: one.addresses for one in targets}
+        desired = {target.revision: target.addresses for target in targets}
         async with self._runtime.connected() as haproxy:
             entry = await self._entry(haproxy)
-            there = await self._pools(haproxy)
-            new = _assigned(entry.routes, wanted, there)
+            backends = await self._pools(haproxy)
+            new = _assign_backends(entry.routes, desired, backends)
             if new != entry.routes:
-                await self._switch.write(haproxy, entry, new)
+                await self._map.write(haproxy, entry, new)
             shown = {new.active, new.preview}
             assigned = set(new.pools.values())
             for revision, name in new.pools.items():
-                if revision in wanted:
-                    await pools.fill(haproxy, there[name], wanted[revision], live=name in shown)
-            for name in there.keys() - shown - assigned:
-                await pools.fill(haproxy, there[name], (), live=False)
-        if left := sorted(wanted.keys() - new.pools.keys()):
-            message = f"no backend of HAProxy is free for revision {left[0]}: {', '.join(there)} have others"
-            raise BackendError(f"{message} (add one to its configuration and to `backends`, or wait until one is gone)")
+                if revision in desired:
+                    await pools.fill(haproxy, backends[name], desired[revision], live=name in shown)
+            for name in backends.keys() - shown - assigned:
+                await pools.fill(haproxy, backends[name], (), live=False)
+        if unassigned := sorted(desired.keys() - new.pools.keys()):
+            message = (
+                f"no HAProxy backend is free for revision {unassigned[0]}: other revisions use {', '.join(backends)}"
+            )
+            remedy = (
+                "add one to HAProxy's configuration and to `backends`, or wait until an old revision is scaled down"
+            )
+            raise BackendError(f"{message} ({remedy})")
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
         async with self._runtime.connected() as haproxy:
             entry = await self._entry(haproxy)
             if entry.version != if_version:
-                raise Conflict(f"HAProxy's map {self._switch.name} changed since it was read")
+                raise Conflict(f"HAProxy's map {self._map.name} changed since it was read")
             if not isinstance(revision, Nothing) and revision not in entry.routes.pools:
-                raise BackendError(f"revision {revision} is not prepared on layer {self.name} yet")
-            await self._switch.write(haproxy, entry, entry.routes.pointed(slot, revision))
+                raise BackendError(f"revision {revision} is not prepared on router {self.name} yet")
+            await self._map.write(haproxy, entry, entry.routes.pointed(slot, revision))
 
     async def _entry(self, haproxy: RuntimeConnection) -> MapEntry:
-        """What the map says; a backend that is no longer among the options has no revision."""
-        entry = await self._switch.read(haproxy)
-        known = {one: name for one, name in entry.routes.pools.items() if name in self._backends}
+        """Read the map entry, ignoring revisions whose backend is not listed in the `backends` option."""
+        entry = await self._map.read(haproxy)
+        known = {revision: name for revision, name in entry.routes.pools.items() if name in self._backends}
         return evolve(entry, routes=evolve(entry.routes, pools=known))
 
     async def _pools(self, haproxy: RuntimeConnection) -> dict[str, Pool]:
-        return {name: await pools.look(haproxy, name) for name in self._backends}
+        return {name: await pools.read(haproxy, name) for name in self._backends}
 
-    def _state(self, routes: MapRoutes, version: str, there: Mapping[str, Pool]) -> RouterState:
-        live = there.get(routes.active)
+    def _state(self, routes: MapRoutes, version: str, backends: Mapping[str, Pool]) -> RouterState:
+        live = backends.get(routes.active)
         waiting = [
-            f"HAProxy sends nothing to {server.address} of revision {revision}: {server.status}"
+            f"HAProxy is not routing to {server.address} of revision {revision}: {server.status}"
             for revision, name in sorted(routes.pools.items())
-            for server in there[name].servers
+            for server in backends[name].servers
             if server.used and not server.up
         ]
         return RouterState(
@@ -107,27 +116,33 @@ class HAProxy:
             version=version,
             preview=routes.shown(Slot.PREVIEW) if self._has_preview else None,
             converged=live is None or bool(live.up),
-            prepared=frozenset(Target(one, there[name].up) for one, name in routes.pools.items()),
-            drained=not any(one.sessions for one in there.values() if one is not live),
+            prepared=frozenset(Target(revision, backends[name].up) for revision, name in routes.pools.items()),
+            drained=not any(pool.sessions for pool in backends.values() if pool is not live),
             in_flight=frozenset(
-                one for one, name in routes.pools.items() if name != routes.active and there[name].sessions
+                revision for revision, name in routes.pools.items() if name != routes.active and backends[name].sessions
             ),
             note="; ".join(waiting),
         )
 
 
-def _assigned(routes: MapRoutes, wanted: Mapping[RevisionId, Collection[str]], there: Mapping[str, Pool]) -> MapRoutes:
-    """The same slots, and a backend for each revision that is wanted or shown, as far as there are any.
+def _assign_backends(
+    routes: MapRoutes, desired: Mapping[RevisionId, Collection[str]], backends: Mapping[str, Pool]
+) -> MapRoutes:
+    """Return the same slots, with a backend for each desired or routed revision, as long as one is free.
 
-    One that holds a revision's replicas already is its own, though the map does not say so: the map was lost, or edited
-    by hand.
+    A revision gets a backend that already contains its replicas, even if the map does not record that. This happens if
+    the map was lost or edited manually.
     """
     shown = {routes.active, routes.preview}
-    kept = {one: name for one, name in routes.pools.items() if one in wanted or name in shown}
-    free = sorted((one for one in there.values() if one.name not in kept.values()), key=lambda one: one.sessions)
-    for revision in sorted(set(wanted) - set(kept)):
-        mine = [one for one in free if one.holds(wanted[revision])] or [one for one in free if one.name not in shown]
-        if mine:
-            kept[revision] = mine[0].name
-            free.remove(mine[0])
+    kept = {revision: name for revision, name in routes.pools.items() if revision in desired or name in shown}
+    free = sorted(
+        (pool for pool in backends.values() if pool.name not in kept.values()), key=lambda pool: pool.sessions
+    )
+    for revision in sorted(set(desired) - set(kept)):
+        candidates = [pool for pool in free if pool.holds(desired[revision])] or [
+            pool for pool in free if pool.name not in shown
+        ]
+        if candidates:
+            kept[revision] = candidates[0].name
+            free.remove(candidates[0])
     return evolve(routes, pools=kept)

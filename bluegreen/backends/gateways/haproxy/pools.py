@@ -1,4 +1,4 @@
-"""The servers of an HAProxy backend: declared slots, filled with the addresses of one revision's replicas."""
+"""The servers of an HAProxy backend: predeclared slots that the router fills with one revision's replicas."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from bluegreen.errors import BackendError, PermanentBackendError
 
 @frozen
 class Server:
-    """One place. `used`: it is in service; `up`: new requests reach it. `sessions`: requests in flight."""
+    """One server slot in a backend. `sessions` is the number of requests in flight."""
 
     name: str
     address: str
@@ -23,18 +23,18 @@ class Server:
 
     @property
     def used(self) -> bool:
-        """Whether it holds a replica's address."""
+        """True if the server is in service, which means that it holds a replica's address."""
         return not self.status.startswith("MAINT")
 
     @property
     def up(self) -> bool:
-        """Whether it is in service, and has passed a health check if it has any."""
+        """True if the server gets new requests: it is in service, and has passed its health check if it has one."""
         return self.status == "no check" or self.status.startswith("UP")
 
 
 @frozen
 class Pool:
-    """One backend. `sessions` counts all requests that are in flight there, those that wait for a server too."""
+    """One HAProxy backend. `sessions` counts all of its requests in flight, including queued ones."""
 
     name: str
     servers: tuple[Server, ...]
@@ -43,18 +43,18 @@ class Pool:
     @property
     def up(self) -> tuple[str, ...]:
         """The addresses that new requests reach, sorted."""
-        return tuple(sorted({one.address for one in self.servers if one.up}))
+        return tuple(sorted({server.address for server in self.servers if server.up}))
 
     def holds(self, addresses: Collection[str]) -> bool:
-        """Whether any of these is in service here."""
-        return any(one.used and one.address in addresses for one in self.servers)
+        """Return True if any of these addresses is in service in this backend."""
+        return any(server.used and server.address in addresses for server in self.servers)
 
 
-async def look(haproxy: RuntimeConnection, name: str) -> Pool:
-    """The backend as it is now. Raises `PermanentBackendError` when there is none, or none with servers."""
+async def read(haproxy: RuntimeConnection, name: str) -> Pool:
+    """Read a backend's current state. Raises `PermanentBackendError` if it does not exist or has no servers."""
     reply = await haproxy.run(f"show stat {name} 6 -1")  # 6: servers, and the backend itself
     if not reply.startswith("#"):
-        remedy = "add one like its siblings to HAProxy's configuration, or take it out of `backends`"
+        remedy = "add it to HAProxy's configuration like the other backends, or remove it from `backends`"
         raise PermanentBackendError(f"HAProxy has no backend {name}", remedy=remedy)
     rows = list(csv.DictReader(reply.removeprefix("# ").splitlines()))
     servers = tuple(_server(row) for row in rows if row["svname"] != "BACKEND")
@@ -70,26 +70,26 @@ def _server(row: dict[str, str]) -> Server:
 
 
 async def fill(haproxy: RuntimeConnection, pool: Pool, addresses: Collection[str], *, live: bool) -> None:
-    """The backend's servers in service are these, and no others.
+    """Put exactly these addresses in service in the backend. Raises `BackendError` if it has too few servers.
 
-    `live`: a slot leads there, so that new ones come before old ones go. Else the old ones go first, which may be
-    another revision's. What is in flight ends by itself. Raises `BackendError` when there are too few servers.
+    If a slot routes to the backend (`live`), new addresses are added before old ones are removed. Otherwise the old
+    ones are removed first, because they may belong to another revision. Requests in flight are allowed to finish.
     """
-    gone = [one for one in pool.servers if one.used and one.address not in addresses]
-    free = sorted((one for one in pool.servers if not one.used), key=lambda one: one.sessions)
-    new = sorted(set(addresses) - {one.address for one in pool.servers if one.used})
+    gone = [server for server in pool.servers if server.used and server.address not in addresses]
+    free = sorted((server for server in pool.servers if not server.used), key=lambda server: server.sessions)
+    new = sorted(set(addresses) - {server.address for server in pool.servers if server.used})
     first = len(free) if live else 0
-    await _serve(haproxy, pool, free, new[:first])
-    for one in gone:
-        await haproxy.change(f"set server {pool.name}/{one.name} state maint")
-    await _serve(haproxy, pool, (free[len(new[:first]) :] + gone), new[first:])
+    await _enable_servers(haproxy, pool, free, new[:first])
+    for server in gone:
+        await haproxy.change(f"set server {pool.name}/{server.name} state maint")
+    await _enable_servers(haproxy, pool, (free[len(new[:first]) :] + gone), new[first:])
 
 
-async def _serve(haproxy: RuntimeConnection, pool: Pool, free: list[Server], addresses: list[str]) -> None:
-    for one, address in zip(free, addresses, strict=False):
+async def _enable_servers(haproxy: RuntimeConnection, pool: Pool, free: list[Server], addresses: list[str]) -> None:
+    for server, address in zip(free, addresses, strict=False):
         host, port = _split(address)
-        await haproxy.change(f"set server {pool.name}/{one.name} addr {host} port {port}", accepted="change")
-        await haproxy.change(f"set server {pool.name}/{one.name} state ready")
+        await haproxy.change(f"set server {pool.name}/{server.name} addr {host} port {port}", accepted="change")
+        await haproxy.change(f"set server {pool.name}/{server.name} state ready")
     if len(addresses) > len(free):
         message = f"HAProxy's backend {pool.name} has {len(pool.servers)} servers, which is too few"
         raise PermanentBackendError(message, remedy="raise the number in its server-template, and reload HAProxy")
@@ -100,5 +100,5 @@ def _split(address: str) -> tuple[str, int]:
     try:
         return str(ipaddress.ip_address(host.strip("[]"))), int(port)
     except ValueError:
-        message = f"HAProxy needs an address like 10.0.0.7:8080 for each replica, and got {address}"
+        message = f"HAProxy needs a replica address like 10.0.0.7:8080, but got {address}"
         raise BackendError(message) from None

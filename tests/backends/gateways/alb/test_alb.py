@@ -40,9 +40,7 @@ async def test_the_rule_that_served_stays_behind_ours_as_the_way_out(edge: LoadB
 
 async def test_a_rule_of_somebody_elses_at_our_priority_is_never_replaced(edge: LoadBalancer) -> None:
     theirs = edge.add_rule(1001, host="other.example")
-    with pytest.raises(
-        PermanentBackendError, match=r"1001 that is not of default/shop/edge \(give it another priority"
-    ):
+    with pytest.raises(PermanentBackendError, match=r"1001 does not belong to default/shop/edge \(move that rule"):
         await live(edge.router(), A)
     assert theirs in edge.aws.rules
 
@@ -50,10 +48,10 @@ async def test_a_rule_of_somebody_elses_at_our_priority_is_never_replaced(edge: 
 @pytest.mark.parametrize(
     ("rule", "said"),
     [
-        ({"path": "/static/*"}, r"rule 2000 is for some of these requests, and would get none .*between 2000 and"),
+        ({"path": "/static/*"}, r"rule 2000 matches some of the rollout's requests, .*shadowed.*between 2000 and"),
         (
             {"actions": [{"Type": "authenticate-oidc"}, to_group(Group("legacy"))]},
-            "rule 2000 has the action authenticate-oidc, and a rule before it would skip that",
+            "rule 2000 has the action authenticate-oidc, which an earlier rule would skip",
         ),
     ],
 )
@@ -68,7 +66,7 @@ async def test_the_first_rule_of_ours_hides_nothing_but_the_one_that_it_replaces
 async def test_a_listener_whose_controller_deletes_the_rules_of_others_is_refused(edge: LoadBalancer) -> None:
     edge.aws.tags[BALANCER] = [{"Key": "elbv2.k8s.aws/cluster", "Value": "production"}]
     for call in (edge.router().observe(), edge.router().prepare([A])):
-        with pytest.raises(PermanentBackendError, match=r"deletes the rules of others \(write the layer gatewayApi"):
+        with pytest.raises(PermanentBackendError, match=r"deletes rules that it did not create \(use the gatewayApi"):
             await call
     assert edge.aws.rules == {}
 
@@ -81,16 +79,21 @@ async def test_a_rule_that_comes_before_ours_is_told(edge: LoadBalancer) -> None
     edge.add_rule(11, host="*.EXAMPLE")
     state = await router.observe()
     assert state.settle_s == 20
-    assert (state.converged, state.note) == (False, "the listener's rule 11 comes before ours, and takes its requests")
+    assert (state.converged, state.note) == (
+        False,
+        "the listener's rule 11 comes before the rollout's rule and takes its requests",
+    )
 
 
 async def test_target_groups_that_somebody_else_uses_are_left_alone(edge: LoadBalancer) -> None:
     edge.aws.groups["shop-2"].registered["10.0.0.9:80"] = 0
-    with pytest.raises(PermanentBackendError, match=r"shop-2 has targets that are not of this rollout: 10\.0\.0\.9:80"):
+    with pytest.raises(
+        PermanentBackendError, match=r"shop-2 has targets that do not belong to this rollout: 10\.0\.0\.9:80"
+    ):
         await edge.router().prepare([A, B, C])
     assert list(edge.aws.groups["shop-2"].registered) == ["10.0.0.9:80"]
     edge.aws.groups["shop-2"].kind = "instance"
-    with pytest.raises(PermanentBackendError, match="shop-2 is for instances"):
+    with pytest.raises(PermanentBackendError, match="shop-2 has target type instance"):
         await edge.router().prepare([A])
 
 
@@ -111,7 +114,9 @@ async def test_no_replica_counts_before_aws_has_found_it_healthy(monkeypatch) ->
         await router.prepare([A])
         state = await router.observe()
         assert state.prepared == {Target(A.revision)}
-        assert state.note == "AWS sends nothing to 127.0.0.11:8080 of revision v11: initial (Elb.InitialHealthChecking)"
+        assert (
+            state.note == "AWS is not routing to 127.0.0.11:8080 of revision v11: initial (Elb.InitialHealthChecking)"
+        )
         edge.aws.healthy_s = 0
 
         async def healthy() -> bool:
@@ -150,13 +155,13 @@ async def test_aws_is_left_alone_once_it_has_refused_requests_for_their_rate(edg
     await live(router, A, B)
     version = (await router.observe()).version
     edge.aws.refuse["DescribeRules"] = "Throttling"
-    with pytest.raises(BackendError, match="refuses requests for their rate") as refused:
+    with pytest.raises(BackendError, match="rate limit exceeded") as refused:
         await router.observe()
     assert refused.value.retry_after_s == 1
     del edge.aws.refuse["DescribeRules"]
     asked = len(edge.aws.calls)
     for look in (router.observe, lambda: router.prepare([A])):
-        with pytest.raises(BackendError, match="is asked again in"):
+        with pytest.raises(BackendError, match="retrying in"):
             await look()
     assert len(edge.aws.calls) == asked
     await router.point(Slot.ACTIVE, B.revision, if_version=version)  # which may be the way back
@@ -166,10 +171,15 @@ async def test_aws_is_left_alone_once_it_has_refused_requests_for_their_rate(edg
 @pytest.mark.parametrize(
     ("operation", "code", "kind", "said"),
     [
-        ("DescribeRules", "AccessDenied", PermanentBackendError, "AccessDenied .allow these credentials what"),
+        (
+            "DescribeRules",
+            "AccessDenied",
+            PermanentBackendError,
+            "AccessDenied .grant these credentials the permissions",
+        ),
         ("DescribeRules", "ExpiredToken", PermanentBackendError, "ExpiredToken .check the credentials"),
         ("DescribeRules", "InternalFailure", BackendError, "AWS refused: InternalFailure$"),
-        ("CreateRule", "TooManyRules", PermanentBackendError, "TooManyRules.*ask AWS for more rules"),
+        ("CreateRule", "TooManyRules", PermanentBackendError, "TooManyRules.*request a higher quota of rules"),
     ],
 )
 async def test_refusals_say_what_to_do(operation, code, kind, said) -> None:
@@ -179,7 +189,7 @@ async def test_refusals_say_what_to_do(operation, code, kind, said) -> None:
 
 
 async def test_a_listener_that_is_not_there_is_told(edge: LoadBalancer) -> None:
-    with pytest.raises(PermanentBackendError, match=r"ListenerNotFound.*write the listener's ARN as it is now"):
+    with pytest.raises(PermanentBackendError, match=r"ListenerNotFound.*set listener to the current ARN"):
         await edge.router(listener=options()["listener"][:-1] + "0").observe()
 
 

@@ -37,7 +37,7 @@ async def test_addresses_are_written_as_they_are_read() -> None:
     edge = Envoy(RouterContext("edge", SHOP, given))
     routes = FileRoutes(dict.fromkeys(Slot, "shop-aaa"), {"shop-aaa": ("10.0.0.7:80", "[::1]:80")}, 7)
     assert edge.parse(edge.render(routes)) == routes
-    with pytest.raises(BackendError, match=r"an address like 10.0.0.7:8080 .* got shop.internal:80"):
+    with pytest.raises(BackendError, match=r"a replica address like 10.0.0.7:8080, but got shop.internal:80"):
         await edge.prepare([Target(RevisionId("aaa"), ("shop.internal:80",))])
 
 

@@ -46,7 +46,7 @@ async def test_a_reload_that_cuts_connections_is_told_once(tmp_path, caplog) -> 
                 await edge.prepare([A])
         (said,) = caplog.messages
         assert said.startswith(
-            "layer edge: each switch cuts connections that clients keep: write keepalive_min_timeout"
+            "router edge: each traffic switch closes clients' keep-alive connections: add keepalive_min_timeout"
         )
 
 
@@ -57,7 +57,9 @@ async def test_debians_nginx_is_told_to_be_too_old_to_keep_connections(tmp_path,
         with caplog.at_level(logging.WARNING):
             await made.router().prepare([A])
         (said,) = caplog.messages
-        assert re.fullmatch(r"layer edge: each switch cuts .*: this is nginx 1\.2\d\.\d+, and 1\.27\.4 is .*", said)
+        assert re.fullmatch(
+            r"router edge: each traffic switch closes .*: this is nginx 1\.2\d\.\d+; upgrade to 1\.27\.4 .*", said
+        )
 
 
 @pytest.mark.real
@@ -91,9 +93,9 @@ async def test_no_other_process_is_told_to_reload(tmp_path) -> None:
     (tmp_path / "shop.conf").touch()
     given = {"file": str(tmp_path / "shop.conf"), "pid": str(tmp_path / "pid"), "status": "http://127.0.0.1:1"}
     edge = Nginx(RouterContext("edge", SHOP, given))
-    with pytest.raises(BackendError, match="leads to no nginx that runs"):
-        edge.tell()
-    with pytest.raises(BackendError, match="leads to no nginx that runs"):
+    with pytest.raises(BackendError, match="does not point to a running nginx"):
+        edge.reload()
+    with pytest.raises(BackendError, match="does not point to a running nginx"):
         await edge.prepare([A])
 
 

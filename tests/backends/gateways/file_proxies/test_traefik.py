@@ -52,7 +52,7 @@ async def test_a_mistake_in_another_file_holds_the_switch_up_and_leaves_traffic_
         await switch(edge, new)
         state = await edge.observe()
         assert (state.converged, await made.answers(Slot.ACTIVE)) == (False, "aaa")
-        assert state.note.endswith(f"does not go by {made.file} yet")
+        assert state.note.endswith(f"has not loaded {made.file} yet")
         other.unlink()
         await follows(made.router())
         assert await made.answers(Slot.ACTIVE) == "bbb"
@@ -69,7 +69,7 @@ async def test_what_a_person_wrote_into_the_file_is_not_lost(tmp_path) -> None:
         ):
             made.file.with_suffix(".new").write_text(FIRST + more)
             made.file.with_suffix(".new").rename(made.file)
-            with pytest.raises(PermanentBackendError, match="is not as the rollout writes it"):
+            with pytest.raises(PermanentBackendError, match="is not in the expected format"):
                 await made.router().prepare([A])
             assert made.file.read_text() == FIRST + more
 

@@ -52,14 +52,16 @@ async def test_a_preview_that_shows_nothing_is_answered_by_the_load_balancer() -
 
 async def test_sessions_that_would_stay_with_the_old_revision_are_refused() -> None:
     async with google_edge(affinity="GENERATED_COOKIE") as edge:
-        with pytest.raises(PermanentBackendError, match=r"affinity GENERATED_COOKIE, .*they would go on to the old"):
+        with pytest.raises(PermanentBackendError, match=r"affinity GENERATED_COOKIE, .*would stay on the old"):
             await edge.router().prepare([A])
 
 
 async def test_endpoints_of_somebody_else_are_left_alone() -> None:
     async with google_edge() as edge:
         edge.google.groups["shop-3"] = {"10.9.9.9:80"}
-        with pytest.raises(PermanentBackendError, match=r"shop-3 has endpoints that are not of this rollout: 10\.9"):
+        with pytest.raises(
+            PermanentBackendError, match=r"shop-3 has endpoints that do not belong to this rollout: 10\.9"
+        ):
             await edge.router().prepare([A])
         assert edge.google.groups["shop-3"] == {"10.9.9.9:80"}
 
@@ -70,7 +72,7 @@ async def test_no_replica_counts_before_google_has_found_it_healthy() -> None:
         await router.prepare([A])
         state = await router.observe()
         assert state.prepared == {Target(A.revision)}
-        assert state.note == "Google Cloud has not found 10.0.0.1:80 of revision v1 healthy"
+        assert state.note == "Google Cloud does not report 10.0.0.1:80 of revision v1 as healthy"
 
 
 async def test_an_operation_that_takes_longer_than_the_engine_waits_is_told(monkeypatch) -> None:
@@ -79,9 +81,9 @@ async def test_an_operation_that_takes_longer_than_the_engine_waits_is_told(monk
         version = (await router.observe()).version
         monkeypatch.setattr("bluegreen.backends.gateways.google_cloud.client.DONE_S", 0.05)
         edge.google.late_s = 1000
-        with pytest.raises(BackendError, match=r"has accepted a change, and has not made it within 0\.05 s"):
+        with pytest.raises(BackendError, match=r"accepted a change, but did not apply it within 0\.05 s"):
             await router.point(Slot.ACTIVE, B.revision, if_version=version)
-        with pytest.raises(BackendError, match="has not made it"):  # what a look would show is about to be replaced
+        with pytest.raises(BackendError, match="did not apply it"):  # what a look would show is about to be replaced
             await router.observe()
         edge.google.hurry()
         assert (await router.observe()).active == B.revision
@@ -105,11 +107,11 @@ async def test_a_403_for_a_quota_passes_and_another_is_for_a_person() -> None:
     async with google_edge() as edge:
         router = edge.router()
         edge.google.refuse["compute.urlMaps.get"] = (403, "rateLimitExceeded")
-        with pytest.raises(BackendError, match="refuses requests for their rate") as refused:
+        with pytest.raises(BackendError, match="rate limit exceeded") as refused:
             await router.observe()
         assert (refused.value.permanent, refused.value.retry_after_s) == (False, 30)
         asked = len(edge.google.calls)
-        with pytest.raises(BackendError, match="is asked again in 30 s"):
+        with pytest.raises(BackendError, match="retrying in 30 s"):
             await router.observe()
         assert len(edge.google.calls) == asked
         edge.google.refuse["compute.urlMaps.get"] = (403, "forbidden")
@@ -121,7 +123,7 @@ async def test_a_403_for_a_quota_passes_and_another_is_for_a_person() -> None:
 async def test_a_wrong_key_is_told_without_its_text(key) -> None:
     async with google_edge() as edge:
         edge.key = key
-        with pytest.raises(PermanentBackendError, match="no key of a service account") as told:
+        with pytest.raises(PermanentBackendError, match="not a valid service account key") as told:
             await edge.router().observe()
         assert "sesame" not in str(told.value)
 

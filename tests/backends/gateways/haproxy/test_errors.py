@@ -61,9 +61,9 @@ async def test_a_configuration_that_lacks_something_is_told_at_the_first_look(ha
     for options, said in (
         (
             {"map": "/etc/haproxy/other.map"},
-            r"has no map /etc/haproxy/other\.map \(name it in a frontend: use_backend %",
+            r"has no map /etc/haproxy/other\.map \(use it in a frontend: use_backend %",
         ),
-        ({"backends": [*BACKENDS, "shop-4"]}, r"has no backend shop-4 \(add one like its siblings"),
+        ({"backends": [*BACKENDS, "shop-4"]}, r"has no backend shop-4 \(add it to HAProxy's configuration"),
         ({"backends": ["shop", "shop-1"]}, r"backend shop has no servers \(add one for each replica: server-template"),
     ):
         with pytest.raises(PermanentBackendError, match=said):
@@ -75,7 +75,8 @@ async def test_a_configuration_that_lacks_something_is_told_at_the_first_look(ha
 async def test_a_socket_that_only_shows_things_is_told(tmp_path: Path, targets: tuple[Target, Target, Target]) -> None:
     async with gateway(tmp_path, ("level admin", "level operator")) as made:
         with pytest.raises(
-            PermanentBackendError, match=r"does not allow `(set server|show map)` \(write `level admin` beside it\)"
+            PermanentBackendError,
+            match=r"does not allow `(set server|show map)` \(add `level admin` to `stats socket`\)",
         ):
             await made.router().prepare(targets)
 
@@ -87,7 +88,7 @@ async def test_what_does_not_fit_is_told_and_the_rest_is_done(
 ) -> None:
     router = haproxy.router()
     with pytest.raises(
-        BackendError, match=r"no backend of HAProxy is free for revision dddd: shop-1, shop-2, shop-3 have"
+        BackendError, match=r"no HAProxy backend is free for revision dddd: .* use shop-1, shop-2, shop-3"
     ):
         await router.prepare([*targets, target("dddd", ["127.0.0.1:1"])])
     assert (await router.observe()).prepared == frozenset(targets)
@@ -95,9 +96,9 @@ async def test_what_does_not_fit_is_told_and_the_rest_is_done(
     many = target("dddd", [f"127.0.0.1:{port}" for port in range(1, 22)])
     with pytest.raises(PermanentBackendError, match=r"has 20 servers, which is too few \(raise the number"):
         await router.prepare([many])
-    with pytest.raises(BackendError, match=r"an address like 10\.0\.0\.7:8080 for each replica, and got shop:80"):
+    with pytest.raises(BackendError, match=r"a replica address like 10\.0\.0\.7:8080, but got shop:80"):
         await router.prepare([target("eeee", ["shop:80"])])
-    with pytest.raises(BackendError, match="revision ffff is not prepared on layer edge yet"):
+    with pytest.raises(BackendError, match="revision ffff is not prepared on router edge yet"):
         await router.point(Slot.ACTIVE, target("ffff", []).revision, if_version=(await router.observe()).version)
 
 

@@ -150,7 +150,7 @@ async def test_what_has_not_passed_its_health_check_is_no_target(
         async with asyncio.timeout(60):
             while (state := await router.observe()).prepared != frozenset({up}) or said not in state.note:
                 await asyncio.sleep(0.05)
-        assert f"HAProxy sends nothing to {dead} of revision {a.revision}: {said}" in state.note
+        assert f"HAProxy is not routing to {dead} of revision {a.revision}: {said}" in state.note
         assert len(state.note.split("; ")) == (1 if passed else 3)
 
 

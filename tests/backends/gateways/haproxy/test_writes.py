@@ -112,5 +112,5 @@ async def test_what_was_served_before_the_first_release_is_not_nothing(haproxy: 
 
 async def test_a_map_that_others_use_too_is_not_written(haproxy: Gateway, targets: Targets) -> None:
     await haproxy.say(f"add map {haproxy.map} admin.example legacy")
-    with pytest.raises(PermanentBackendError, match=r"has an entry 'admin\.example', .* a map of its own"):
+    with pytest.raises(PermanentBackendError, match=r"has another entry, 'admin\.example', .* its own map"):
         await haproxy.router().prepare(targets)

@@ -94,20 +94,22 @@ async def test_what_a_dead_writer_has_claimed_is_free_again_after_a_while(monkey
 async def test_a_kong_without_a_database_is_refused() -> None:
     async with kong(database="off") as made:
         for call in (made.router().observe(), made.router().prepare([A])):
-            with pytest.raises(PermanentBackendError, match="has no database: its Admin API changes nothing"):
+            with pytest.raises(PermanentBackendError, match="has no database, so its Admin API is read-only"):
                 await call
 
 
 async def test_a_service_of_its_ingress_controller_is_refused() -> None:
     async with kong() as made:
         made.put("services", "shop", tags=["k8s-name:shop", "managed-by-ingress-controller"])
-        with pytest.raises(PermanentBackendError, match=r"shop is its Ingress Controller's \(use the layer gatewayApi"):
+        with pytest.raises(
+            PermanentBackendError, match=r"shop is managed by its Ingress Controller \(use the gatewayApi"
+        ):
             await made.router().observe()
 
 
 async def test_refusals_say_what_to_do_and_no_secret() -> None:
     async with kong() as made:
-        with pytest.raises(PermanentBackendError, match=r"Kong has no service shops \(make it"):
+        with pytest.raises(PermanentBackendError, match=r"Kong has no service shops \(create it"):
             await made.router(service="shops").observe()
         with pytest.raises(PermanentBackendError, match=r"returned HTTP 401 \(set token") as refused:
             await made.router(tokenHeader="apikey").observe()

@@ -170,6 +170,7 @@ async def served(api: Api, kind: str, namespace: str) -> bool:
     ("options", "said"),
     [
         ({"kind": "Route"}, "kind: expected one of TraefikService, IngressRoute, VirtualServer, Mapping, Ingress"),
+        ({"kind": ["Mapping"]}, "kind: expected one of TraefikService"),
         ({"path": "spec.service"}, "path: expected a JSON pointer"),
         ({"rootService": None}, "rootService: required field is missing"),
         ({"preview": {"kind": "TraefikService", "name": "shop"}}, "preview: this field already routes live traffic"),
