@@ -199,7 +199,7 @@ async def test_the_preview_is_probed_by_its_own_headers_and_counts_apart(world: 
     router = Probed(memory.MemoryRouter(world, "service"), plane.url, preview_headers={"X-Preview": "yes"})
     state = await look_until_converged(router)
     assert (state.converged, state.preview_followed) == (True, False)
-    assert "by revision v2" in state.note
+    assert "expected revision v2" in state.note
     plane.preview = "v2"
     async with asyncio.timeout(30):
         while not (state := await router.observe()).preview_followed:

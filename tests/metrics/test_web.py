@@ -320,7 +320,10 @@ def test_a_path_that_cannot_be_used_is_found_when_the_manifest_is_loaded(path: s
         ({"url": "http://shop/", "headers": {"X": "y"}}, "headers: expected a list"),
         ({"url": "http://shop/", "headers": [{"key": "X"}]}, "headers.0: a header needs a key and a value"),
         ({"url": "http://shop/", "ca": "/etc/ca.pem"}, "ca: expected a certificate in PEM format"),
-        ({"url": "http://shop/", "authentication": {"sigv4": {"region": "eu"}}}, "authentication.sigv4: AWS's"),
+        (
+            {"url": "http://shop/", "authentication": {"sigv4": {"region": "eu"}}},
+            "authentication.sigv4: AWS request signing",
+        ),
         (
             {"url": "http://shop/", "authentication": {"oauth2": {"clientId": "a"}}},
             "authentication.oauth2.tokenUrl: required field is missing",
