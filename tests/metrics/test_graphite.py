@@ -100,7 +100,7 @@ class TestBesideTheRealOne:
 
     async def test_a_bad_query_says_what_the_server_says_about_it(self, server: str, measuring: Measuring) -> None:
         outcome = await asked(measuring, server, "target=nosuch(shop.success)")
-        assert "answered 400" in outcome.error
+        assert "returned HTTP 400" in outcome.error
         assert "unknown function: nosuch" in outcome.error
         assert not outcome.retry
 
@@ -115,15 +115,15 @@ async def test_what_graphite_does_not_say_is_an_error_and_never_no_data(answer: 
 
     async with serving(web.get("/render", render)) as address, Measuring() as measuring:
         outcome = await asked(measuring, f"http://{address}", "target=a")
-    assert "something that Graphite does not say" in outcome.error
+    assert "a response that is not valid for Graphite" in outcome.error
     assert not outcome.no_data
 
 
 def test_what_is_wrong_with_a_query_is_found_when_the_manifest_is_loaded() -> None:
     assert [str(one) for one in Graphite.check({"address": "graphite:8080", "query": ""})] == [
-        "address: that is no URL that can be asked (write http://prometheus.example.com:9090, for instance)",
-        "query: a text is needed",
+        "address: expected an http or https URL (for example, http://prometheus.example.com:9090)",
+        "query: expected a string",
     ]
     assert not Graphite.check({"address": "http://{{args.host}}", "query": "target={{args.series}}"})
     (problem,) = Graphite.check({"address": "http://graphite", "query": "from=-10min&target="})
-    assert problem.message == "there is no target in it"
+    assert problem.message == "the query has no target"

@@ -115,7 +115,7 @@ class TestBesideTheRealOne:
 
     async def test_a_bad_query_is_an_error_for_a_person(self, server: str, measuring: Measuring) -> None:
         outcome = await asked(measuring, server, "SELECT FROM")
-        assert "answered 400: error parsing query" in outcome.error
+        assert "returned HTTP 400: error parsing query" in outcome.error
         assert not outcome.retry
 
     async def test_a_database_that_is_not_there_is_an_error_and_not_no_data(
@@ -139,12 +139,12 @@ class TestBesideTheRealOne:
     async def test_the_first_rows_of_many_are_not_taken_for_all(self, server: str, measuring: Measuring) -> None:
         """The server is set to give 20."""
         outcome = await asked(measuring, server, "SELECT v FROM many")
-        assert "the first rows only" in outcome.error
+        assert "only the first rows" in outcome.error
         assert (await asked(measuring, server, "SELECT count(v) FROM many")).value == [30]
 
     async def test_a_wrong_password_is_an_error_for_a_person(self, server: str, measuring: Measuring) -> None:
         outcome = await asked(measuring, server, "SELECT success FROM http", password="not-it")
-        assert "answered 401" in outcome.error
+        assert "returned HTTP 401" in outcome.error
         assert "not-it" not in outcome.error
         assert not outcome.retry
 
@@ -159,7 +159,7 @@ async def test_an_error_behind_a_good_status_is_one(answer: object) -> None:
 
     async with serving(web.get("/query", query)) as address, Measuring({"password": PASSWORD}) as measuring:
         outcome = await asked(measuring, f"http://{address}", "SELECT 1")
-    assert "could not answer: timed out" in outcome.error
+    assert "could not run the query: timed out" in outcome.error
     assert outcome.retry
 
 
@@ -184,7 +184,7 @@ async def test_what_influxdb_does_not_say_is_an_error_and_never_no_data(answer: 
 
     async with serving(web.get("/query", query)) as address, Measuring({"password": PASSWORD}) as measuring:
         outcome = await asked(measuring, f"http://{address}", "SELECT 1")
-    assert "something that InfluxDB does not say" in outcome.error
+    assert "a response that is not valid for InfluxDB" in outcome.error
     assert not outcome.no_data
 
 
@@ -197,5 +197,5 @@ def test_flux_is_refused_when_the_manifest_is_loaded_and_says_what_to_write(prof
 def test_what_is_missing_or_misspelt_is_found_when_the_manifest_is_loaded() -> None:
     found = [str(one) for one in InfluxDB.check({"adress": "http://{{args.host}}:8086", "query": "SELECT 1"})]
     assert any("adress: unknown field (did you mean address?)" in one for one in found)
-    assert any("database: it is missing" in one for one in found)
+    assert any("database: required field is missing" in one for one in found)
     assert not InfluxDB.check({"address": "http://{{args.host}}:8086", "database": "{{args.db}}", "query": "SELECT 1"})

@@ -81,7 +81,7 @@ class TestBesideAService:
     async def test_what_is_no_json_is_text_as_long_as_nobody_wants_a_path_in_it(self, provider: Web) -> None:
         async with answering(web.Response(text="<h1>all fine</h1>", content_type="text/html")) as address:
             assert await provider.measure({"url": f"http://{address}/"}) == "<h1>all fine</h1>"
-            with pytest.raises(BackendError, match="not JSON: all fine") as caught:
+            with pytest.raises(BackendError, match="invalid JSON: all fine") as caught:
                 await provider.measure({"url": f"http://{address}/", "jsonPath": "{$.ok}"})
             assert not caught.value.permanent
 
@@ -127,7 +127,7 @@ class TestBesideAService:
     )
     async def test_a_status_other_than_2xx_is_an_error(self, status: int, permanent: bool, provider: Web) -> None:
         async with answering(web.Response(status=status, headers={"Retry-After": "7"})) as address:
-            with pytest.raises(BackendError, match=f"{address} answered {status}") as caught:
+            with pytest.raises(BackendError, match=f"{address} returned HTTP {status}") as caught:
                 await provider.measure({"url": f"http://{address}/?secret=in-the-url"})
         assert caught.value.permanent is permanent
         assert caught.value.retry_after_s == (None if permanent else 7)
@@ -146,7 +146,7 @@ class TestBesideAService:
             return web.Response()
 
         async with answering(never) as address, asyncio.timeout(20):
-            with pytest.raises(BackendError, match=r"no answer within 0\.2 s"):
+            with pytest.raises(BackendError, match=r"did not respond within 0\.2 s"):
                 await provider.measure({"url": f"http://{address}/", "timeoutSeconds": "0.2"})
 
     async def test_an_answer_that_trickles_for_ever_is_cut_off_by_time(self, provider: Web) -> None:
@@ -158,7 +158,7 @@ class TestBesideAService:
                 await asyncio.sleep(0.05)
 
         async with answering(trickle) as address, asyncio.timeout(20):
-            with pytest.raises(BackendError, match="no answer within 1 s"):
+            with pytest.raises(BackendError, match="did not respond within 1 s"):
                 await provider.measure({"url": f"http://{address}/", "timeoutSeconds": 1})
 
     @pytest.mark.parametrize("packed", [False, True])
@@ -198,7 +198,7 @@ class TestBesideAService:
 
     async def test_a_circle_of_redirects_comes_to_an_end(self, provider: Web) -> None:
         async with answering(web.Response(status=307, headers={"Location": "/round"})) as address:
-            with pytest.raises(PermanentBackendError, match="in a circle"):
+            with pytest.raises(PermanentBackendError, match="redirects too many times"):
                 await provider.measure({"url": f"http://{address}/"})
 
     async def test_a_post_is_not_made_a_get_by_a_redirect(self, provider: Web) -> None:
@@ -216,7 +216,7 @@ class TestBesideAService:
         async with answering(repeat) as address, Measuring({"token": secret}) as measuring:
             query = {"url": f"http://{address}/", "method": "POST", "jsonBody": {"token": "{{args.token}}"}}
             outcome = await measuring.outcome("web", query)
-        assert "answered 500: xxx" in outcome.error
+        assert "returned HTTP 500: xxx" in outcome.error
         assert secret[:4] not in outcome.error
 
     async def test_a_header_with_a_line_break_is_refused_without_showing_it(self, provider: Web) -> None:
@@ -247,17 +247,19 @@ class TestBesideAService:
 
     async def test_a_certificate_that_is_none_is_refused(self, provider: Web) -> None:
         ca = "-----BEGIN CERTIFICATE-----\nbm9uZQ==\n-----END CERTIFICATE-----\n"
-        with pytest.raises(PermanentBackendError, match="ca holds no certificate"):
+        with pytest.raises(PermanentBackendError, match="ca is not a valid PEM certificate"):
             await provider.measure({"url": "https://127.0.0.1:9/", "ca": ca})
 
     async def test_a_server_that_does_not_speak_tls_is_an_error(self, provider: Web) -> None:
         async with answering() as address:
-            with pytest.raises(BackendError, match=f"{address} does not speak TLS as it should") as caught:
+            with pytest.raises(BackendError, match=f"{address} cannot be reached: the TLS handshake failed") as caught:
                 await provider.measure({"url": f"https://{address}/"})
         assert not caught.value.permanent
 
     async def test_a_host_that_is_not_there_is_named(self, provider: Web) -> None:
-        with pytest.raises(BackendError, match=r"nowhere\.invalid:80 cannot be found") as caught:
+        with pytest.raises(
+            BackendError, match=r"nowhere\.invalid:80 cannot be reached: DNS lookup of nowhere\.invalid failed"
+        ) as caught:
             await provider.measure({"url": "http://user:hidden-password@nowhere.invalid/path?key=hidden"})
         assert "hidden" not in str(caught.value)
         assert not caught.value.permanent
@@ -301,26 +303,32 @@ def test_a_path_that_cannot_be_used_is_found_when_the_manifest_is_loaded(path: s
 @pytest.mark.parametrize(
     ("query", "said"),
     [
-        ({}, "url: it is missing"),
-        ({"url": "shop/healthz"}, "url: that is no URL"),
-        ({"url": "ftp://shop/"}, "url: that is no URL"),
-        ({"url": "http://shop:99999/"}, "url: that is no URL"),
+        ({}, "url: required field is missing"),
+        ({"url": "shop/healthz"}, "url: expected an http or https URL"),
+        ({"url": "ftp://shop/"}, "url: expected an http or https URL"),
+        ({"url": "http://shop:99999/"}, "url: expected an http or https URL"),
         ({"url": "http://shop/", "jsonpath": "{$.a}"}, "jsonpath: unknown field (did you mean jsonPath?)"),
-        ({"url": "http://shop/", "method": "DELETE"}, "method: one of GET, POST, PUT is needed"),
-        ({"url": "http://shop/", "body": "x"}, "body: a GET has no body"),
-        ({"url": "http://shop/", "method": "PUT", "body": "x", "jsonBody": {}}, "jsonBody: there is a body as well"),
-        ({"url": "http://shop/", "timeoutSeconds": -1}, "timeoutSeconds: a number of seconds above 0"),
-        ({"url": "http://shop/", "timeoutSeconds": "soon"}, "timeoutSeconds: a number of seconds above 0"),
-        ({"url": "http://shop/", "insecure": "yes"}, "insecure: true or false"),
-        ({"url": "http://shop/", "headers": {"X": "y"}}, "headers: a list is needed"),
-        ({"url": "http://shop/", "headers": [{"key": "X"}]}, "headers.0: a header has a key and a value"),
-        ({"url": "http://shop/", "ca": "/etc/ca.pem"}, "ca: a certificate in PEM form"),
-        ({"url": "http://shop/", "authentication": {"sigv4": {"region": "eu"}}}, "authentication.sigv4: AWS's"),
+        ({"url": "http://shop/", "method": "DELETE"}, "method: expected one of GET, POST, PUT"),
+        ({"url": "http://shop/", "body": "x"}, "body: a GET request cannot have a body"),
+        (
+            {"url": "http://shop/", "method": "PUT", "body": "x", "jsonBody": {}},
+            "jsonBody: body and jsonBody are both set",
+        ),
+        ({"url": "http://shop/", "timeoutSeconds": -1}, "timeoutSeconds: expected a positive number of seconds"),
+        ({"url": "http://shop/", "timeoutSeconds": "soon"}, "timeoutSeconds: expected a positive number of seconds"),
+        ({"url": "http://shop/", "insecure": "yes"}, "insecure: expected true or false"),
+        ({"url": "http://shop/", "headers": {"X": "y"}}, "headers: expected a list"),
+        ({"url": "http://shop/", "headers": [{"key": "X"}]}, "headers.0: a header needs a key and a value"),
+        ({"url": "http://shop/", "ca": "/etc/ca.pem"}, "ca: expected a certificate in PEM format"),
+        (
+            {"url": "http://shop/", "authentication": {"sigv4": {"region": "eu"}}},
+            "authentication.sigv4: AWS request signing",
+        ),
         (
             {"url": "http://shop/", "authentication": {"oauth2": {"clientId": "a"}}},
-            "authentication.oauth2.tokenUrl: it",
+            "authentication.oauth2.tokenUrl: required field is missing",
         ),
-        ({"url": "http://shop/", "authentication": {"basic": "ann"}}, "authentication.basic: a mapping is needed"),
+        ({"url": "http://shop/", "authentication": {"basic": "ann"}}, "authentication.basic: expected a mapping"),
     ],
 )
 def test_what_is_wrong_with_a_query_is_found_when_the_manifest_is_loaded(query: Any, said: str) -> None:

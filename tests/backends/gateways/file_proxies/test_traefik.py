@@ -54,7 +54,7 @@ async def test_a_mistake_in_another_file_holds_the_switch_up_and_leaves_traffic_
         await switch(edge, new)
         state = await edge.observe()
         assert (state.converged, await made.answers(Slot.ACTIVE)) == (False, "aaa")
-        assert state.note.endswith(f"does not go by {made.file} yet")
+        assert state.note.endswith(f"has not loaded {made.file} yet")
         other.unlink()
         await follows(made.router())
         assert await made.answers(Slot.ACTIVE) == "bbb"
@@ -72,7 +72,7 @@ async def test_what_a_person_wrote_into_the_file_is_not_lost(tmp_path) -> None:
         ):
             made.file.with_suffix(".new").write_text(FIRST + more)
             made.file.with_suffix(".new").rename(made.file)
-            with pytest.raises(PermanentBackendError, match="is not as the rollout writes it"):
+            with pytest.raises(PermanentBackendError, match="is not in the expected format"):
                 await made.router().prepare([A])
             assert made.file.read_text() == FIRST + more
 
@@ -82,7 +82,7 @@ async def test_what_a_person_wrote_into_the_file_is_not_lost(tmp_path) -> None:
 async def test_a_file_that_traefik_does_not_read_is_not_written(tmp_path) -> None:
     async with TraefikProxy(tmp_path).running() as made:
         (elsewhere := tmp_path / "cart.yaml").write_text(before := FIRST.replace("shop", "cart"))
-        with pytest.raises(BackendError, match=r"has no service cart_\w+@file \(let its file provider watch /"):
+        with pytest.raises(BackendError, match=r"has no service cart_\w+@file \(make its file provider watch /"):
             await made.router(file=str(elsewhere)).prepare([A])
         assert elsewhere.read_text() == before
 
@@ -91,7 +91,7 @@ async def test_a_file_that_traefik_does_not_read_is_not_written(tmp_path) -> Non
 @pytest.mark.servers
 async def test_an_address_without_the_api_is_told(tmp_path) -> None:
     async with TraefikProxy(tmp_path).running() as made:
-        with pytest.raises(PermanentBackendError, match="answered 404, and not as Traefik's API does"):
+        with pytest.raises(PermanentBackendError, match="returned HTTP 404 without a valid Traefik API response"):
             await made.router(api=f"http://127.0.0.1:{made.admin}/elsewhere").observe()
 
 
@@ -108,8 +108,11 @@ def test_the_file_is_read_as_it_is_written_and_may_lead_to_a_service_of_others()
 @pytest.mark.parametrize(
     ("changes", "said"),
     [
-        ({"file": "/etc/traefik/shop.toml"}, "file: the file that the proxy reads is needed (write its path, like /"),
-        ({"api": "127.0.0.1:8080"}, "api: the address of Traefik's API is needed"),
+        (
+            {"file": "/etc/traefik/shop.toml"},
+            "file: expected the path of the file that the proxy reads (use a path like /",
+        ),
+        ({"api": "127.0.0.1:8080"}, "api: expected the URL of Traefik's API"),
         ({"admin": "x"}, "admin: unknown field"),
     ],
 )

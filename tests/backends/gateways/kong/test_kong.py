@@ -94,22 +94,24 @@ async def test_what_a_dead_writer_has_claimed_is_free_again_after_a_while(monkey
 async def test_a_kong_without_a_database_is_refused() -> None:
     async with kong(database="off") as made:
         for call in (made.router().observe(), made.router().prepare([A])):
-            with pytest.raises(PermanentBackendError, match="has no database: its Admin API changes nothing"):
+            with pytest.raises(PermanentBackendError, match="has no database, so its Admin API is read-only"):
                 await call
 
 
 async def test_a_service_of_its_ingress_controller_is_refused() -> None:
     async with kong() as made:
         made.put("services", "shop", tags=["k8s-name:shop", "managed-by-ingress-controller"])
-        with pytest.raises(PermanentBackendError, match=r"shop is its Ingress Controller's \(use the layer gatewayApi"):
+        with pytest.raises(
+            PermanentBackendError, match=r"shop is managed by its Ingress Controller \(use the gatewayApi"
+        ):
             await made.router().observe()
 
 
 async def test_refusals_say_what_to_do_and_no_secret() -> None:
     async with kong() as made:
-        with pytest.raises(PermanentBackendError, match=r"Kong has no service shops \(make it"):
+        with pytest.raises(PermanentBackendError, match=r"Kong has no service shops \(create it"):
             await made.router(service="shops").observe()
-        with pytest.raises(PermanentBackendError, match=r"answered 401 \(write token") as refused:
+        with pytest.raises(PermanentBackendError, match=r"returned HTTP 401 \(set token") as refused:
             await made.router(tokenHeader="apikey").observe()
         assert TOKEN not in str(refused.value)
 
@@ -117,11 +119,14 @@ async def test_refusals_say_what_to_do_and_no_secret() -> None:
 @pytest.mark.parametrize(
     ("changes", "said"),
     [
-        ({"admin": "kong:8001"}, ["admin: the address of Kong's Admin API is needed"]),
-        ({"admin": "http://me:sesame@kong:8001"}, ["admin: the address of Kong's Admin API is needed"]),
-        ({"service": None, "route": "shop"}, ["service: the service for live traffic", "route: unknown field"]),
-        ({"previewService": "shop"}, ["previewService: it is that of live traffic"]),
-        ({"token": "sesame"}, ["token: a reference to a Secret is needed"]),
+        ({"admin": "kong:8001"}, ["admin: expected the URL of Kong's Admin API"]),
+        ({"admin": "http://me:sesame@kong:8001"}, ["admin: expected the URL of Kong's Admin API"]),
+        (
+            {"service": None, "route": "shop"},
+            ["service: required field is missing: expected the name of a service", "route: unknown field"],
+        ),
+        ({"previewService": "shop"}, ["previewService: must differ from service"]),
+        ({"token": "sesame"}, ["token: expected a reference to a Secret"]),
     ],
 )
 def test_wrong_options_are_told_with_their_place_before_anything_is_asked(changes, said) -> None:
