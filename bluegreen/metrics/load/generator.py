@@ -13,8 +13,8 @@ from collections import Counter
 from itertools import accumulate
 from typing import TYPE_CHECKING, NamedTuple
 
-from bluegreen.io.http1 import HttpConnection, MalformedResponse, TargetedRequest
 from bluegreen.metrics.load.histogram import Histogram
+from bluegreen.metrics.load.http1 import HttpConnection, MalformedResponse, TargetedRequest
 
 if TYPE_CHECKING:
     from bluegreen.core.spec import JSON

@@ -7,8 +7,8 @@ from typing import Final
 
 from yarl import URL
 
-from bluegreen.io.http1 import TargetedRequest
 from bluegreen.metrics.load.generator import LoadSchedule
+from bluegreen.metrics.load.http1 import TargetedRequest
 from bluegreen.metrics.load.plan import LoadPlan, RequestKind
 
 _WITH_BODY: Final = ("PATCH", "POST", "PUT")

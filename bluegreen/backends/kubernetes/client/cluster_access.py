@@ -10,7 +10,6 @@ from http.client import HTTPConnection
 from inspect import signature
 from tempfile import NamedTemporaryFile
 from typing import TYPE_CHECKING, Any, Final
-from urllib.request import getproxies, proxy_bypass
 
 from aiohttp import (
     ClientConnectionResetError,
@@ -25,6 +24,8 @@ from aiohttp import (
 )
 from attrs import field, frozen
 from yarl import URL
+
+from bluegreen.io.proxy_environment import proxy_for
 
 if TYPE_CHECKING:
     from kubernetes_asyncio.client import ApiClient, Configuration
@@ -69,7 +70,7 @@ class ClusterAccess:
         url = URL(str(cluster["server"]))
         if not url.host:
             raise ValueError("the server URL has no host")
-        proxy = cluster.get("proxy-url") or (None if proxy_bypass(url.host) else getproxies().get(url.scheme))
+        proxy = cluster.get("proxy-url") or str(proxy_for(url) or "") or None
         tls = TlsSettings(cluster, user) if url.scheme == "https" else None
         return cls(str(url).rstrip("/"), _authorization(user), tls, proxy)
 

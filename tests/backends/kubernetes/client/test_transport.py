@@ -17,6 +17,7 @@ from kubernetes_asyncio.client import ApiClient, Configuration
 
 from bluegreen.backends.kubernetes.client import json_text
 from bluegreen.backends.kubernetes.client.api import Api, connect
+from bluegreen.backends.kubernetes.client.cluster_access import ClusterAccess
 from bluegreen.backends.kubernetes.client.kinds import POD, SERVICE
 from bluegreen.errors import PermanentBackendError
 from tests.backends.kubernetes.client.test_certificates import Authority, guarded
@@ -134,6 +135,15 @@ async def test_the_kubeconfigs_own_proxy_is_taken(tmp_path: Path) -> None:
         async with connect(kubeconfig=kubeconfig(tmp_path, "http://127.0.0.1:1", {}, {"proxy-url": proxy.url})) as api:
             await who(api)
         assert [one.headers["Host"] for one in proxy.asked] == ["127.0.0.1:1"]
+
+
+@pytest.mark.parametrize(
+    ("server", "proxy"), [("10.1.2.3", None), ("127.0.0.1", None), ("192.0.2.1", "http://ann:pw@proxy.example:3128")]
+)
+def test_no_proxy_may_list_networks_as_for_kubectl(monkeypatch, server, proxy):
+    monkeypatch.setenv("https_proxy", "ann:pw@proxy.example:3128")
+    monkeypatch.setenv("no_proxy", "10.0.0.0/8")
+    assert ClusterAccess.of({"server": f"https://{server}:6443"}, {}).proxy == proxy
 
 
 async def test_a_program_may_bring_a_client_of_kubernetes_asyncio() -> None:

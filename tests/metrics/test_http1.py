@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from bluegreen.io.http1 import HEAD_MAX, HttpResponse, MalformedResponse
+from bluegreen.metrics.load.http1 import HEAD_MAX, HttpResponse, MalformedResponse
 
 OK = b"HTTP/1.1 200 OK\r\n"
 EARLY = b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: a\r\n\r\n"
