@@ -39,7 +39,8 @@ from bluegreen.controller.reconcilers.context import Dependencies, ObjectKey, On
 from bluegreen.controller.reconcilers.dependents import Dependents
 from bluegreen.controller.reconcilers.rollout.dry_run import DryRun
 from bluegreen.controller.reconcilers.rollout.expectations import NONE, PUT_OFF_S, Expectations
-from bluegreen.controller.reconcilers.rollout.reconciler import STALE_CACHE_S, Reconciler
+from bluegreen.controller.reconcilers.rollout.next_move import STALE_CACHE_S
+from bluegreen.controller.reconcilers.rollout.reconciler import Reconciler
 from bluegreen.controller.reconcilers.route_cleanup import RouteCleanup
 from bluegreen.controller.reconcilers.service_cleanup import ServiceCleanup, owner_in
 from bluegreen.controller.runtime.workqueue import WorkQueue, WorkTiming

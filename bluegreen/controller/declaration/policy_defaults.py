@@ -42,10 +42,22 @@ log = logging.getLogger("bluegreen")
 
 @frozen
 class Defaults:
-    """RolloutPolicy objects that are defaults, or why it is not known which there are."""
+    """The RolloutPolicy objects that apply as defaults, or the reason why they could not be read."""
 
     policies: tuple[Object, ...] = ()
     unreadable: str = ""
+
+    def update_conditions(self, conditions: Sequence[Any], record: Record, now: datetime) -> list[Any]:
+        """Return the status conditions, updated to store these defaults for the record's current attempt."""
+        if self == Defaults():
+            return [condition for condition in conditions if condition["type"] != DEFAULTS]
+        content: dict[str, Any] = {"attempt": record.attempt}
+        policies = [{**policy["metadata"], "spec": policy["spec"]} for policy in self.policies]
+        content |= {"unreadable": self.unreadable} if self.unreadable else {"policies": policies}
+        message = json.dumps(content, separators=(",", ":"), sort_keys=True)
+        status, reason = ("False", "Unreadable") if self.unreadable else ("True", "Resolved")
+        desired = [Condition(DEFAULTS, status, reason, message)]
+        return merge_conditions({"status": {"conditions": list(conditions)}}, desired, now, without=())
 
 
 class AttemptDefaults:
@@ -61,7 +73,8 @@ class AttemptDefaults:
         self._namespace = namespace
         self._name = name
         self._home = home
-        self._used = Defaults()
+        self.current = Defaults()
+        """The defaults that the last `read` used."""
         self._next_attempt = 0
         """The attempt that is about to begin, with the newest defaults."""
         self._missing = ""
@@ -72,15 +85,15 @@ class AttemptDefaults:
     async def read(self, cache: CachedClient, declared: Object, record: Record | None) -> Loaded:
         """The rollout that an object declares, with the defaults of its attempt. Raises as `SpecReader.read` does."""
         self.again_s = None
-        self._used = await self._defaults(cache, declared, record)
-        why = self._used.unreadable
+        self.current = await self._defaults(cache, declared, record)
+        why = self.current.unreadable
         stages = {Stage.PRE_PROMOTION}
         try:
-            loaded = await self._specs.read(cache, declared, self._used.policies)
+            loaded = await self._specs.read(cache, declared, self.current.policies)
         except PermanentBackendError as error:  # nor is it known which hooks and gates the rollout has
             if record is None or not await self._has_plain_layer(cache, declared, record):
                 raise
-            loaded = await self._specs.read(cache, declared, self._used.policies, own_policy=False)
+            loaded = await self._specs.read(cache, declared, self.current.policies, own_policy=False)
             why = str(error)
             stages = set(Stage)
             self.again_s = AGAIN_S
@@ -101,22 +114,9 @@ class AttemptDefaults:
         decided on with those."""
         if before is None or after.attempt in (before.attempt, self._next_attempt):
             return
-        if await self._newest(CachedClient(self._informers), self._used) != self._used:
+        if await self._newest(CachedClient(self._informers), self.current) != self.current:
             self._next_attempt = after.attempt
             raise RecordConflict("the next attempt begins with other defaults")
-
-    def note(self, conditions: Sequence[Any], record: Record, now: datetime) -> list[Any]:
-        """The conditions of a status, with what this attempt runs with."""
-        used = self._used
-        if used == Defaults():
-            return [one for one in conditions if one["type"] != DEFAULTS]
-        said: dict[str, Any] = {"attempt": record.attempt}
-        policies = [{**one["metadata"], "spec": one["spec"]} for one in used.policies]
-        said |= {"unreadable": used.unreadable} if used.unreadable else {"policies": policies}
-        message = json.dumps(said, separators=(",", ":"), sort_keys=True)
-        status, reason = ("False", "Unreadable") if used.unreadable else ("True", "Resolved")
-        wanted = [Condition(DEFAULTS, status, reason, message)]
-        return merge_conditions({"status": {"conditions": list(conditions)}}, wanted, now, without=())
 
     async def _defaults(self, cache: CachedClient, declared: Object, record: Record | None) -> Defaults:
         remembered = remembered_defaults(declared, record) if record else Defaults()

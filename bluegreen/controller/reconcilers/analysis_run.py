@@ -19,7 +19,7 @@ from bluegreen.controller.analysis_runs.status import NO_REVISION, phase_in, run
 from bluegreen.controller.declaration.spec_reader import format_problems
 from bluegreen.controller.reconcilers.context import Dependencies, ObjectKey
 from bluegreen.controller.reconcilers.rollout.engine_lifecycle import BackgroundContext, restricted_providers
-from bluegreen.controller.reconcilers.rollout.reconciler import STALE_CACHE_S
+from bluegreen.controller.reconcilers.rollout.next_move import STALE_CACHE_S
 from bluegreen.controller.status.parser import parse_time
 from bluegreen.controller.status.writer import merge_patch
 from bluegreen.core.analysis import RunContext, advance

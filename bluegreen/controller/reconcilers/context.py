@@ -42,7 +42,7 @@ class Dependencies:
     enqueue: Callable[[ObjectKey], None]
     """Has an object reconciled at once."""
     missing_fields: set[tuple[Kind, str]] = field(factory=set[tuple[Kind, str]])
-    """See `StatusRecords`."""
+    """The status fields that the installed CRDs lack. See `StatusStore`."""
     busy: Callable[[], bool] = bool
     """Whether objects wait for a worker."""
     statuses: StatusWriter = field(factory=StatusWriter)

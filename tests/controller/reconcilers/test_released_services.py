@@ -29,8 +29,7 @@ from bluegreen.backends.kubernetes.client.request_info import ApiRequest
 from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
 from bluegreen.controller import controller
 from bluegreen.controller.controller import Controller
-from bluegreen.controller.declaration.spec_reader import SpecReader
-from bluegreen.controller.reconcilers.rollout.status_records import StatusRecords
+from bluegreen.controller.reconcilers.rollout.status_records import read_only_records
 from bluegreen.errors import RecordConflict
 from bluegreen.testing import virtual_time
 from tests.controller.simulated.api import SimulatedApi
@@ -219,11 +218,10 @@ def test_a_rollout_that_is_being_deleted_is_not_driven_any_more() -> None:
     play(scene)
 
 
-def test_an_engine_stops_at_its_next_look_when_the_cache_has_yet_to_hear_of_the_deletion() -> None:
+def test_reading_the_record_of_a_rollout_that_is_being_deleted_fails() -> None:
     async def scene(cluster: Cluster) -> None:
         cluster.team.change(NAME, DELETED)
-        api, specs, now = SimulatedApi(cluster.server), SpecReader(), cluster.server.now
-        records = StatusRecords(api, ROLLOUT, NAME, NAME, lambda one: specs.read(api, one), now)
+        records = read_only_records(SimulatedApi(cluster.server), ROLLOUT, NAME, NAME)
         with pytest.raises(RecordConflict, match="being deleted"):
             await records.load()
 

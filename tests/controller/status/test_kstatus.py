@@ -12,9 +12,10 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, Kind, Object
 from bluegreen.controller.install import bluegreen_crds
-from bluegreen.controller.reconcilers.rollout.status_records import StatusRecords
+from bluegreen.controller.reconcilers.rollout.status_store import StatusStore
 from bluegreen.controller.status import invalid
 from bluegreen.controller.status.kstatus import status_for_kind
+from bluegreen.controller.status.writer import StatusWriter
 from bluegreen.core import commands
 from tests.backends.kubernetes.shop import eventually
 from tests.controller.objects import declared, status_now
@@ -92,7 +93,7 @@ async def test_a_server_has_the_generation_as_its_definition_wants_it(api: Api, 
     await eventually(created)
     one = await api.get(kind, namespace, "shop")
     assert verdict({**one, "status": {"conditions": [], **one["status"]}}) == "InProgress"
-    records = StatusRecords(api, kind, namespace, "shop", NotImplemented, lambda: datetime.now(UTC))
-    await records.write_status(one, {"phase": "Healthy", "observedGeneration": "1", "conditions": []})
+    store = StatusStore(api, kind, lambda: datetime.now(UTC), set(), StatusWriter())
+    await store.write_status(one, {"phase": "Healthy", "observedGeneration": "1", "conditions": []})
     assert verdict(await api.get(kind, namespace, "shop")) == "Current"
     await api.delete(definitions, "", f"rollouts.{group}")

@@ -1,10 +1,9 @@
-"""Decides from the informer's cache, at no cost for the API server. Mostly it finds that nothing is to be done.
+"""Decides from the informer cache, which costs no API requests. Usually the result is that there is nothing to do.
 
-The cache counts only while it is *followed*: no older than the look that this process has decided the record on, or
-has taken since. Then what it shows may be remembered, and the steps of a release that goes well may be saved, as a
-`Draft`: that an attempt begins, that traffic is to move, that it has moved. Traffic moves only when a live look gives
-the same decision. Whatever scales down, gives a release up, takes it back, or has to do with the work of a gate is
-decided anew on a live look.
+The cache is *trusted* only if it is no older than the observation that this process decided the record on, or a later
+one. Observations from a trusted cache may be stored in the record. The normal steps of a release may be saved as a
+`Draft`: an attempt starts, traffic is about to move, traffic has moved. Traffic only moves if an uncached read gives
+the same decision. Scale-downs, aborts, rollbacks and the work of gates are always decided again on an uncached read.
 """
 
 from __future__ import annotations
@@ -32,59 +31,63 @@ from bluegreen.engine.tasks import Tasks
 from bluegreen.ports import Stored
 
 CACHED_ROUTERS: Final = frozenset({"service", "istio", "gatewayApi", "ingressWeights"})
-"""The routers whose state is in objects of the cluster. For any other it has to be requested."""
-STANDING: Final[Mapping[type, Collection[type]]] = {
+"""The routers whose state is stored in Kubernetes objects. Any other router has to be queried."""
+SAVABLE_ACTIONS: Final[Mapping[type, Collection[type]]] = {
     Progressing: {Ensure},
     Promoting: {Ensure, Point},
     Healthy: {Ensure},
 }
-"""The phases that a decision on the cache may lead to, each with what it may ask for."""
+"""The phases that a decision from the cache may lead to, and the actions that it may contain in each phase."""
 
 
 @frozen
 class CachedDecision:
-    """The snapshot from the cache, and what was decided on it."""
+    """A snapshot from the cache, and the decision that was made on it."""
 
     draft: Draft
     settled: bool
-    """There is nothing to do before `decision.wake_at`."""
+    """True if there is nothing to do before `decision.wake_at`."""
     workloads: ReplicaSets
-    followed: bool
+    trusted: bool
 
     @property
     def snapshot(self) -> Snapshot:
-        """What the cache has shown."""
+        """The snapshot that was read from the cache."""
         return self.draft.look.snapshot
 
     @property
     def decision(self) -> Decision:
-        """What was made of it."""
+        """The decision that was made on the snapshot."""
         return self.draft.decision
 
-    def stands(self) -> bool:
-        """Whether there is something to do, and it may be saved without waiting for a live look."""
+    def can_be_saved(self) -> bool:
+        """Return True if there is work to do and the decision may be saved without waiting for an uncached read."""
         before = self.draft.look.stored.record
         after = self.decision.record
         actions = self.decision.actions
-        if self.settled or not self.followed or not (actions or after is not before):
+        if self.settled or not self.trusted or not (actions or after is not before):
             return False
         if self.snapshot.outcomes or self.snapshot.running:
             return False
-        allowed = STANDING.get(type(after.phase))
-        return allowed is not None and all(type(one) in allowed for one in actions) and self.workloads.is_up_to_date()
+        allowed = SAVABLE_ACTIONS.get(type(after.phase))
+        if allowed is None:
+            return False
+        return all(type(action) in allowed for action in actions) and self.workloads.is_up_to_date()
 
     async def carry_out(self, engine: Engine) -> Step:
-        """Has the engine save a decision that `stands`, and act on it. Raises as `Engine.step` does."""
+        """Let the engine save this decision and act on it.
+
+        Call this only if `can_be_saved` returns True. Raises the same errors as `Engine.step`.
+        """
         workloads = engine.backend.workloads
-        assert isinstance(workloads, ReplicaSets), "the controller's engines have no others"
+        assert isinstance(workloads, ReplicaSets), "the controller's engines always use ReplicaSets"
         workloads.continue_from(self.workloads)
-        await engine.backend.records.load()  # what was offered: the save is made from it
         return await engine.step(self.draft)
 
 
 def is_cached(rollout: Rollout) -> bool:
-    """Whether the cache has all that this rollout's decisions depend on."""
-    return all(one.kind in CACHED_ROUTERS and one.probe is None for one in rollout.policy.routers)
+    """Return True if the cache holds everything that this rollout's decisions depend on."""
+    return all(router.kind in CACHED_ROUTERS and router.probe is None for router in rollout.policy.routers)
 
 
 async def decide_from_cache(
@@ -95,24 +98,25 @@ async def decide_from_cache(
     since: datetime,
     tasks: Tasks | None = None,
     *,
-    followed: bool = False,
+    trusted: bool = False,
 ) -> CachedDecision:
-    """Observes the rollout through `cache`, and decides. Raises `BackendError` when something is not known there, or is
-    wrong.
+    """Observe the rollout through `cache`, and decide what to do.
 
-    `since` is when this process began to observe, `tasks` what it measures for the rollout. `followed`: it has looked
-    live since this record was saved, so that what the cache shows is no older than the record.
+    `since` is when this process started to observe. `tasks` holds the rollout's running measurements. `trusted` means
+    that this process has made an uncached read since the record was saved, so the cache is no older than the record.
+
+    Raises `BackendError` if an object is missing from the cache or is invalid.
     """
     rollout = stored.rollout
-    assert rollout is not None, "a Rollout object declares one"
+    assert rollout is not None, "a Rollout object always has a spec"
     workloads = ReplicaSets(cache, caches, rollout, drives=False)
     state = await workloads.observe(rollout)
     layers = [
-        LayerSeen(router.name, Observed(await router.observe(), now, live=followed))
+        LayerSeen(router.name, Observed(await router.observe(), now, live=trusted))
         for router in routers_of(rollout, cache, caches)
     ]
     snapshot = Snapshot(
-        Observed(state, now, live=followed),
+        Observed(state, now, live=trusted),
         tuple(layers),
         since,
         outcomes=tasks.outcomes() if tasks else (),
@@ -120,7 +124,7 @@ async def decide_from_cache(
     )
     decision = decide(rollout, stored.record, snapshot, now)
     draft = Draft(Observation(stored, rollout, snapshot), decision, now)
-    return CachedDecision(draft, _is_settled(stored, decision, now), workloads, followed)
+    return CachedDecision(draft, _is_settled(stored, decision, now), workloads, trusted)
 
 
 def _is_settled(stored: Stored, decision: Decision, now: datetime) -> bool:

@@ -16,13 +16,12 @@ from bluegreen.backends.kubernetes import Connection, JobMetric, Jobs
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUTS, Object
 from bluegreen.backends.kubernetes.jobs import FindRun
 from bluegreen.controller.reconcilers.rollout.job_annotations import JobAnnotations
-from bluegreen.controller.reconcilers.rollout.status_records import StatusRecords
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.engine import Engine
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import Observer
 from bluegreen.errors import PermanentBackendError
-from bluegreen.ports import MetricProvider
+from bluegreen.ports import MetricProvider, Records
 
 T = TypeVar("T")
 
@@ -75,7 +74,7 @@ async def open_engine(
     rollout: Rollout,
     owner: Object,
     connection: Connection,
-    records: StatusRecords,
+    records: Records,
     clock: Clock,
     observers: Iterable[Observer],
     find_run: FindRun,
@@ -96,7 +95,7 @@ async def open_engine(
             rollout, connection, metrics=providers, hooks=steps, records=records, owner=owner
         ) as backend,
     ):
-        engine = Engine(rollout, backend, observers=[records.on_event, *observers], clock=clock)
+        engine = Engine(rollout, backend, observers=observers, clock=clock)
         async with engine.tasks:
             yield engine
 

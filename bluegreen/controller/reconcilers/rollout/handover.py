@@ -8,7 +8,7 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, SERVICE, Object
 from bluegreen.backends.kubernetes.routers.service_selector import released
 from bluegreen.controller.argo.canary import managed_services
-from bluegreen.controller.reconcilers.rollout.status_records import StatusRecords
+from bluegreen.controller.reconcilers.rollout.status_store import StatusStore
 from bluegreen.core.snapshot import Observed, Snapshot
 from bluegreen.core.spec import RevisionId
 
@@ -16,7 +16,7 @@ AGAIN_S: Final = 2.0
 """How often it is checked whether the other revisions' pods have gone."""
 
 
-async def hand_over(api: Api, records: StatusRecords, declared: Object, snapshot: Snapshot) -> float | None:
+async def hand_over(api: Api, store: StatusStore, declared: Object, snapshot: Snapshot) -> float | None:
     """Removes our label from the Services and our record from the status, once a single revision has pods. Seconds
     until the next try; None when it is done."""
     workloads = snapshot.workloads
@@ -28,7 +28,7 @@ async def hand_over(api: Api, records: StatusRecords, declared: Object, snapshot
         return AGAIN_S
     for one in await managed_services(api, namespace, name):
         await api.patch(SERVICE, namespace, one["metadata"]["name"], released(one))
-    await records.forget(declared)
+    await store.remove_record(declared)
     return None
 
 

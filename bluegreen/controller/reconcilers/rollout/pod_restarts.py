@@ -14,15 +14,12 @@ from datetime import datetime, timedelta
 from math import inf
 from typing import Final
 
-from attrs import evolve
-
-from bluegreen.backends.kubernetes.cache.entry import is_newer
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import DisruptionBudgetExceeded, NotFound
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, REPLICA_SET, ROLLOUT_LABEL, Object
 from bluegreen.backends.kubernetes.workloads.pods import owned_by, ready_since
 from bluegreen.backends.kubernetes.workloads.revisions import revision_of
-from bluegreen.controller.reconcilers.rollout.status_records import StatusRecords
+from bluegreen.controller.reconcilers.rollout.status_store import StatusStore
 from bluegreen.controller.status import restarts, status_in
 from bluegreen.controller.status.parser import conditions_in, format_time
 from bluegreen.core.spec import Rollout
@@ -42,17 +39,14 @@ BUDGET_DELAY: Final = timedelta(seconds=10)
 
 
 class PodRestarts:
-    """Restarts the pods of one Rollout object. `records` writes its status."""
+    """Restarts the pods of one Rollout object, and writes `status.restartedAt` through `store`."""
 
-    def __init__(self, api: Api, records: StatusRecords, clock: Clock) -> None:
+    def __init__(self, api: Api, store: StatusStore, clock: Clock) -> None:
         self._api = api
-        self._records = records
+        self._store = store
         self._clock = clock
-        self._surge = False
-
-    def with_surge(self, rollout: Rollout) -> Rollout:
-        """The rollout with a second replica while its only one is restarted: the old pod stays meanwhile."""
-        return evolve(rollout, replicas=2) if self._surge and rollout.replicas == 1 else rollout
+        self.needs_surge = False
+        """True while the only replica is being restarted. A second replica must start before the old pod is evicted."""
 
     async def reconcile(self, declared: Object, rollout: Rollout) -> float | None:
         """Evicts as many of the old pods as may go now. When there is none left, writes `status.restartedAt`.
@@ -63,7 +57,7 @@ class PodRestarts:
         due = rollout.restart_at
         now = self._clock.now()
         if due is None or not restarts(rollout, declared):
-            self._surge = False
+            self.needs_surge = False
             return None
         if (early_s := (due - now).total_seconds() + ROUNDING_S) > 0:
             return early_s
@@ -83,7 +77,7 @@ class PodRestarts:
             available = [pod for pod in pods if _available(pod, one, now)]
             wanted = one["spec"].get("replicas", 1)
             if old and revision == stable and wanted == 1:
-                self._surge = True
+                self.needs_surge = True
                 return AGAIN_S
             missing += max(0, wanted - len(available))
             if old:
@@ -120,11 +114,11 @@ class PodRestarts:
         return AGAIN_S
 
     async def _finish(self, declared: Object, due: datetime) -> None:
-        self._surge = False
-        if self._records.version and is_newer(self._records.version, declared["metadata"]["resourceVersion"]):
+        self.needs_surge = False
+        if self._store.is_ahead_of(declared):
             return  # it was written in this very reconcile, and that change requeues it
         restarted = {"conditions": conditions_in(declared), "restartedAt": format_time(due)}
-        await self._records.write_status(declared, {**(declared.get("status") or {}), **restarted})
+        await self._store.write_status(declared, {**(declared.get("status") or {}), **restarted})
 
 
 def _at_once(rollout: Rollout) -> int:

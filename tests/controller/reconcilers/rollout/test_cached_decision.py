@@ -12,6 +12,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     HASH_LABEL,
     POD,
     REPLICA_SET,
+    ROLLOUT,
     SERVICE,
     Kind,
     Object,
@@ -183,3 +184,22 @@ def test_only_what_is_no_news_is_put_off(what: str) -> None:
         assert team.shows(NAME) == old if what == "aborted" else server.replicas(new) == 2
 
     play(scene, scaleDownDelaySeconds=30)
+
+
+@pytest.mark.parametrize("deleting", [False, True])
+def test_after_a_save_conflict_the_rollout_is_read_from_the_api_server(deleting: bool) -> None:
+    """The Rollout changes while its watch is silent, so the save of the automatic promotion conflicts."""
+
+    async def scene(server: Silent, team: Team) -> None:
+        old = team.shows(NAME)
+        declare(team, "v2")
+        await asyncio.sleep(10)
+        server.silent = {ROLLOUT}
+        change = {"deletionTimestamp": "2026-01-01T00:00:00Z"} if deleting else {"labels": {"changed": "yes"}}
+        team.change(NAME, {"metadata": change})
+        server.asked.clear()
+        await asyncio.sleep(60)
+        assert server.reads().count(ROLLOUT) == 1
+        assert (team.shows(NAME) == old) is deleting
+
+    play(scene, autoPromotionSeconds=30)
