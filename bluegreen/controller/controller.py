@@ -67,9 +67,6 @@ WATCHED: Final = (
 )
 """The kinds that nearly every rollout depends on. They have to be in the cache before anything is decided."""
 WORKERS: Final = 32
-HEALTHY: Final = '"phase":"Healthy"'
-ABORT: Final = '"abort":true'
-"""In the status of a Rollout whose traffic somebody wants back: it goes before all others."""
 STAGGER_S: Final = 0.003
 """A new leader reconciles releases in progress first, and healthy rollouts at this interval, so slowly that whatever
 changes meanwhile does not wait for them."""
@@ -80,7 +77,26 @@ OnReconciled: TypeAlias = Callable[[ObjectKey, WorkTiming, Exception | None], No
 
 
 def _ignore(*_: object) -> None:
-    """A callback for those who have none."""
+    """Do nothing. This is the default callback."""
+
+
+def _requests_abort(rollout: CachedObject) -> bool:
+    """Return True if `status.abort` is set. Such a Rollout is reconciled before all others."""
+    return _status_field(rollout, "abort") is True
+
+
+def _is_healthy(rollout: CachedObject) -> bool:
+    """Return True if `status.phase` is Healthy."""
+    return _status_field(rollout, "phase") == "Healthy"
+
+
+def _status_field(cached: CachedObject, name: str) -> object:
+    """Return a top-level field of a cached object's status, or None if the field is missing."""
+    # This runs for every watch event. Most Rollouts have no `abort` key anywhere, and need not be parsed.
+    if f'"{name}"' not in cached.text:
+        return None
+    status = cached.body.get("status")
+    return status.get(name) if isinstance(status, dict) else None
 
 
 @deprecated_names.members(minded="managed_objects", following="watching")
@@ -273,7 +289,7 @@ class Controller:
             (kind is ANALYSIS_RUN and needs_no_reconcile(one)) or (kind in RELEASED and not owner_in(one))
         ):
             return
-        self.queue.add(key, after_s, urgent=kind in ROLLOUTS and ABORT in one.text)
+        self.queue.add(key, after_s, urgent=kind in ROLLOUTS and _requests_abort(one))
 
     def _enqueue_all(self) -> None:
         """What is in progress at once, also Services whose Rollout is gone; the others one by one."""
@@ -283,7 +299,10 @@ class Controller:
             for one in self._informers.of(kind).everywhere():
                 if kind in ROLLOUTS:
                     rollouts.add((one.namespace, one.name))
-                rests = (one.namespace, owner_in(one)) in rollouts if kind in RELEASED else HEALTHY in one.text
+                if kind in RELEASED:
+                    rests = (one.namespace, owner_in(one)) in rollouts
+                else:
+                    rests = kind in ROLLOUTS and _is_healthy(one)
                 resting += rests
                 self._enqueue(kind, one, STAGGER_S * resting if rests else 0.0)
 
