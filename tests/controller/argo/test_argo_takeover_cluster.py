@@ -5,26 +5,40 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import aclosing
+from datetime import datetime
 from time import monotonic, sleep
 from uuid import uuid4
 
 import pytest
 
 from bluegreen.backends.kubernetes.client.api import Api, connect
-from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_RUN, ANALYSIS_TEMPLATE, INSTANCE, POD
+from bluegreen.backends.kubernetes.client.kinds import (
+    ANALYSIS_RUN,
+    ANALYSIS_TEMPLATE,
+    HASH_LABEL,
+    INSTANCE,
+    POD,
+    REPLICA_SET,
+    SERVICE,
+    Kind,
+    Object,
+)
 from tests.cluster.cluster import Cluster
 from tests.cluster.node.pod import PREFIX
 from tests.cluster.process import Processes
 from tests.cluster.skipping import skipping
 from tests.controller.argo.program import argo
 from tests.controller.program import bluegreen, installed
-from tests.controller.shop import Shop
+from tests.controller.shop import ACTIVE, Shop
 from tests.controller.waiting import WITHIN_S
 from tests.controller.world import World
 
 # Argo's controller takes the revision out of each Service that no Rollout names, also where it minds none.
 pytestmark = [pytest.mark.alone, pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(400)]
 BY_HAND = {"autoPromotionEnabled": False}
+DELAY_S = 60
+"""A scale-down delay that is much longer than the change of controllers, so that the second one has to wait."""
 
 
 # How far v2 comes before the controller is replaced.
@@ -85,7 +99,7 @@ async def aborted(world: World) -> Shop:
 
 async def retained(world: World) -> Shop:
     """It is live, and v1 still runs, in case somebody wants to go back."""
-    shop = await world.deploy(strategy={"scaleDownDelaySeconds": 20})
+    shop = await world.deploy(strategy={"scaleDownDelaySeconds": DELAY_S})
     await shop.upgrade("v2")
     return shop
 
@@ -180,7 +194,27 @@ async def test_what_was_given_up_stays_so_until_it_is_retried(shop: Callable[[st
     assert await aborted.traffic() == ["v1"]
 
 
+async def first_write(shop: Shop, kind: Kind, name: str, holds: Callable[[Object], bool]) -> tuple[datetime, str]:
+    """Return the time and the field manager of the first write after which `holds` was true of an object's spec."""
+    history = shop.api.watch(kind, shop.namespace, shop.since, fields=f"metadata.name={name}")
+    async with asyncio.timeout(WITHIN_S), aclosing(history):
+        async for _, body in history:
+            if "spec" in body and holds(body["spec"]):  # a bookmark has no spec
+                writers = [entry for entry in body["metadata"]["managedFields"] if "f:spec" in entry["fieldsV1"]]
+                return max((datetime.fromisoformat(entry["time"]), entry["manager"]) for entry in writers)
+    raise AssertionError(f"the watch of {kind.name} {name} has ended")
+
+
 async def test_the_version_to_go_back_to_runs_until_its_delay_is_over(shop: Callable[[str], Shop]) -> None:
     retained = shop("retained")
     await retained.runs(v2=1)
     assert await retained.traffic() == ["v1", "v2"]
+    hashes = {version: revision for revision, version in (await retained.versions()).items()}
+    switched_at, first = await first_write(
+        retained, SERVICE, ACTIVE, lambda spec: spec["selector"].get(HASH_LABEL) == hashes["v2"]
+    )
+    scaled_down_at, second = await first_write(
+        retained, REPLICA_SET, f"shop-{hashes['v1']}", lambda spec: spec["replicas"] == 0
+    )
+    assert (scaled_down_at - switched_at).total_seconds() >= DELAY_S - 1  # the times are rounded down to seconds
+    assert first != second, "v1 was scaled down before the second controller took over"
