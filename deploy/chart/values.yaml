@@ -1,13 +1,13 @@
-# The image that deploy/Containerfile makes.
+# The image that is built from deploy/Containerfile.
 image: bluegreen:0.1.0
-# The id of one of several controllers. It handles only the rollouts with this label:
+# The instance ID, if there are several controllers. The controller only manages rollouts with this ID in the label
 # argo-rollouts.argoproj.io/controller-instance-id
 instanceId: ""
-# The ClusterRoles rollout-viewer, rollout-promoter and rollout-editor. Set false where another release has made them.
+# Create the ClusterRoles rollout-viewer, rollout-promoter and rollout-editor. Disable if another release owns them.
 roles: true
-# A ServiceMonitor of the Prometheus Operator, which has to be installed.
+# Create a ServiceMonitor. This requires the Prometheus Operator.
 serviceMonitor: false
-# What the controller has the rights for, beside what every rollout needs.
+# Optional features. Each one grants the controller additional RBAC permissions.
 features:
   # Layers of the kind `istio`
   istio: true

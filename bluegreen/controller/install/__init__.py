@@ -1,10 +1,10 @@
 """The Kubernetes manifests that install the controller, as objects for `kubectl apply`.
 
-installation(image, namespace)                    all of them, without Argo's kinds
-installation(image, namespace, namespaced=True)   for one namespace, by somebody who may write to no other
-argo_crds()                                           Argo's kinds, for clusters where Argo Rollouts never was
+installation(image, namespace)                    everything except Argo's CRDs
+installation(image, namespace, namespaced=True)   for one namespace, for a user who can only write to that namespace
+argo_crds()                                       Argo's CRDs, for clusters that never had Argo Rollouts
 
-`crds` has the kinds, `rbac` the roles, `helm_chart` the same as a chart.
+The module `crds` builds the CustomResourceDefinitions, and `rbac` builds the roles.
 """
 
 from __future__ import annotations

@@ -104,21 +104,6 @@ def feature_rules(feature: str, namespaced: bool) -> list[dict[str, Any]]:
     return rules_of(_within(CONTROLLER[feature], namespaced))
 
 
-def rights_table() -> str:
-    """All rights of the controller and their reasons, in Markdown."""
-    rows = ["| for | it may | what for |", "|---|---|---|"]
-    for feature, rights in CONTROLLER.items():
-        given = "" if feature in USUAL else ", if asked for"
-        about = f"`{feature}`: {FEATURES[feature]}{given}" if feature else "everything"
-        for kind, right in rights.items():
-            verbs, _, reason = right.partition(": ")
-            plural, slash, part = kind.plural.partition("/")
-            resource = ".".join(filter(None, (plural, kind.group))) + slash + part
-            rows.append(f"| {about} | {verbs} `{resource}` | {reason} |")
-            about = ""
-    return "\n".join(rows)
-
-
 def user_roles(namespace: str = "") -> list[Object]:
     """The roles for people: a Role each in this namespace, or ClusterRoles without one."""
     return [

@@ -8,11 +8,11 @@ import pytest
 import yaml
 
 from bluegreen.controller.install import ARGO_SERVICE, bluegreen_crds
-from bluegreen.controller.install.helm_chart import chart
+from tests.controller.install.helm_chart import chart
 from tests.controller.installed import CONTROLLER, ROOT, Kubectl, new_cluster, typed
 
 ROLES = ("rollout-viewer", "rollout-promoter", "rollout-editor")
-WRITE = "python -m bluegreen.controller.install.helm_chart deploy/chart"
+WRITE = "python -m tests.controller.install.helm_chart deploy/chart"
 
 
 def test_the_chart_is_written_anew_when_its_source_changes() -> None:

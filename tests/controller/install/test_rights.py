@@ -8,7 +8,8 @@ from click.testing import CliRunner
 
 from bluegreen.cli.program import program
 from bluegreen.controller.install import ARGO_SERVICE, service_monitor
-from bluegreen.controller.install.rbac import CONTROLLER, FEATURES, rights_table
+from bluegreen.controller.install.rbac import CONTROLLER, FEATURES
+from tests.controller.install.rights_table import rights_table
 from tests.controller.installed import CONTROLLER as NAME
 from tests.controller.installed import PAGE, printed
 
@@ -16,7 +17,7 @@ from tests.controller.installed import PAGE, printed
 def test_the_page_names_each_right_with_its_reason() -> None:
     assert all(right.partition(": ")[2] for rights in CONTROLLER.values() for right in rights.values())
     assert FEATURES.keys() == CONTROLLER.keys() - {""}
-    assert rights_table() in PAGE, "docs/install.md is stale: print rights_table()"
+    assert rights_table() in PAGE, "docs/install.md is stale: run python -m tests.controller.install.rights_table"
 
 
 def rights(*arguments: str) -> set[tuple[str, str]]:

@@ -1,6 +1,6 @@
-"""The Helm chart, whose templates are what `bluegreen install` prints, with values to fill in.
+"""Generates the Helm chart. Its templates are the output of `bluegreen install`, with placeholders for the values.
 
-`python -m bluegreen.controller.install.helm_chart deploy/chart` writes it.
+Write it with `python -m tests.controller.install.helm_chart deploy/chart`.
 """
 
 from __future__ import annotations
@@ -18,41 +18,41 @@ from bluegreen.controller.install import ARGO_SERVICE, bluegreen_crds, controlle
 from bluegreen.controller.install.rbac import FEATURES, USUAL, feature_rules
 
 _VALUES: Final = """\
-# The image that deploy/Containerfile makes.
+# The image that is built from deploy/Containerfile.
 image: bluegreen:{release}
-# The id of one of several controllers. It handles only the rollouts with this label:
+# The instance ID, if there are several controllers. The controller only manages rollouts with this ID in the label
 # argo-rollouts.argoproj.io/controller-instance-id
 instanceId: ""
-# The ClusterRoles rollout-viewer, rollout-promoter and rollout-editor. Set false where another release has made them.
+# Create the ClusterRoles rollout-viewer, rollout-promoter and rollout-editor. Disable if another release owns them.
 roles: true
-# A ServiceMonitor of the Prometheus Operator, which has to be installed.
+# Create a ServiceMonitor. This requires the Prometheus Operator.
 serviceMonitor: false
-# What the controller has the rights for, beside what every rollout needs.
+# Optional features. Each one grants the controller additional RBAC permissions.
 features:
 {features}
 """
 _SINCE_1_29: Final = '.Capabilities.APIVersions.Has "flowcontrol.apiserver.k8s.io/v1"'
 _KEPT: Final = {"helm.sh/resource-policy": "keep"}
-"""The annotation of what `helm uninstall` leaves: people's accounts and pipelines are bound to their roles."""
+"""The annotation for objects that `helm uninstall` keeps. Users and pipelines are bound to these roles."""
 
 _IS_ON: Final = 'dig "{}" {} (.Values.features | default dict)'
-"""Also for `helm upgrade --reuse-values`, after a version whose values had no features."""
+"""Tests whether a feature is enabled, also after `helm upgrade --reuse-values` from a chart without features."""
 _UNLESS_ARGOS: Final = """\
 {{- $found := lookup "v1" "Service" .Release.Namespace "argo-rollouts-metrics" }}
 {{- if or (not $found) (eq .Release.Name (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $found)) }}
 """
-"""Helm would fail where the Service belongs to Argo Rollouts."""
+"""Skips the Service if it belongs to Argo Rollouts, because Helm would fail."""
 
 
 def chart() -> Mapping[str, str]:
-    """The chart's files, by their paths in it.
+    """Return the chart's files, by their path in the chart.
 
-    It has only our own kinds. Argo's may exist already, and Helm 4 would claim their fields, or fail: `bluegreen
-    install --argo-kinds` creates what is missing of them. Each kind has a file of its own, since Helm 3 skips the rest
-    of a file whose first kind exists.
+    The chart only has bluegreen's CRDs. Argo's may already exist, and Helm 4 would claim their fields or fail.
+    `bluegreen install --argo-kinds` creates the missing ones. Each CRD has its own file, because Helm 3 skips the rest
+    of a file if its first CRD exists.
     """
     release = version("bluegreen")
-    about = {
+    metadata = {
         "apiVersion": "v2",
         "name": "bluegreen",
         "description": "Blue-green releases of the Rollout objects in a cluster",
@@ -61,32 +61,32 @@ def chart() -> Mapping[str, str]:
     }
     namespace = "{{ .Release.Namespace }}"
     program = controller("{{ .Values.image }}", namespace, instance="{{ .Values.instanceId }}", features=())
-    roles = [{**one, "metadata": {**one["metadata"], "annotations": _KEPT}} for one in user_roles()]
+    roles = [{**body, "metadata": {**body["metadata"], "annotations": _KEPT}} for body in user_roles()]
     return {
-        "Chart.yaml": to_yaml([about]),
+        "Chart.yaml": to_yaml([metadata]),
         "values.yaml": _VALUES.format(release=release, features="\n".join(_features())),
-        **{f"crds/{one['metadata']['name']}.yaml": to_yaml([one]) for one in bluegreen_crds()},
+        **{f"crds/{body['metadata']['name']}.yaml": to_yaml([body]) for body in bluegreen_crds()},
         "templates/controller.yaml": "---\n".join(map(_template, [*program, service_monitor(namespace)])),
         "templates/roles.yaml": _if(".Values.roles", to_yaml(roles)),
     }
 
 
 def _features() -> Iterator[str]:
-    for name, about in FEATURES.items():
-        yield f"  # {about[0].upper()}{about[1:]}"
+    for name, description in FEATURES.items():
+        yield f"  # {description[0].upper()}{description[1:]}"
         yield f"  {name}: {str(name in USUAL).lower()}"
 
 
-def _template(one: Object) -> str:
-    """An object in YAML, as far as the values ask for it."""
-    text = to_yaml([one])
-    if one["kind"] == "ClusterRole":
+def _template(body: Object) -> str:
+    """Return the object as a Helm template, wrapped in the conditions that apply to it."""
+    text = to_yaml([body])
+    if body["kind"] == "ClusterRole":
         return text + "".join(_if(_IS_ON.format(name, str(name in USUAL).lower()), _rules(name)) for name in FEATURES)
-    if one["metadata"]["name"] == ARGO_SERVICE:
+    if body["metadata"]["name"] == ARGO_SERVICE:
         return f"{_UNLESS_ARGOS}{text}{{{{- end }}}}\n"
-    if one["kind"] == "FlowSchema":
+    if body["kind"] == "FlowSchema":
         return _if(_SINCE_1_29, text)
-    return _if(".Values.serviceMonitor", text) if one["kind"] == "ServiceMonitor" else text
+    return _if(".Values.serviceMonitor", text) if body["kind"] == "ServiceMonitor" else text
 
 
 def _rules(feature: str) -> str:

@@ -1,0 +1,27 @@
+"""Builds the table of the controller's RBAC permissions for docs/install.md.
+
+Print it with `python -m tests.controller.install.rights_table`.
+"""
+
+from __future__ import annotations
+
+from bluegreen.controller.install.rbac import CONTROLLER, FEATURES, USUAL
+
+
+def rights_table() -> str:
+    """Return a Markdown table of all RBAC permissions of the controller, with the reason for each."""
+    rows = ["| for | it may | what for |", "|---|---|---|"]
+    for feature, rights in CONTROLLER.items():
+        optional = "" if feature in USUAL else ", if asked for"
+        heading = f"`{feature}`: {FEATURES[feature]}{optional}" if feature else "everything"
+        for kind, right in rights.items():
+            verbs, _, reason = right.partition(": ")
+            plural, slash, subresource = kind.plural.partition("/")
+            resource = ".".join(filter(None, (plural, kind.group))) + slash + subresource
+            rows.append(f"| {heading} | {verbs} `{resource}` | {reason} |")
+            heading = ""
+    return "\n".join(rows)
+
+
+if __name__ == "__main__":
+    print(rights_table())
