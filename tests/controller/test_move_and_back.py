@@ -19,7 +19,7 @@ from tests.cluster.skipping import skipping
 from tests.controller.argo.program import argo
 from tests.controller.plugin import ARGO, Command
 from tests.controller.program import Program, bluegreen, installed
-from tests.controller.reconcilers.test_released_services_cluster import deployed, template
+from tests.controller.reconcilers.test_service_cleanup_cluster import deployed, template
 from tests.controller.waiting import until
 from tests.controller.world import World
 

@@ -8,6 +8,7 @@ import pytest
 import yaml
 
 from bluegreen.controller.install import ARGO_SERVICE, bluegreen_crds
+from tests.compat.releases import RELEASED, RELEASES
 from tests.controller.install.helm_chart import chart
 from tests.controller.installed import CONTROLLER, ROOT, Kubectl, new_cluster, typed
 
@@ -70,10 +71,11 @@ def test_helm_installs_beside_argos_kinds_and_leaves_them_alone(kubectl: Kubectl
 @pytest.mark.real
 @pytest.mark.cluster
 @pytest.mark.timeout(240)
-def test_an_upgrade_renews_the_definitions_and_keeps_the_rollouts(kubectl: Kubectl) -> None:
+@pytest.mark.parametrize("release", RELEASES)
+def test_an_upgrade_renews_the_definitions_and_keeps_the_rollouts(kubectl: Kubectl, release: str) -> None:
     names = [one["metadata"]["name"] for one in bluegreen_crds()]
     kubectl("delete", "crd", "--ignore-not-found", *names)  # what another test has left
-    kubectl.shell("helm install bluegreen tests/compat/released/chart.tgz -n bluegreen --create-namespace", "helm")
+    kubectl.shell(f"helm install bluegreen {RELEASED / release / 'chart.tgz'} -n bluegreen --create-namespace", "helm")
     kubectl("wait", "crd", *names, "--for=condition=Established", "--timeout=100s")
     spec = "{strategy: {blueGreen: {activeService: shop}}}"
     head = "apiVersion: bluegreen.dev/v1alpha1, kind: Rollout, metadata: {name: shop}"

@@ -14,7 +14,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     annotations_of,
 )
 from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
-from tests.controller.reconcilers.test_released_services import NAME, Cluster, play
+from tests.controller.reconcilers.test_service_cleanup import NAME, Cluster, play
 
 
 def pointed(cluster: Cluster, owner: str) -> dict[str, Any]:

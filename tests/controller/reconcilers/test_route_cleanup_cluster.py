@@ -14,7 +14,7 @@ from tests.backends.kubernetes.load import LAST, load
 from tests.backends.kubernetes.virtual_services import SERVICES, SUBSETS, Shop, to
 from tests.cluster.cluster import Cluster
 from tests.cluster.mesh import Mesh
-from tests.controller.reconcilers.test_released_services_cluster import deployed, healthy, template
+from tests.controller.reconcilers.test_service_cleanup_cluster import deployed, healthy, template
 from tests.controller.world import World
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
