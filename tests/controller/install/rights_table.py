@@ -5,6 +5,8 @@ Print it with `python -m tests.controller.install.rights_table`.
 
 from __future__ import annotations
 
+import sys
+
 from bluegreen.controller.install.rbac import CONTROLLER, FEATURES, USUAL
 
 
@@ -24,4 +26,4 @@ def rights_table() -> str:
 
 
 if __name__ == "__main__":
-    print(rights_table())
+    sys.stdout.write(f"{rights_table()}\n")
