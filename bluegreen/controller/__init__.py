@@ -1,36 +1,39 @@
-"""The Kubernetes controller: reconciles the Rollout objects of a cluster, each with an engine of its own.
+"""The Kubernetes controller. It reconciles the Rollout objects of a cluster, each with its own engine.
 
-What always holds
-    1. Nothing moves traffic or scales down unless the rules in `bluegreen.core.decide` ask for it on a live look of the
-       engine. `cached_decision` says what the cache is good for.
-    2. The record is in the status of the Rollout object, in the condition `bluegreen.dev/Record`, and is saved before
-       anything acts, unless a look at the cluster would give it again. A write names the resourceVersion that it was
-       made from; whoever loses the race looks again.
-    3. Each object is reconciled by one task at a time, and fails alone: with back-off, and without delaying others.
-    4. Only the leader writes, except for Events. Each write checks the lease, so that a stalled process writes nothing.
-    5. An invalid spec closes the gates and nothing else: scaling, aborts and scale-downs go on.
-    6. Events, metrics and AnalysisRun objects never hold up a release.
+Invariants
+    1. Traffic only moves, and a revision is only scaled down, if the rules in `bluegreen.core.decide` require it on an
+       uncached read by the engine. `cached_decision` describes what the cache may be used for.
+    2. The record is stored in the Rollout's status, in the condition `bluegreen.dev/Record`. It is saved before any
+       action, unless observing the cluster would produce it again. Every write carries the resourceVersion that it was
+       based on. After a conflict, the object is read again.
+    3. Each object is reconciled by one task at a time. A failure is retried with backoff and delays no other object.
+    4. Only the leader writes, except for Events. Every write checks the Lease, so a stalled process writes nothing.
+    5. An invalid spec only closes the gates. Scaling, aborts and scale-downs continue.
+    6. Events, metrics and AnalysisRun objects never block a release.
 
-How one change of a Rollout object travels
-    watch event -> informer (`backends.kubernetes.informer`) -> `Controller` enqueues the object, and all whose last
-    reconcile depended on what has changed -> `workqueue` (one entry a key, delay, back-off, rate limit, fairness)
-    -> `Reconciler.reconcile`:
-        `status_records` reads the spec (`spec_reader`), the record, and what clients have requested through the status
-        `cached_decision` decides from the cache. If nothing is to be done, only the status is updated (`write_pace`)
-        else the engine (`engine_lifecycle`) takes a step: observe, decide, save the record with the status, act
-        `analysis_runs.sync` writes the AnalysisRun objects, `pod_restarts` evicts pods for `spec.restartAt`
-    -> requeue after so many seconds, or with the next change; a little later for one that is no news (`expectations`).
-    The engine's events become Events, metrics and log lines (`observability`).
+How a change to a Rollout object is processed
+    1. A watch event updates the informer cache (`backends.kubernetes.cache.informer`).
+    2. `Controller` enqueues the object, and every object whose last reconcile depended on it.
+    3. `runtime.workqueue` keeps one entry per key, and applies delays, backoff, rate limits and fairness.
+    4. `Reconciler.reconcile` runs. Its modules are in `reconcilers.rollout`:
+       - `spec_resolver` reads the spec. `status_records` applies the requests that clients wrote into the status.
+       - `cached_decision` decides from the cache, and `next_move` chooses what to do with the result.
+       - If there is nothing to do, only the status is updated (`write_pace`, `status_store`).
+       - Otherwise the engine runs a step: observe, decide, save the record with the status (`step_records`), act.
+       - `analysis_runs.sync` writes the AnalysisRun objects, and `pod_restarts` evicts pods for `spec.restartAt`.
+    5. The object is requeued after a delay, or on the next change. An expected change is handled slightly later
+       (`expectations`).
+    6. `observability` turns the engine's events into Kubernetes Events, metrics and log lines.
 
-Leader election: `manager` starts everything. Every process fills its cache; `leader_election` says which one leads, and
-only that one runs `Controller.lead`. A standby takes over within a second, after a crash within five.
+`manager` starts everything. Every process fills its cache, but only the leader (`runtime.leader_election`) runs
+`Controller.lead`. A standby takes over within one second, or within five seconds after a crash.
 
-Beside Rollouts, the controller reconciles AnalysisRuns that people create alone (`analysis_runs.standalone`), and
-Services and Istio's routes that no Rollout names any more (`released_services`, `released_routes`).
+The controller also reconciles standalone AnalysisRuns (`reconcilers.analysis_run`). It cleans up Services and Istio
+routes that no Rollout refers to (`reconcilers.service_cleanup`, `reconcilers.route_cleanup`).
 
-Where to read on: `controller`, `reconciler`, `status_records`, then what a rollout may run into: `fallback_rollout`,
-`argo_takeover`, `handover_to_argo`. `dry_run` takes the place of the reconciler with `--dry-run`, `install` makes the
-manifests.
+Start reading at `controller` and `reconcilers.rollout.reconciler`. The special cases are in
+`declaration.fallback_rollout`, `argo.takeover` and `argo.canary`. With `--dry-run`, `reconcilers.rollout.dry_run`
+replaces the reconciler. `install` builds the manifests.
 """
 
 from typing import TYPE_CHECKING

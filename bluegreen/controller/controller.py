@@ -1,4 +1,4 @@
-"""The controller: watches the Rollout objects of a cluster, and reconciles each whenever something about it changes."""
+"""Watches the Rollout objects of a cluster, and reconciles each one whenever it or a related object changes."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ from bluegreen.controller.reconcilers.analysis_run import StandaloneRun, needs_n
 from bluegreen.controller.reconcilers.context import Dependencies, ObjectKey, OnEvent
 from bluegreen.controller.reconcilers.dependents import Dependents
 from bluegreen.controller.reconcilers.rollout.dry_run import DryRun
-from bluegreen.controller.reconcilers.rollout.expectations import NONE, PUT_OFF_S, Expectations
+from bluegreen.controller.reconcilers.rollout.expectations import EXPECTED_DELAY_S, NONE, Expectations
 from bluegreen.controller.reconcilers.rollout.next_move import STALE_CACHE_S
 from bluegreen.controller.reconcilers.rollout.reconciler import Reconciler
 from bluegreen.controller.reconcilers.route_cleanup import RouteCleanup
@@ -49,12 +49,12 @@ from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import Failed
 from bluegreen.errors import BackendError
 
-RELEASED: Final[Mapping[Kind, type[ServiceCleanup | RouteCleanup]]] = {
+CLEANUPS: Final[Mapping[Kind, type[ServiceCleanup | RouteCleanup]]] = {
     SERVICE: ServiceCleanup,
     VIRTUAL_SERVICE: RouteCleanup,
 }
-"""What is released when no Rollout names it any more."""
-RECONCILED: Final = (*ROLLOUTS, ANALYSIS_RUN, *RELEASED)
+"""The reconciler for each kind of object that is cleaned up once no Rollout refers to it."""
+RECONCILED: Final = (*ROLLOUTS, ANALYSIS_RUN, *CLEANUPS)
 """The kinds whose objects are reconciled."""
 WATCHED: Final = (
     ROLLOUT_POLICY,
@@ -65,11 +65,14 @@ WATCHED: Final = (
     POD,
     *RECONCILED,
 )
-"""The kinds that nearly every rollout depends on. They have to be in the cache before anything is decided."""
+"""The kinds that nearly every rollout depends on. Their caches must have synced before anything is decided."""
 WORKERS: Final = 32
+"""The default maximum number of concurrent reconciles."""
 STAGGER_S: Final = 0.003
-"""A new leader reconciles releases in progress first, and healthy rollouts at this interval, so slowly that whatever
-changes meanwhile does not wait for them."""
+"""Seconds between the first reconciles of healthy rollouts after a leader change.
+
+Releases in progress are reconciled first. The interval is long enough that new changes do not queue behind the rest.
+"""
 log = logging.getLogger("bluegreen")
 
 AnyReconciler: TypeAlias = Reconciler | DryRun | StandaloneRun | ServiceCleanup | RouteCleanup
@@ -101,12 +104,13 @@ def _status_field(cached: CachedObject, name: str) -> object:
 
 @deprecated_names.members(minded="managed_objects", following="watching")
 class Controller:
-    """Reconciles the Rollout objects that belong to it. `watching` keeps the cache up to date, and `lead` acts.
+    """Reconciles the Rollout objects of a cluster. `watching` keeps the cache up to date, and `lead` reconciles.
 
-    `namespace` "" means all. `workers` is the maximum of concurrent reconciles. With `dry_run` it only logs what it
-    would do. `on_event` is called with each event of a rollout's engine, and `on_reconciled` after each reconcile,
-    with the error
-    that ended it.
+    An empty `namespace` means all namespaces. Only Rollouts with the instance ID `instance` are reconciled. `workers`
+    is the maximum number of concurrent reconciles. With `dry_run`, the controller only logs what it would do.
+
+    `on_event` is called with every event of a rollout's engine. `on_reconciled` is called after every reconcile, with
+    the error if it failed.
     """
 
     @deprecated_names.parameters(heard="on_event", turned="on_reconciled")
@@ -130,43 +134,43 @@ class Controller:
         self._dry_run = dry_run
         self.queue = WorkQueue[ObjectKey]()
         self.leads = False
-        """Whether it reconciles now, and not in a dry run."""
+        """True while this controller is reconciling. Always False in a dry run."""
         self._kinds = ROLLOUTS if dry_run else RECONCILED
         self._reconcilers: dict[ObjectKey, AnyReconciler] = {}
         self._uids: dict[ObjectKey, str] = {}
         self._dependents = Dependents()
-        self._changed_meanwhile: dict[ObjectKey, CachedObject] = {}
-        self._canaries = set[str]()
-        """The canary rollouts that the log has mentioned."""
+        self._changed_during_reconcile: dict[ObjectKey, CachedObject] = {}
+        self._logged_canaries = set[str]()
+        """The canary rollouts that have already been logged as ignored."""
         self._clock = clock or Clock()
         self._informers = Informers(opened.api, namespace, self._on_change)
-        self.argo = ArgoPresence(opened.api, self._rollouts_of_argos_kind, self._clock)
+        self.argo = ArgoPresence(opened.api, self._argo_rollouts, self._clock)
 
     @asynccontextmanager
     async def watching(self) -> AsyncGenerator[None]:
-        """Watches the cluster, and keeps what it has in the cache, while the block lasts."""
+        """Watch the cluster and keep the cache up to date while the `async with` block is open."""
         async with self._informers:
             for kind in WATCHED:
                 self._informers.of(kind)
             yield
 
     def ready(self) -> bool:
-        """Whether the cache has synced, so that this process could lead."""
+        """Return True if the cache has synced, so that this process is ready to become the leader."""
         return all(self._informers.of(kind).known.is_set() for kind in WATCHED)
 
     def alive(self) -> bool:
-        """Whether it still watches the cluster. It does while the API server is away."""
+        """Return True if the watches are still running. They keep running while the API server is unreachable."""
         return self._informers.alive()
 
     def managed_objects(self, *kinds: Kind) -> Iterator[CachedObject]:
-        """All objects of these kinds, without Rollouts of other controllers; none while this one does not lead."""
+        """Yield all cached objects of these kinds, except other controllers' Rollouts. A standby yields nothing."""
         for informer in [self._informers.of(kind) for kind in kinds] if self.leads else []:
-            for one in informer.everywhere():
-                if informer.kind not in ROLLOUTS or (one.label or "") == self._instance:
-                    yield one
+            for cached in informer.everywhere():
+                if informer.kind not in ROLLOUTS or (cached.label or "") == self._instance:
+                    yield cached
 
     async def lead(self) -> None:
-        """Reconciles all rollouts until it is cancelled."""
+        """Reconcile all rollouts until cancelled."""
         for kind in WATCHED:
             await self._informers.of(kind).known.wait()
         self._enqueue_all()
@@ -177,17 +181,17 @@ class Controller:
         shared = Dependencies(connection, self._informers, specs, self._clock, self._on_event, enqueue, busy=busy)
         self.leads = not self._dry_run
         try:
-            free = asyncio.Semaphore(self._workers)
+            worker_slots = asyncio.Semaphore(self._workers)
             async with asyncio.TaskGroup() as group:
-                while await free.acquire():
+                while await worker_slots.acquire():
                     key = await self.queue.take()
-                    group.create_task(self._work(key, shared)).add_done_callback(lambda _: free.release())
+                    group.create_task(self._work(key, shared)).add_done_callback(lambda _: worker_slots.release())
         finally:
             self.leads = False
             reconcilers = self._reconcilers
             self._reconcilers = {}
             self._dependents = Dependents()
-            await asyncio.gather(*(one.close() for one in reconcilers.values()), return_exceptions=True)
+            await asyncio.gather(*(reconciler.close() for reconciler in reconcilers.values()), return_exceptions=True)
 
     async def _work(self, key: ObjectKey, shared: Dependencies) -> None:
         again_s = None
@@ -196,28 +200,25 @@ class Controller:
             again_s = await self._reconcile(key, shared)
         except CacheLags:
             again_s = STALE_CACHE_S
-        except Exception as failed:
-            error = failed
-            again_s = failed.retry_after_s if isinstance(failed, BackendError) else None
+        except Exception as failure:
+            error = failure
+            again_s = failure.retry_after_s if isinstance(failure, BackendError) else None
         finally:
             timing = self.queue.done(key, again_s, failed=error is not None)
-            if changed := self._changed_meanwhile.pop(key, None):
+            if changed := self._changed_during_reconcile.pop(key, None):
                 self._on_own_change(key, changed)
         self._report(key, timing, error)
 
     def _report(self, key: ObjectKey, timing: WorkTiming, error: Exception | None) -> None:
-        """Calls the observers. Whatever goes wrong in them, the rollouts are reconciled."""
+        """Notify the observers of a finished reconcile. An error in an observer is logged and stops nothing."""
         try:
             self._on_reconciled(key, timing, error)
-            if error and key.kind in RELEASED:
-                log.warning("%s %s is not released yet: %s", key.kind.name, key, error)
+            if error and key.kind in CLEANUPS:
+                log.warning("cannot clean up %s %s yet: %s", key.kind.name, key, error)
             elif error and (body := self._informers.of(key.kind).get(key.namespace, key.name)):
-                typed = {
-                    "apiVersion": key.kind.version,
-                    "kind": key.kind.name,
-                    **body,
-                }  # objects in a list have neither
-                self._on_event(typed, Failed("look, decide and save", error, timing.again_s or 0.0))
+                # Objects from a list response have no apiVersion and no kind.
+                typed = {"apiVersion": key.kind.version, "kind": key.kind.name, **body}
+                self._on_event(typed, Failed("reconcile", error, timing.again_s or 0.0))
         except Exception:
             log.exception("an observer failed")
 
@@ -227,13 +228,13 @@ class Controller:
             await self._forget(key)
             return None
         uid = body["metadata"]["uid"]
-        if self._uids.get(key, uid) != uid:  # it was deleted and created again
+        if self._uids.get(key, uid) != uid:  # the object was deleted and recreated
             await self._forget(key)
         self._uids[key] = uid
         if (wait_s := await self._stand_by(key, body)) is not None:
             await self._close(key)
             return wait_s
-        reconciler = self._reconcilers.get(key) or self._reconcilers.setdefault(key, self._new(key, shared))
+        reconciler = self._reconcilers.get(key) or self._reconcilers.setdefault(key, self._new_reconciler(key, shared))
         before = set(reconciler.marks)
         try:
             return await reconciler.reconcile()
@@ -241,24 +242,24 @@ class Controller:
             self._dependents.update(key, before, reconciler.marks)
 
     async def _stand_by(self, key: ObjectKey, body: Object) -> float | None:
-        """For how long the object is left to Argo's controller; None: it is this one's."""
+        """Return the seconds to leave the object to Argo's controller, or None if this controller may proceed."""
         if self._dry_run or key.kind is OWN_ROLLOUT:
             return None
         return await self.argo.stand_by(body) if key.kind is ROLLOUT else self.argo.wait_s(key.namespace)
 
-    def _rollouts_of_argos_kind(self, namespace: str) -> Iterator[Object]:
-        found = self._informers.of(ROLLOUT).select(namespace, ())
-        return (one for one in found if self._owns(ROLLOUT, one))
+    def _argo_rollouts(self, namespace: str) -> Iterator[Object]:
+        rollouts = self._informers.of(ROLLOUT).select(namespace, ())
+        return (body for body in rollouts if self._owns(ROLLOUT, body))
 
-    def _new(self, key: ObjectKey, shared: Dependencies) -> AnyReconciler:
+    def _new_reconciler(self, key: ObjectKey, shared: Dependencies) -> AnyReconciler:
         if key.kind is ANALYSIS_RUN:
             return StandaloneRun(key, shared)
-        if released := RELEASED.get(key.kind):
-            return released(key, shared)
+        if cleanup := CLEANUPS.get(key.kind):
+            return cleanup(key, shared)
         return DryRun(key, shared) if self._dry_run else Reconciler(key, shared)
 
     def _owns(self, kind: Kind, body: Object) -> bool:
-        if kind in RELEASED:
+        if kind in CLEANUPS:
             return MANAGED_BY in annotations_of(body)
         if "deletionTimestamp" in body["metadata"]:
             return False
@@ -268,13 +269,13 @@ class Controller:
         if not is_canary(body) or has_record(body):
             return True
         name = f"{body['metadata']['namespace']}/{body['metadata']['name']}"
-        if name not in self._canaries:
-            self._canaries.add(name)
-            log.info("%s: its strategy is canary, and it is left alone", name)
+        if name not in self._logged_canaries:
+            self._logged_canaries.add(name)
+            log.info("%s: ignored because its strategy is canary", name)
         return False
 
     async def _forget(self, key: ObjectKey) -> None:
-        self.queue.drop(key)  # first, since an object of the same name may be created and enqueued while this waits
+        self.queue.drop(key)  # do this first: an object with the same name may be enqueued during the await below
         self._uids.pop(key, None)
         await self._close(key)
 
@@ -283,42 +284,42 @@ class Controller:
             self._dependents.update(key, reconciler.marks, set())
             await reconciler.close()
 
-    def _enqueue(self, kind: Kind, one: CachedObject, after_s: float = 0.0) -> None:
-        key = ObjectKey(kind, one.namespace, one.name)
+    def _enqueue(self, kind: Kind, cached: CachedObject, after_s: float = 0.0) -> None:
+        key = ObjectKey(kind, cached.namespace, cached.name)
         if key not in self._reconcilers and (
-            (kind is ANALYSIS_RUN and needs_no_reconcile(one)) or (kind in RELEASED and not owner_in(one))
+            (kind is ANALYSIS_RUN and needs_no_reconcile(cached)) or (kind in CLEANUPS and not owner_in(cached))
         ):
             return
-        self.queue.add(key, after_s, urgent=kind in ROLLOUTS and _requests_abort(one))
+        self.queue.add(key, after_s, urgent=kind in ROLLOUTS and _requests_abort(cached))
 
     def _enqueue_all(self) -> None:
-        """What is in progress at once, also Services whose Rollout is gone; the others one by one."""
-        resting = 0
+        """Enqueue every object. Releases in progress and orphaned Services are due at once; the rest are staggered."""
+        idle_count = 0
         rollouts = set[tuple[str, str]]()
         for kind in self._kinds:
-            for one in self._informers.of(kind).everywhere():
+            for cached in self._informers.of(kind).everywhere():
                 if kind in ROLLOUTS:
-                    rollouts.add((one.namespace, one.name))
-                if kind in RELEASED:
-                    rests = (one.namespace, owner_in(one)) in rollouts
+                    rollouts.add((cached.namespace, cached.name))
+                if kind in CLEANUPS:
+                    idle = (cached.namespace, owner_in(cached)) in rollouts
                 else:
-                    rests = kind in ROLLOUTS and _is_healthy(one)
-                resting += rests
-                self._enqueue(kind, one, STAGGER_S * resting if rests else 0.0)
+                    idle = kind in ROLLOUTS and _is_healthy(cached)
+                idle_count += idle
+                self._enqueue(kind, cached, STAGGER_S * idle_count if idle else 0.0)
 
-    def _on_change(self, informer: Informer, one: CachedObject, marks: Iterable[Mark]) -> None:
+    def _on_change(self, informer: Informer, cached: CachedObject, marks: Iterable[Mark]) -> None:
         if informer.kind in self._kinds:
-            key = ObjectKey(informer.kind, one.namespace, one.name)
-            if self.queue.is_out(key):  # the watch may bring a write back before its answer comes
-                self._changed_meanwhile[key] = one
+            key = ObjectKey(informer.kind, cached.namespace, cached.name)
+            if self.queue.is_out(key):  # the watch event for a write may arrive before the write's response
+                self._changed_during_reconcile[key] = cached
             else:
-                self._on_own_change(key, one)
+                self._on_own_change(key, cached)
         for key in self._dependents.of(marks):
-            expected = self._expectations(key).has_revision(informer, one, key.name)
-            self.queue.add(key, PUT_OFF_S if expected else 0.0)
+            expected = self._expectations(key).has_revision(informer, cached, key.name)
+            self.queue.add(key, EXPECTED_DELAY_S if expected else 0.0)
 
-    def _on_own_change(self, key: ObjectKey, one: CachedObject) -> None:
-        self._enqueue(key.kind, one, PUT_OFF_S if one.version == self._expectations(key).version else 0.0)
+    def _on_own_change(self, key: ObjectKey, cached: CachedObject) -> None:
+        self._enqueue(key.kind, cached, EXPECTED_DELAY_S if cached.version == self._expectations(key).version else 0.0)
 
     def _expectations(self, key: ObjectKey) -> Expectations:
         reconciler = self._reconcilers.get(key)

@@ -1,4 +1,4 @@
-"""Runs the controller as a program: leader election, the controller itself, Events, metrics and log."""
+"""Runs the controller as a process, with leader election, Events, metrics and logging."""
 
 from __future__ import annotations
 
@@ -31,14 +31,16 @@ from bluegreen.errors import BackendError
 
 READS: Final = frozenset({"get", "list", "watch"})
 TRACKED_MAX: Final = 1000
-"""So many rollouts are tracked at once. For one that was dropped, its record says what was reported."""
+"""The maximum number of rollouts with an event tracker. An evicted tracker is rebuilt from the rollout's record."""
 log = logging.getLogger("bluegreen")
 
 
 @frozen
 class ManagerOptions:
-    """The options of `bluegreen controller`. `namespace` "" means all; `instance` is the id of one of several
-    controllers."""
+    """The options of `bluegreen controller`.
+
+    An empty `namespace` means all namespaces. `instance` is the instance ID, for clusters with several controllers.
+    """
 
     kubeconfig: str | None = None
     context: str | None = None
@@ -53,34 +55,36 @@ class ManagerOptions:
 
 
 class NotLeading(BackendError):
-    """Another controller leads, or it is not known which one does: nothing is written."""
+    """A write was refused because this process is not the leader, or cannot be sure that it is."""
 
 
 class RequestCounter(RequestInterceptor):
-    """Calls `on_request` for each request to the API server, with its verb, the kind, and the status of the answer."""
+    """Calls `on_request` with the verb, the resource and the response status of every API request."""
 
     def __init__(self, on_request: Callable[[str, str, int], None]) -> None:
         self._on_request = on_request
 
     def answered(self, ask: ApiRequest, status: int) -> None:
-        """Counts the request."""
+        """Count the request."""
         self._on_request(ask.verb, ask.kind.plural, status)
 
 
 class LeaderOnlyWrites(RequestCounter):
-    """Refuses every write while this process does not lead, however long ago it was decided."""
+    """Refuses every write while this process is not the leader, even a write that was decided while it was."""
 
     leads: Callable[[], bool] = staticmethod(lambda: False)
 
     def sends(self, ask: ApiRequest) -> None:
-        """Raises `NotLeading`."""
+        """Raise `NotLeading` if the request is a write and this process is not the leader."""
         if ask.verb not in READS and not self.leads():
-            raise NotLeading(f"{ask.verb} {ask.what}: this controller does not lead")
+            raise NotLeading(f"{ask.verb} {ask.what}: this controller is not the leader")
 
 
 class ControllerObserver:
-    """Passes what a controller reports on to metrics, log and Events, so that all three say the same. Without a
-    `recorder` there are no Events."""
+    """Forwards the controller's events to the metrics, the log and Kubernetes Events, so that all three agree.
+
+    Without a `recorder`, no Kubernetes Events are written.
+    """
 
     def __init__(self, metrics: ControllerMetrics, recorder: EventRecorder | None = None) -> None:
         self._metrics = metrics
@@ -89,41 +93,41 @@ class ControllerObserver:
         self._trackers: LruDict[str, tuple[RolloutTracker, DurationTracker]] = LruDict(TRACKED_MAX)
 
     def on_event(self, declared: Object, event: Event) -> None:
-        """Takes an event of the engine of this Rollout object. Returns at once."""
+        """Handle an event from the engine of the Rollout object `declared`. Never blocks."""
         metadata = declared["metadata"]
         uid = metadata["uid"]
         name = (metadata["namespace"], metadata["name"])
-        tracker, times = self._trackers.keep(uid, self._trackers.get(uid) or (RolloutTracker(), DurationTracker()))
+        tracker, durations = self._trackers.keep(uid, self._trackers.get(uid) or (RolloutTracker(), DurationTracker()))
         rollout_events = tracker.on_event(event)
         self._metrics.on_event(name, event, tracker, rollout_events)
-        for duration in times.on_event(event, tracker):
+        for duration in durations.on_event(event, tracker):
             self._metrics.on_duration(duration)
         self._logger.on_event(name, event, tracker)
         if self._recorder:
-            for one in rollout_events:
-                self._recorder.record(declared, one)
+            for rollout_event in rollout_events:
+                self._recorder.record(declared, rollout_event)
 
     def on_reconciled(self, key: ObjectKey, timing: WorkTiming, error: Exception | None) -> None:
-        """Takes the end of a reconcile."""
+        """Record a finished reconcile in the metrics."""
         self._metrics.on_reconciled(key.kind, (key.namespace, key.name), timing, failed=error is not None)
 
 
 async def run_manager(options: ManagerOptions) -> None:
-    """Reconciles the Rollout objects of a cluster until it is cancelled; then it gives up the lead.
+    """Reconcile the cluster's Rollout objects until cancelled, then give up leadership.
 
-    Raises `BackendError` when the cluster cannot be reached, or when the port for metrics is taken.
+    Raises `BackendError` if the cluster is unreachable or the metrics port is in use.
     """
     metrics = ControllerMetrics()
     writes = LeaderOnlyWrites(metrics.on_request)
     connection = kubernetes.connection(
         context=options.context, kubeconfig=options.kubeconfig, qps=options.qps, burst=options.burst, interceptor=writes
     )
-    for_events = connect(
+    events_connection = connect(
         context=options.context,
         kubeconfig=options.kubeconfig,
         interceptor=RequestCounter(metrics.on_request),
     )
-    async with connection as opened, for_events as api, EventRecorder(api) as recorder:
+    async with connection as opened, events_connection as api, EventRecorder(api) as recorder:
         observer = ControllerObserver(metrics, recorder)
         controller = Controller(
             opened,
@@ -141,8 +145,8 @@ async def run_manager(options: ManagerOptions) -> None:
             metrics=lambda: metrics.page(controller),
         )
         async with controller.watching(), server as port:
-            log.info("metrics and health are served on port %d", port)
-            # The first condition takes half a second, while the evaluator makes its tables: no release waits for it.
+            log.info("serving metrics and health checks on port %d", port)
+            # The first condition takes half a second, to build the evaluator's tables. Do that before any release.
             asyncio.get_running_loop().run_in_executor(None, compiled("result == 0").evaluate, {"result": 0})
             if options.leader_elect and not options.dry_run:
                 await _lead_when_elected(options, writes, controller)
@@ -151,16 +155,21 @@ async def run_manager(options: ManagerOptions) -> None:
 
 
 async def _lead_when_elected(options: ManagerOptions, writes: LeaderOnlyWrites, controller: Controller) -> None:
-    """Has the controller lead whenever this process is elected. Leader election has a connection of its own, so that no
-    rate limit delays it."""
+    """Run the controller whenever this process is the leader.
+
+    Leader election uses its own connection, so that no rate limit delays it.
+    """
     connection = kubernetes.connection(context=options.context, kubeconfig=options.kubeconfig)
-    async with connection as own, LeaderElector(own.api, own.api.namespace, instance=options.instance) as elector:
+    async with (
+        connection as election,
+        LeaderElector(election.api, election.api.namespace, instance=options.instance) as elector,
+    ):
         writes.leads = elector.leads
         controller.argo.renews_lease = elector.argo_renews
         while True:
             await elector.elected()
             leading = asyncio.create_task(controller.lead(), name="leading")
-            lost = asyncio.create_task(elector.lost(), name="until the lead is lost")
+            lost = asyncio.create_task(elector.lost(), name="waiting for loss of leadership")
             try:
                 await asyncio.wait([leading, lost], return_when=asyncio.FIRST_COMPLETED)
             finally:

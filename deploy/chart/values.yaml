@@ -9,17 +9,17 @@ roles: true
 serviceMonitor: false
 # Optional features. Each one grants the controller additional RBAC permissions.
 features:
-  # Layers of the kind `istio`
+  # Routers of kind `istio`
   istio: true
-  # Hooks and metrics of the kind `job`
+  # Hooks and metrics of kind `job`
   job: true
   # `workloadRef` to a Deployment
   Deployment: true
   # `workloadRef` to a PodTemplate
   PodTemplate: true
-  # Arguments of analyses, hooks and layers that come from a Secret
+  # Values from a Secret in analyses, hooks and routers
   Secret: true
-  # Layers of the kind `gatewayApi`
+  # Routers of kind `gatewayApi`
   gatewayApi: false
-  # Layers of the kind `ingressWeights`
+  # Routers of kind `ingressWeights`
   ingressWeights: false

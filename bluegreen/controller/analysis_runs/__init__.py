@@ -1,6 +1,6 @@
-"""AnalysisRun objects: those of a Rollout, which show its analysis to clients, and those that people create alone.
+"""AnalysisRun objects: those that show a Rollout's analysis to clients, and standalone ones that users create.
 
-A Rollout's own runs are part of its record, and their objects only follow it: `sync` writes them, `manifest` has their
-metadata and spec. A run that no Rollout has made is measured by `standalone`, and is stored in its object alone.
-`status` is for both: a run as the status that Argo's clients read, and back.
+A Rollout's runs are stored in its record, and the objects only mirror them. `sync` writes the objects, and `manifest`
+builds their metadata and spec. A standalone run is stored only in its object, and `reconcilers.analysis_run` measures
+it. For both kinds, `status` converts between a run and the status that Argo's clients read.
 """

@@ -1,4 +1,4 @@
-"""The metadata and spec of the AnalysisRun object for a Rollout's run, as Argo's controller writes them."""
+"""Builds the metadata and spec of a Rollout's AnalysisRun object, in the format that Argo's controller writes."""
 
 from __future__ import annotations
 
@@ -16,74 +16,76 @@ from bluegreen.core.spec import Analysis, Metric
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 
 STAGES: Final = {PRE_ANALYSIS: "PrePromotion", POST_ANALYSIS: "PostPromotion"}
-"""The value of the label `rollout-type`, by the gate that measures."""
+"""The value of the `rollout-type` label for each analysis gate."""
 
 
 def run_metadata(kind: Kind, declared: Object, run: AnalysisRun, number: int) -> dict[str, Any]:
-    """The labels, annotations and owner of a run of the Rollout object `declared`. `number` is what Argo's clients call
-    its revision."""
+    """Return the labels, annotations and owner reference for a run of the Rollout object `declared`.
+
+    `number` is the revision number that Argo's clients show.
+    """
     owner = declared["metadata"]
     spec = declared.get("spec") or {}
-    given = (spec["strategy"]["blueGreen"].get(run.name) or {}).get("analysisRunMetadata") or {}
+    extra = (spec["strategy"]["blueGreen"].get(run.name) or {}).get("analysisRunMetadata") or {}
     instance = (owner.get("labels") or {}).get(INSTANCE)
     return {
         "labels": {
-            **(given.get("labels") or {}),
+            **(extra.get("labels") or {}),
             **((spec.get("selector") or {}).get("matchLabels") or {}),
             **({INSTANCE: instance} if instance else {}),
             HASH_LABEL: run.revision,
             "rollout-type": STAGES[run.name],
         },
-        "annotations": {**(given.get("annotations") or {}), ARGO_REVISION: str(number)},
+        "annotations": {**(extra.get("annotations") or {}), ARGO_REVISION: str(number)},
         "ownerReferences": [owner_reference({"apiVersion": kind.version, "kind": kind.name, "metadata": owner})],
     }
 
 
-def run_spec(analysis: Analysis, about: RunContext) -> dict[str, Any]:
-    """The metrics of the templates with their arguments filled in. Of secrets it has only the names."""
-    known = resolve_args(analysis.args, about)
+def run_spec(analysis: Analysis, context: RunContext) -> dict[str, Any]:
+    """Return the spec of an AnalysisRun: the templates' metrics and resolved arguments. Secrets appear by name only."""
+    resolved = resolve_args(analysis.args, context)
     values = [{"name": name, "value": value} for name, value in analysis.values.items()]
-    values += [{"name": name.removeprefix("args."), "value": value} for name, value in known.items()]
+    values += [{"name": name.removeprefix("args."), "value": value} for name, value in resolved.items()]
     secrets = [
-        {"name": one.name, "valueFrom": {"secretKeyRef": {"name": one.secret.name, "key": one.secret.key}}}
-        for one in analysis.args
-        if one.secret and "/" not in one.name  # what a Job is given by the cluster is no argument
+        {"name": arg.name, "valueFrom": {"secretKeyRef": {"name": arg.secret.name, "key": arg.secret.key}}}
+        for arg in analysis.args
+        if arg.secret and "/" not in arg.name  # a secret that the cluster passes to a Job is not an argument
     ]
     spec = {
         "args": [*values, *secrets],
-        "dryRun": [{"metricName": _exactly(one)} for one in analysis.metrics if one.dry_run],
+        "dryRun": [{"metricName": _name_pattern(metric)} for metric in analysis.metrics if metric.dry_run],
         "measurementRetention": [
-            {"metricName": _exactly(one), "limit": one.retention}
-            for one in analysis.metrics
-            if one.retention != RETENTION
+            {"metricName": _name_pattern(metric), "limit": metric.retention}
+            for metric in analysis.metrics
+            if metric.retention != RETENTION
         ],
     }
-    return {"metrics": [dict(_metric(one)) for one in analysis.metrics]} | {
-        key: one for key, one in spec.items() if one
+    return {"metrics": [dict(_metric_fields(metric)) for metric in analysis.metrics]} | {
+        key: value for key, value in spec.items() if value
     }
 
 
-def _metric(one: Metric) -> Iterator[tuple[str, Any]]:
-    """Its fields, without those that have Argo's defaults."""
-    yield "name", one.name
-    kind = one.provider if "/" in one.provider else f"bluegreen/{one.provider}"
-    yield "provider", {one.provider: one.query} if one.provider in TYPES else {"plugin": {kind: one.query}}
-    times = {"interval": one.interval_seconds, "initialDelay": one.initial_delay_seconds}
+def _metric_fields(metric: Metric) -> Iterator[tuple[str, Any]]:
+    """Yield the metric's manifest fields, except those that have Argo's default value."""
+    yield "name", metric.name
+    kind = metric.provider if "/" in metric.provider else f"bluegreen/{metric.provider}"
+    yield "provider", {metric.provider: metric.query} if metric.provider in TYPES else {"plugin": {kind: metric.query}}
+    times = {"interval": metric.interval_seconds, "initialDelay": metric.initial_delay_seconds}
     yield from ((key, f"{seconds:.3f}".rstrip("0").rstrip(".") + "s") for key, seconds in times.items() if seconds)
     optional = {
-        "successCondition": (one.success_condition, ""),
-        "failureCondition": (one.failure_condition, ""),
-        "count": (one.count, None),
-        "failureLimit": (one.failure_limit, 0),
-        "inconclusiveLimit": (one.inconclusive_limit, 0),
-        "consecutiveErrorLimit": (one.consecutive_error_limit, 4),
-        "consecutiveSuccessLimit": (one.consecutive_success_limit, 0),
+        "successCondition": (metric.success_condition, ""),
+        "failureCondition": (metric.failure_condition, ""),
+        "count": (metric.count, None),
+        "failureLimit": (metric.failure_limit, 0),
+        "inconclusiveLimit": (metric.inconclusive_limit, 0),
+        "consecutiveErrorLimit": (metric.consecutive_error_limit, 4),
+        "consecutiveSuccessLimit": (metric.consecutive_success_limit, 0),
     }
-    yield from ((key, value) for key, (value, usual) in optional.items() if value != usual)
+    yield from ((key, value) for key, (value, default) in optional.items() if value != default)
 
 
-def _exactly(one: Metric) -> str:
-    return f"^{re.escape(one.name)}$".replace(r"\-", "-")
+def _name_pattern(metric: Metric) -> str:
+    return f"^{re.escape(metric.name)}$".replace(r"\-", "-")
 
 
 TYPES: Final = {
@@ -100,4 +102,4 @@ TYPES: Final = {
     "skywalking": "skywalking",
     "plugin": "RPCPlugin",
 }
-"""The `type` of a metric, by the key of its provider."""
+"""The metric type that Argo reports for each provider key."""

@@ -1,4 +1,4 @@
-"""The status of an AnalysisRun object, as Argo's clients read it: made from a run, and read back to continue one."""
+"""Converts a run to the AnalysisRun status that Argo's clients read, and back again to resume the run."""
 
 from __future__ import annotations
 
@@ -14,135 +14,148 @@ from bluegreen.core.runs import AnalysisPhase, AnalysisRun, Measurement, MetricR
 from bluegreen.core.spec import JSON, Analysis, RevisionId
 
 NO_REVISION: Final = RevisionId("")
-"""The revision of a run that belongs to no Rollout."""
+"""The revision of a standalone run, which belongs to no Rollout."""
 RETENTION: Final = 10
-"""So many measurements of a metric are kept unless `measurementRetention` says otherwise, as in Argo."""
+"""The number of measurements kept per metric, unless `measurementRetention` is set. This is Argo's default."""
 _COUNTS: Final = ("count", "successful", "failed", "inconclusive", "error")
 _ERROR_SINCE: Final = "errorSince"
 
 
 def run_status(run: AnalysisRun, before: Mapping[str, Any], analysis: Analysis | None = None) -> dict[str, Any]:
-    """The whole status. It keeps measurements that only the status `before` has, as many as `analysis` says."""
-    known = {one["name"]: one.get("measurements") or () for one in before.get("metricResults") or ()}
-    kept = {one.name: one.retention for one in analysis.metrics} if analysis else {}
+    """Return the complete status of an AnalysisRun object.
+
+    Measurements that only the previous status `before` has are kept, up to the retention limit in `analysis`.
+    """
+    previous = {result["name"]: result.get("measurements") or () for result in before.get("metricResults") or ()}
+    retention = {metric.name: metric.retention for metric in analysis.metrics} if analysis else {}
     results = [
-        _result(
-            one, _phase(run, one), _merge_measurements(known.get(one.name, ()), one.measurements, kept.get(one.name))
+        _format_result(
+            metric,
+            _metric_phase(run, metric),
+            _merge_measurements(previous.get(metric.name, ()), metric.measurements, retention.get(metric.name)),
         )
-        for one in run.metrics
+        for metric in run.metrics
     ]
-    over = {"message": run.message, "completedAt": run.finished_at and format_time(run.finished_at)}
+    completion = {"message": run.message, "completedAt": run.finished_at and format_time(run.finished_at)}
     return {
         "phase": str(run.phase),
         "startedAt": format_time(run.started_at),
-        **_filled({**over, "metricResults": results}),
+        **_without_empty({**completion, "metricResults": results}),
         "runSummary": _summary(run, dry_run=False),
         "dryRunSummary": _summary(run, dry_run=True),
     }
 
 
-def run_from_status(one: Object, now: datetime) -> AnalysisRun:
-    """The run that the status of a standalone AnalysisRun describes, whoever wrote that; a new run where there is none.
-    The measurements stay in the object, where `run_status` keeps them."""
-    status: Mapping[str, Any] = one.get("status") or {}
-    metrics = tuple(_metric(found, now) for found in status.get("metricResults") or ())
+def run_from_status(body: Object, now: datetime) -> AnalysisRun:
+    """Return the run that the status of a standalone AnalysisRun describes, or a new run if it has no status.
+
+    The status may have been written by any controller. The measurements stay in the object, and `run_status` keeps
+    them.
+    """
+    status: Mapping[str, Any] = body.get("status") or {}
+    metrics = tuple(_parse_result(result, now) for result in status.get("metricResults") or ())
     return AnalysisRun(
-        one["metadata"]["name"], NO_REVISION, 0, parse_time(status.get("startedAt"), now), metrics=metrics
+        body["metadata"]["name"], NO_REVISION, 0, parse_time(status.get("startedAt"), now), metrics=metrics
     )
 
 
 def phase_in(status: Mapping[str, Any]) -> AnalysisPhase:
-    """The phase in a status, or in one of its metric results; Pending where there is none."""
-    found = status.get("phase")
-    return AnalysisPhase(found) if found in set(AnalysisPhase) else AnalysisPhase.PENDING
+    """Return the phase of a status or of a metric result, or Pending if it has no valid phase."""
+    phase = status.get("phase")
+    return AnalysisPhase(phase) if phase in set(AnalysisPhase) else AnalysisPhase.PENDING
 
 
-def _phase(run: AnalysisRun, one: MetricResult) -> AnalysisPhase:
-    """The phase of a metric: Inconclusive if the run was ended before the metric was."""
-    return AnalysisPhase.INCONCLUSIVE if run.phase.is_terminal and not one.phase.is_terminal else one.phase
+def _metric_phase(run: AnalysisRun, result: MetricResult) -> AnalysisPhase:
+    """Return the phase of a metric. It is Inconclusive if the run ended before the metric did."""
+    return AnalysisPhase.INCONCLUSIVE if run.phase.is_terminal and not result.phase.is_terminal else result.phase
 
 
-def _result(one: MetricResult, phase: AnalysisPhase, measurements: Sequence[Any]) -> dict[str, Any]:
+def _format_result(result: MetricResult, phase: AnalysisPhase, measurements: Sequence[Any]) -> dict[str, Any]:
     fields = {
-        "message": one.message,
-        "dryRun": one.dry_run,
-        **{name: getattr(one, name) for name in _COUNTS},
-        "consecutiveError": one.consecutive_error,
-        "consecutiveSuccess": one.consecutive_success,
+        "message": result.message,
+        "dryRun": result.dry_run,
+        **{name: getattr(result, name) for name in _COUNTS},
+        "consecutiveError": result.consecutive_error,
+        "consecutiveSuccess": result.consecutive_success,
         "measurements": measurements,
-        "metadata": _own_state(one),
+        "metadata": _extra_state(result),
     }
-    return {"name": one.name, "phase": str(phase), **_filled(fields)}
+    return {"name": result.name, "phase": str(phase), **_without_empty(fields)}
 
 
-def _own_state(one: MetricResult) -> dict[str, str]:
-    """What Argo's counts do not say, and has to be known to continue the run."""
-    own = {
-        "taken": one.taken,
-        "samples": one.samples,
-        "passed": one.passed,
-        "noData": one.consecutive_no_data,
+def _extra_state(result: MetricResult) -> dict[str, str]:
+    """Return the state that is needed to resume the run and cannot be derived from Argo's counters."""
+    state = {
+        "taken": result.taken,
+        "samples": result.samples,
+        "passed": result.passed,
+        "noData": result.consecutive_no_data,
     }
-    usual = _usual(one.count, one.successful, one.error)
-    fields = {key: str(value) for key, value in own.items() if value != usual[key]}
-    return {**fields, **({_ERROR_SINCE: format_time(one.error_since)} if one.error_since else {})}
+    implied = _implied_state(result.count, result.successful, result.error)
+    fields = {key: str(value) for key, value in state.items() if value != implied[key]}
+    return {**fields, **({_ERROR_SINCE: format_time(result.error_since)} if result.error_since else {})}
 
 
-def _usual(count: int, successful: int, error: int) -> dict[str, int]:
-    """The same for a metric that had a value each time, for which Argo's counts say it all."""
+def _implied_state(count: int, successful: int, error: int) -> dict[str, int]:
+    """Return the extra state that Argo's counters imply for a metric that always returned a value."""
     return {"taken": count + error, "samples": count, "passed": successful, "noData": 0}
 
 
-def _merge_measurements(known: Sequence[Any], new: Sequence[Measurement], kept: int | None) -> list[Any]:
-    """The known measurements up to the first new one, then the new ones; the last `kept` of them."""
-    kept = kept or max(RETENTION, len(known))
-    found = [_measurement(one) for one in new]
-    begin = found[0]["startedAt"] if found else "~"
-    return [*(one for one in known if one.get("finishedAt") and one.get("startedAt", "") < begin), *found][-kept:]
+def _merge_measurements(previous: Sequence[Any], new: Sequence[Measurement], limit: int | None) -> list[Any]:
+    """Return the previous measurements that predate the new ones, then the new ones. Keep only the last `limit`."""
+    limit = limit or max(RETENTION, len(previous))
+    formatted = [_format_measurement(measurement) for measurement in new]
+    first_start = formatted[0]["startedAt"] if formatted else "~"
+    older = (entry for entry in previous if entry.get("finishedAt") and entry.get("startedAt", "") < first_start)
+    return [*older, *formatted][-limit:]
 
 
-def _measurement(one: Measurement) -> dict[str, Any]:
-    times = {"startedAt": format_time(one.started_at), "finishedAt": format_time(one.finished_at)}
-    metadata = {"job-name": job} if (job := job_in(one.value)) else {}  # Argo's plugin lists the Jobs of a run by it
-    fields = {"message": one.why, "value": _text(one.value), "metadata": metadata}
-    return {"phase": str(one.phase), **times, **_filled(fields)}
+def _format_measurement(measurement: Measurement) -> dict[str, Any]:
+    times = {"startedAt": format_time(measurement.started_at), "finishedAt": format_time(measurement.finished_at)}
+    metadata = (
+        {"job-name": job} if (job := job_in(measurement.value)) else {}
+    )  # Argo's plugin lists the Jobs of a run by it
+    fields = {"message": measurement.why, "value": _format_value(measurement.value), "metadata": metadata}
+    return {"phase": str(measurement.phase), **times, **_without_empty(fields)}
 
 
-def _text(value: JSON) -> str:
+def _format_value(value: JSON) -> str:
     if value is None or isinstance(value, str):
         return value or ""
     return json.dumps(value, separators=(",", ":"), ensure_ascii=False)
 
 
 def _summary(run: AnalysisRun, *, dry_run: bool) -> dict[str, int]:
-    phases = [_phase(run, one) for one in run.metrics if one.dry_run is dry_run]
+    phases = [_metric_phase(run, metric) for metric in run.metrics if metric.dry_run is dry_run]
     counts = {str(phase).lower(): phases.count(phase) for phase in AnalysisPhase if phase.is_terminal}
-    return _filled({"count": len(phases), **counts})
+    return _without_empty({"count": len(phases), **counts})
 
 
-def _filled(fields: Mapping[str, Any]) -> dict[str, Any]:
-    """The fields that are not empty: Argo leaves the others out."""
-    return {name: one for name, one in fields.items() if one}
+def _without_empty(fields: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the fields that are not empty. Argo omits empty fields."""
+    return {name: value for name, value in fields.items() if value}
 
 
-def _metric(found: Mapping[str, Any], now: datetime) -> MetricResult:
-    counts: dict[str, Any] = {name: int(found.get(name, 0)) for name in _COUNTS}
-    own_state: Mapping[str, str] = found.get("metadata") or {}
-    usual = _usual(counts["count"], counts["successful"], counts["error"])
-    own = {key: int(own_state.get(key, value)) for key, value in usual.items()}
-    ended = [one["finishedAt"] for one in found.get("measurements") or () if one.get("finishedAt")]
+def _parse_result(result: Mapping[str, Any], now: datetime) -> MetricResult:
+    counts: dict[str, Any] = {name: int(result.get(name, 0)) for name in _COUNTS}
+    metadata: Mapping[str, str] = result.get("metadata") or {}
+    implied = _implied_state(counts["count"], counts["successful"], counts["error"])
+    state = {key: int(metadata.get(key, value)) for key, value in implied.items()}
+    finish_times = [
+        measurement["finishedAt"] for measurement in result.get("measurements") or () if measurement.get("finishedAt")
+    ]
     return MetricResult(
-        found["name"],
-        phase=phase_in(found),
-        message=found.get("message", ""),
-        dry_run=found.get("dryRun", False),
+        result["name"],
+        phase=phase_in(result),
+        message=result.get("message", ""),
+        dry_run=result.get("dryRun", False),
         **counts,
-        consecutive_error=int(found.get("consecutiveError", 0)),
-        consecutive_success=int(found.get("consecutiveSuccess", 0)),
-        taken=own["taken"],
-        samples=own["samples"],
-        passed=own["passed"],
-        consecutive_no_data=own["noData"],
-        error_since=parse_time(own_state[_ERROR_SINCE], now) if _ERROR_SINCE in own_state else None,
-        last_finished_at=parse_time(ended[-1], now) if ended else None,
+        consecutive_error=int(result.get("consecutiveError", 0)),
+        consecutive_success=int(result.get("consecutiveSuccess", 0)),
+        taken=state["taken"],
+        samples=state["samples"],
+        passed=state["passed"],
+        consecutive_no_data=state["noData"],
+        error_since=parse_time(metadata[_ERROR_SINCE], now) if _ERROR_SINCE in metadata else None,
+        last_finished_at=parse_time(finish_times[-1], now) if finish_times else None,
     )

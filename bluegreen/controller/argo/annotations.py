@@ -1,4 +1,4 @@
-"""Keeps the annotations that Argo's clients read beside the status: on the Rollout, and on its ReplicaSets."""
+"""Maintains the annotations that Argo's clients read on a Rollout and on its ReplicaSets."""
 
 from __future__ import annotations
 
@@ -28,8 +28,11 @@ log = logging.getLogger("bluegreen")
 
 
 class ArgoAnnotations:
-    """Those of one rollout: `revision` and, with a `workloadRef`, `workload-generation` (of `rollout.argoproj.io`) on
-    the Rollout object, `scale-down-deadline` on its ReplicaSets."""
+    """Maintains Argo's annotations for one rollout.
+
+    The Rollout object gets `rollout.argoproj.io/revision` and, if it has a `workloadRef`,
+    `rollout.argoproj.io/workload-generation`. Its ReplicaSets get `scale-down-deadline`.
+    """
 
     def __init__(self, api: Api, cache: Api, kind: Kind, now: Callable[[], datetime]) -> None:
         self._api = api
@@ -37,56 +40,77 @@ class ArgoAnnotations:
         self._kind = kind
         self._now = now
         self._allowed = True
-        self._noted: Mapping[str, str] = {}
+        self._attempted_annotations: Mapping[str, str] = {}
 
     async def note_workload(self, declared: Object, rollout: Rollout) -> bool:
-        """Writes a new generation of the referenced workload before its release begins, so that each status of that
-        release has it; whether it has written. It tries once for each generation: no release waits for it longer."""
+        """Annotate the Rollout with a new generation of its referenced workload. Return True if this was written.
+
+        This happens before the release starts, so that every status of the release has the generation. The write is
+        attempted only once per generation, so it cannot delay a release any further.
+        """
         with suppress(BackendError):
-            notes = await _workload_generation(self._cache, rollout)
-            if self._allowed and notes != self._noted and not notes.items() <= annotations_of(declared).items():
-                self._noted = notes
-                await self._annotate(self._kind, declared, notes)
+            annotations = await _workload_generation(self._cache, rollout)
+            if (
+                self._allowed
+                and annotations != self._attempted_annotations
+                and not annotations.items() <= annotations_of(declared).items()
+            ):
+                self._attempted_annotations = annotations
+                await self._annotate(self._kind, declared, annotations)
                 return True
         return False
 
-    async def sync(self, declared: Object, rollout: Rollout, record: Record, later: Callable[[], bool] = bool) -> bool:
-        """Writes those that differ from what the cache has; False if `later` has put that off. An account that may not
-        write them is warned of once, since no release needs them. Raises `BackendError`."""
+    async def sync(
+        self, declared: Object, rollout: Rollout, record: Record, postpone: Callable[[], bool] = bool
+    ) -> bool:
+        """Write the annotations that differ from the cached objects. Return False if `postpone` deferred the write.
+
+        Missing RBAC permissions only cause one warning, because no release depends on these annotations. Raises
+        `BackendError` for other failures.
+        """
         if not self._allowed:
             return True
-        found, _ = await self._cache.list(REPLICA_SET, rollout.namespace, labels=f"{ROLLOUT_LABEL}={rollout.name}")
-        revisions = read_revisions(found)
-        notes = await _workload_generation(self._cache, rollout)
-        if current := next((one for one in revisions if one.id == record.current), None):
-            notes[ARGO_REVISION] = str(current.number)
-        wanted: list[tuple[Kind, Object, Mapping[str, str | None]]] = [(self._kind, declared, notes)]
-        wanted += [(REPLICA_SET, one.body, {DEADLINE: _deadline(one, record, self._now())}) for one in revisions]
-        if any(_changes(one, some) for _, one, some in wanted) and later():
+        replica_sets, _ = await self._cache.list(
+            REPLICA_SET, rollout.namespace, labels=f"{ROLLOUT_LABEL}={rollout.name}"
+        )
+        revisions = read_revisions(replica_sets)
+        annotations = await _workload_generation(self._cache, rollout)
+        if current := next((revision for revision in revisions if revision.id == record.current), None):
+            annotations[ARGO_REVISION] = str(current.number)
+        desired: list[tuple[Kind, Object, Mapping[str, str | None]]] = [(self._kind, declared, annotations)]
+        desired += [
+            (REPLICA_SET, revision.body, {DEADLINE: _deadline(revision, record, self._now())}) for revision in revisions
+        ]
+        if any(_changes(target, values) for _, target, values in desired) and postpone():
             return False
         try:
-            for kind, one, some in wanted:
-                await self._annotate(kind, one, some)
+            for kind, target, values in desired:
+                await self._annotate(kind, target, values)
         except Forbidden as error:
             self._allowed = False
-            log.warning("%s/%s lacks annotations for Argo's clients: %s", rollout.namespace, rollout.name, error)
+            log.warning(
+                "%s/%s: cannot write annotations for Argo's clients: %s", rollout.namespace, rollout.name, error
+            )
         return True
 
-    async def _annotate(self, kind: Kind, one: Object, notes: Mapping[str, str | None]) -> None:
-        metadata = one["metadata"]
-        if change := _changes(one, notes):
+    async def _annotate(self, kind: Kind, target: Object, annotations: Mapping[str, str | None]) -> None:
+        metadata = target["metadata"]
+        if change := _changes(target, annotations):
             with suppress(NotFound):
                 body = {"metadata": {"annotations": change}}
                 await self._api.patch(kind, metadata["namespace"], metadata["name"], body)
 
 
-def _changes(one: Object, notes: Mapping[str, str | None]) -> dict[str, str | None]:
-    before = annotations_of(one)
-    return {key: value for key, value in notes.items() if before.get(key) != value}
+def _changes(target: Object, annotations: Mapping[str, str | None]) -> dict[str, str | None]:
+    before = annotations_of(target)
+    return {key: value for key, value in annotations.items() if before.get(key) != value}
 
 
 async def _workload_generation(cache: Api, rollout: Rollout) -> dict[str, str]:
-    """The status repeats it as `workloadObservedGeneration` as soon as it is about that generation's template."""
+    """Return the annotation with the referenced workload's generation, or an empty dict if there is none.
+
+    The status copies it to `workloadObservedGeneration` once the release is for that generation's template.
+    """
     ref = rollout.workload_ref
     if ref is not None:
         with suppress(NotFound, CacheMiss):
@@ -96,10 +120,12 @@ async def _workload_generation(cache: Api, rollout: Rollout) -> dict[str, str]:
     return {}
 
 
-def _deadline(one: ReplicaSetRevision, record: Record, now: datetime) -> str | None:
-    """One that is over already is not worth a write."""
-    kept = next((kept for kept in record.retained if kept.revision == one.id and one.replicas), None)
-    if kept is None or kept.since is None or kept.delay_s is None:
+def _deadline(revision: ReplicaSetRevision, record: Record, now: datetime) -> str | None:
+    """Return the scale-down deadline for a ReplicaSet, or None. A deadline that has already passed is not added."""
+    retained = next(
+        (retained for retained in record.retained if retained.revision == revision.id and revision.replicas), None
+    )
+    if retained is None or retained.since is None or retained.delay_s is None:
         return None
-    deadline = kept.since + timedelta(seconds=kept.delay_s)
-    return format_time(deadline) if deadline > now or DEADLINE in annotations_of(one.body) else None
+    deadline = retained.since + timedelta(seconds=retained.delay_s)
+    return format_time(deadline) if deadline > now or DEADLINE in annotations_of(revision.body) else None

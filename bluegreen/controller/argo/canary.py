@@ -1,7 +1,7 @@
-"""Hands over a Rollout that was blue-green and is canary now, which is the business of another controller.
+"""Hands a Rollout over to another controller after its strategy has changed from blue-green to canary.
 
-Its live Services select a single revision by our label, of which the other controller knows nothing. The label is
-removed only when a single revision has pods: earlier, the Services would select both.
+Its Services select a single revision by a label that the other controller does not know about. That label is only
+removed once a single revision has pods. If it were removed earlier, the Services would select both revisions.
 """
 
 from __future__ import annotations
@@ -22,32 +22,42 @@ from bluegreen.core.record import Degraded, Healthy, Reason, Record
 from bluegreen.core.spec import Rollout
 
 STRATEGY: Final = "spec.strategy"
-"""As whom a release is aborted because the object is canary now."""
+"""The actor that the history shows for an abort that a switch to the canary strategy has caused."""
 
 
 def is_canary(declared: Object) -> bool:
-    """Whether the object declares the strategy that this controller does not have."""
+    """Return True if the object declares the canary strategy, which this controller does not implement."""
     strategy = (declared.get("spec") or {}).get("strategy") or {}
     return "canary" in strategy
 
 
 async def rollout_for_handoff(api: Api, specs: SpecReader, declared: Object, record: Record) -> Rollout:
-    """A rollout that points every managed Service at the stable revision, and keeps others no longer than needed."""
+    """Return a spec that routes all managed Services to the stable revision and scales other revisions down early."""
     spec = declared["spec"]
     metadata = declared["metadata"]
-    names = [one["metadata"]["name"] for one in await managed_services(api, metadata["namespace"], metadata["name"])]
-    kept = {key: spec[key] for key in ("replicas", "minReadySeconds", "revisionHistoryLimit") if key in spec}
+    names = [
+        service["metadata"]["name"] for service in await managed_services(api, metadata["namespace"], metadata["name"])
+    ]
+    fields = {key: spec[key] for key in ("replicas", "minReadySeconds", "revisionHistoryLimit") if key in spec}
     strategy = {"activeService": names[0] if names else "", "scaleDownDelaySeconds": 0, "abortScaleDownDelaySeconds": 1}
     template = await current_template(api, declared, record) or spec.get("template")
-    declaration = {**kept, "selector": spec.get("selector"), "template": template, "strategy": {"blueGreen": strategy}}
+    declaration = {
+        **fields,
+        "selector": spec.get("selector"),
+        "template": template,
+        "strategy": {"blueGreen": strategy},
+    }
     routers = [{"service": {"active": name}, "name": name} for name in names]
     rollout = await specs.read_without_analysis(api, {**declared, "spec": declaration}, routers)
     return evolve(rollout, gates=tuple(ClosedGate(stage) for stage in Stage))
 
 
 def abort_for_canary(declared: Object, record: Record, now: datetime) -> Record:
-    """The record with its release aborted if the object is canary now: nobody would ask its gates any more. When the
-    object is blue-green again, that release starts again."""
+    """Return the record with its release aborted if the object has switched to canary.
+
+    Nothing would evaluate the release's gates after the switch. If the object switches back to blue-green, the release
+    is retried.
+    """
     if record.current is None:
         return record
     if not is_canary(declared):
@@ -55,17 +65,19 @@ def abort_for_canary(declared: Object, record: Record, now: datetime) -> Record:
         return commands.retry(record, record.current, STRATEGY, now) if aborted else record
     if isinstance(record.phase, Healthy | Degraded):
         return record
-    return commands.abort(record, record.current, STRATEGY, now, why="it is canary now")
+    return commands.abort(record, record.current, STRATEGY, now, why="the strategy was changed to canary")
 
 
 def was_aborted_for_canary(record: Record) -> bool:
-    """Whether the release was aborted by `abort_for_canary`, and by nobody else."""
+    """Return True if the release is aborted and the last abort came from `abort_for_canary`."""
     phase = record.phase
-    last = next((one for one in reversed(record.history) if one.what == stored_text.ABORTED), None)
+    last = next((entry for entry in reversed(record.history) if entry.what == stored_text.ABORTED), None)
     return isinstance(phase, Degraded) and phase.reason is Reason.ABORTED and last is not None and last.by == STRATEGY
 
 
 async def managed_services(api: Api, namespace: str, rollout: str) -> list[Object]:
     """Return the Services in the namespace that this rollout manages."""
-    found, _ = await api.list(SERVICE, namespace)
-    return [one for one in found if (one["metadata"].get("annotations") or {}).get(MANAGED_BY) == rollout]
+    services, _ = await api.list(SERVICE, namespace)
+    return [
+        service for service in services if (service["metadata"].get("annotations") or {}).get(MANAGED_BY) == rollout
+    ]

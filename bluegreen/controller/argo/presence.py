@@ -1,13 +1,13 @@
-"""Finds out by its writes whether Argo Rollouts' controller is at work in a namespace, and stands by while it is.
+"""Detects a running Argo Rollouts controller by its writes, and stands by in the namespaces where it is active.
 
-Its Lease, which `leader_election` watches, is not always there to be seen: this controller may have no right to read
-it, Argo Rollouts up to 1.9.1 has the same one with an instance id as without, and with `--leader-elect=false` there is
-none. Then only what it writes tells of it, and only what it writes now: the traces of earlier writes outlive it.
+`leader_election` watches Argo's Lease, but that is not always enough. This controller may lack permission to read it.
+Argo Rollouts up to 1.9.1 uses the same Lease with and without an instance ID. With `--leader-elect=false` there is no
+Lease. In those cases only new writes prove that Argo's controller is running, because old writes outlive it.
 
-    unknown     it has written last, and was not seen to give up its Lease: it is asked
-    asked       a message in the status of one Rollout, which Argo's controller corrects at once, and nobody else does
-    at work     it has written something: nothing is done there until it has been silent for a minute, and was asked
-    gone        it did not answer: its rollouts are taken over
+    unknown     Argo wrote last, and its Lease was not seen to expire. A probe is sent.
+    probed      One Rollout's status has a message that Argo's controller, and nothing else, overwrites at once.
+    active      Argo has written something. The namespace is left alone until a minute without writes, and a probe.
+    gone        Argo did not respond to the probe. Its rollouts are taken over.
 """
 
 from __future__ import annotations
@@ -27,32 +27,34 @@ from bluegreen.engine.clock import Clock
 from bluegreen.errors import Conflict
 
 SILENT_S: Final = 60.0
-"""After the last write of Argo's controller its rollouts are left alone for so long."""
+"""Seconds after the last write by Argo's controller before its rollouts are taken over."""
 ANSWER_S: Final = 10.0
-"""It has so long to answer, of that time."""
+"""Seconds that Argo's controller has to respond to a probe. They are part of `SILENT_S`."""
 FIRST_S: Final = 2.0
-"""It is asked so long after the first look: an answer within the second of its last write would not be told from it."""
+"""Seconds before the first probe. A response in the same second as Argo's last write could not be detected."""
 AGAIN_S: Final = 0.2
-QUESTION: Final = "bluegreen-controller waits to see whether Argo Rollouts' controller corrects this message"
+"""The minimum delay between two checks, in seconds."""
+QUESTION: Final = "bluegreen-controller is checking whether the Argo Rollouts controller overwrites this message"
 log = logging.getLogger("bluegreen")
 
 
 @define
 class _Namespace:
-    """What is known of Argo's controller in one namespace."""
+    """The known state of Argo's controller in one namespace."""
 
     written_at: str
-    """When it wrote last, by the clock of the API server."""
-    ask_at_s: float
-    asked_at_s: float | None = None
+    """The time of its last write, by the API server's clock."""
+    probe_at_s: float
+    probed_at_s: float | None = None
     gone: bool = False
     at_work: bool = False
 
 
 class ArgoPresence:
-    """Says for each Rollout whether it is this controller's turn.
+    """Decides for each Rollout whether this controller may reconcile it, or must leave it to Argo's controller.
 
-    `rollouts` gives those of a namespace that belong to it, as the cache has them. All times are the clock's.
+    `rollouts` returns the cached Rollouts of a namespace that this controller is responsible for. Delays are measured
+    with `clock`.
     """
 
     def __init__(self, api: Api, rollouts: Callable[[str], Iterable[Object]], clock: Clock) -> None:
@@ -61,80 +63,84 @@ class ArgoPresence:
         self._clock = clock
         self._namespaces: dict[str, _Namespace] = {}
         self.renews_lease: Callable[[], bool | None] = lambda: None
-        """Whether Argo's controller renews its Lease; False: it was seen to, and has stopped; None: it was never seen
-        to."""
+        """Returns True if Argo's controller renews its Lease, False if it has stopped, None if it was never seen."""
 
     def at_work(self) -> Iterator[str]:
-        """The namespaces that are left to Argo's controller; an empty one stands for all."""
+        """Yield the namespaces that are left to Argo's controller. An empty string means all namespaces."""
         yield from [""] if self.renews_lease() else []
-        yield from (name for name, one in self._namespaces.items() if one.at_work)
+        yield from (name for name, state in self._namespaces.items() if state.at_work)
 
     def wait_s(self, namespace: str) -> float | None:
-        """For how long at least nothing is to be done in this namespace; None: it is this controller's turn."""
-        here = self._namespaces.get(namespace) or self._look(namespace)
-        if here.gone:
+        """Return the minimum seconds to stand by in this namespace, or None if this controller may proceed."""
+        state = self._namespaces.get(namespace) or self._init_namespace(namespace)
+        if state.gone:
             return None
-        due_s = here.ask_at_s if here.asked_at_s is None else here.asked_at_s + ANSWER_S
+        due_s = state.probe_at_s if state.probed_at_s is None else state.probed_at_s + ANSWER_S
         wait_s = due_s - self._clock.uptime_s()
-        if wait_s <= 0 and not any(True for _ in self._rollouts(namespace)):  # nobody is left to be asked about
+        if wait_s <= 0 and not any(True for _ in self._rollouts(namespace)):  # no Rollout is left to probe with
             del self._namespaces[namespace]
             return None
         return max(wait_s, AGAIN_S)
 
     async def stand_by(self, declared: Object) -> float | None:
-        """For how long this Rollout is to be left alone; None: it is this controller's turn. Raises `BackendError`."""
+        """Return the seconds to leave this Rollout alone, or None if this controller may reconcile it.
+
+        Sends a probe if one is due. Raises `BackendError` if that write fails.
+        """
         namespace = declared["metadata"]["namespace"]
         now_s = self._clock.uptime_s()
-        here = self._namespaces.get(namespace) or self._look(namespace)
-        if (written_at := written_by_argo(declared)) > here.written_at:
-            here.written_at = written_at
-            here.asked_at_s = None
-            here.gone = False
-            here.ask_at_s = now_s + SILENT_S - ANSWER_S
-            self._say_at_work(here, declared)
-        if here.gone:
+        state = self._namespaces.get(namespace) or self._init_namespace(namespace)
+        if (written_at := written_by_argo(declared)) > state.written_at:
+            state.written_at = written_at
+            state.probed_at_s = None
+            state.gone = False
+            state.probe_at_s = now_s + SILENT_S - ANSWER_S
+            self._mark_active(state, declared)
+        if state.gone:
             return None
-        if here.asked_at_s is None and now_s >= here.ask_at_s:
-            if not await self._ask(declared):
+        if state.probed_at_s is None and now_s >= state.probe_at_s:
+            if not await self._probe(declared):
                 return AGAIN_S
-            here.asked_at_s = self._clock.uptime_s()
-        elif here.asked_at_s is not None and now_s >= here.asked_at_s + ANSWER_S:
-            here.gone = True
-            here.at_work = False
-            log.info("namespace %s: Argo Rollouts' controller is silent, and its rollouts are taken over", namespace)
+            state.probed_at_s = self._clock.uptime_s()
+        elif state.probed_at_s is not None and now_s >= state.probed_at_s + ANSWER_S:
+            state.gone = True
+            state.at_work = False
+            log.info("namespace %s: the Argo Rollouts controller has stopped writing; taking over", namespace)
             return None
-        elif here.at_work and not _is_told(declared) and not await self._ask(declared):
+        elif state.at_work and not _has_standby_condition(declared) and not await self._probe(declared):
             return AGAIN_S
         return self.wait_s(namespace)
 
-    def _look(self, namespace: str) -> _Namespace:
-        """The first look at a namespace. Where this controller has written last, it was in charge, and still is."""
+    def _init_namespace(self, namespace: str) -> _Namespace:
+        """Create the initial state of a namespace. If this controller wrote last there, it stays in charge."""
         written_at = max(map(written_by_argo, self._rollouts(namespace)), default="")
         gone = not written_at or self.renews_lease() is False
-        here = _Namespace(written_at, self._clock.uptime_s() + FIRST_S, gone=gone)
-        self._namespaces[namespace] = here
-        return here
+        state = _Namespace(written_at, self._clock.uptime_s() + FIRST_S, gone=gone)
+        self._namespaces[namespace] = state
+        return state
 
-    def _say_at_work(self, here: _Namespace, declared: Object) -> None:
-        if here.at_work:
+    def _mark_active(self, state: _Namespace, declared: Object) -> None:
+        if state.at_work:
             return
-        here.at_work = True
+        state.at_work = True
         namespace = declared["metadata"]["namespace"]
         name = declared["metadata"]["name"]
         log.warning(
-            "namespace %s: stands by, since Argo Rollouts' own controller is at work there: it has just written "
-            "Rollout %s, and two would undo each other's work. Scale it to 0: its rollouts are taken over a minute "
-            "after its last write",
+            "namespace %s: standing by because the Argo Rollouts controller is active there (it has just written "
+            "Rollout %s), and two controllers would undo each other's changes. Scale it to 0; its rollouts are taken "
+            "over one minute after its last write",
             namespace,
             name,
         )
 
-    async def _ask(self, declared: Object) -> bool:
-        """Writes into the status that this controller stands by, with the message that Argo's corrects: so that one has
-        written last again. False when there is a newer version of the object."""
+    async def _probe(self, declared: Object) -> bool:
+        """Write the standby condition and the probe message into the status. Return False if the object has changed.
+
+        If Argo's controller is running, it overwrites the message and becomes the last writer again.
+        """
         metadata = declared["metadata"]
-        # Without its condition for an invalid spec Argo's controller looks at such a Rollout, too.
-        conditions = merge_conditions(declared, [_STANDS_BY], self._clock.now(), without=[INVALID_SPEC])
+        # Remove the InvalidSpec condition, so that Argo's controller also processes a Rollout with an invalid spec.
+        conditions = merge_conditions(declared, [_STANDBY_CONDITION], self._clock.now(), without=[INVALID_SPEC])
         status = {"message": QUESTION, "conditions": conditions}
         body = {"metadata": {"resourceVersion": metadata["resourceVersion"]}, "status": status}
         try:
@@ -144,14 +150,14 @@ class ArgoPresence:
         return True
 
 
-_STANDS_BY: Final = Condition(
+_STANDBY_CONDITION: Final = Condition(
     STANDBY,
     "True",
     "ArgoRolloutsAtWork",
-    "Argo Rollouts' controller has written here last; bluegreen's takes over a minute after its last write",
+    "The Argo Rollouts controller wrote this Rollout last. bluegreen takes over one minute after its last write",
 )
 
 
-def _is_told(declared: Object) -> bool:
+def _has_standby_condition(declared: Object) -> bool:
     conditions = (declared.get("status") or {}).get("conditions") or ()
-    return any(one.get("type") == STANDBY for one in conditions)
+    return any(condition.get("type") == STANDBY for condition in conditions)

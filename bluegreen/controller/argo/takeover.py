@@ -1,8 +1,8 @@
-"""Takes over rollouts from Argo's controller, in mid-release too: makes a record from the status that it left.
+"""Takes over rollouts from Argo's controller, even in mid-release, by building a record from the status it left.
 
-The revision with the live traffic keeps it, unless the release was aborted or superseded. No gate is skipped: the
-result of Argo's analysis of this very revision counts, and so does the time that a pause has lasted; all else is asked
-again. Nothing is scaled down early: the delay of each old revision starts again.
+The revision with live traffic keeps it, unless the release was aborted or superseded. No gate is skipped. The result of
+Argo's analysis of the same revision counts, and so does the time already spent in a pause. All other gates are
+evaluated again. Nothing is scaled down early, because the delay of each old revision restarts.
 """
 
 from __future__ import annotations
@@ -41,48 +41,50 @@ from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 
 PROGRESSING: Final = "Progressing"
-"""The condition that the controller in charge updates with each step."""
+"""The type of the condition that the responsible controller updates at every step."""
 
 
 def latest_record(declared: Object, rollout: Rollout, record: Record | None, now: datetime) -> Record | None:
-    """The record to continue from: `record`, which the object has; or one from its status, when it has none or Argo's
-    controller was in charge since. None when the status says no more than the cluster shows anyway."""
-    written = {one["type"]: str(one.get("lastUpdateTime", "")) for one in conditions_in(declared)}
-    if record is not None and written.get(PROGRESSING, "") <= written.get(RECORD, ""):
+    """Return the record to continue from.
+
+    This is the stored `record`, unless there is none or Argo's controller has written the status since. In that case
+    the record is built from the status. Returns None if the status adds nothing to what the cluster shows.
+    """
+    updated_at = {condition["type"]: str(condition.get("lastUpdateTime", "")) for condition in conditions_in(declared)}
+    if record is not None and updated_at.get(PROGRESSING, "") <= updated_at.get(RECORD, ""):
         return record
     return record_from_argo(declared, rollout, now, attempts=record.attempt if record else 0)
 
 
 def record_from_argo(declared: Object, rollout: Rollout, now: datetime, *, attempts: int = 0) -> Record | None:
-    """A record of the state in which Argo's controller left a Rollout object, by its status; None before the first
-    deployment has been live.
+    """Build a record from the status that Argo's controller left. Return None if no revision has been live yet.
 
-    Requests that Argo's controller has not carried out yet are not in it: `client_requests` finds them in the same
-    status. Attempts are counted on from `attempts` and from Argo's revisions, since analysis runs are named by them.
+    Requests that Argo's controller has not carried out are not included. `client_requests` finds them in the same
+    status. The attempt number continues from both `attempts` and Argo's revision number, because it is part of the
+    names of analysis runs.
     """
-    notes = declared["metadata"].get("annotations") or {}
-    revision = str(notes.get(ARGO_REVISION, ""))
+    annotations = declared["metadata"].get("annotations") or {}
+    revision = str(annotations.get(ARGO_REVISION, ""))
     attempt = 1 + max(attempts, int(revision) if revision.isdecimal() and len(revision) < 10 else 0)
-    old = _ArgoStatus(status_in(declared), rollout, now, attempt)
-    if not (old.current and old.stable and old.has_been_live):
+    argo = _ArgoStatus(status_in(declared), rollout, now, attempt)
+    if not (argo.current and argo.stable and argo.has_been_live):
         return None
     record = Record(
-        old.phase(),
+        argo.phase(),
         adopted=True,
-        stable=old.stable,
-        current=old.current,
+        stable=argo.stable,
+        current=argo.current,
         attempt=attempt,
-        gates=tuple(old.gates()),
-        proven=(old.stable,),
+        gates=tuple(argo.gates()),
+        proven=(argo.stable,),
     )
-    return noted(
-        record, stored_text.ADOPTED, now, why=f"its status said {old.status.get('phase', 'nothing of its phase')}"
-    )
+    why = f"the phase in its status was {argo.status.get('phase', 'not set')}"
+    return noted(record, stored_text.ADOPTED, now, why=why)
 
 
 @frozen
 class _ArgoStatus:
-    """A status as Argo's controller left it, and the attempt that continues from there."""
+    """A status that Argo's controller left, and the number of the attempt that continues from it."""
 
     status: Mapping[str, Any]
     rollout: Rollout
@@ -96,30 +98,32 @@ class _ArgoStatus:
 
     @property
     def stable(self) -> RevisionId:
-        """The revision that was last promoted in full."""
+        """The revision that was last fully promoted."""
         return RevisionId(self.status.get("stableRS", ""))
 
     @property
     def active(self) -> str:
-        """What the active Service selected; empty where its selector had no hash."""
+        """The revision that the active Service selected. Empty if its selector had no hash."""
         return str(self.status.get("blueGreen", {}).get("activeSelector", ""))
 
     @property
     def has_been_live(self) -> bool:
-        """Argo calls the first revision stable before there is a pod of it, and healthy once it has the traffic."""
-        return bool(self.active) or any(one["type"] == "Healthy" for one in self.status["conditions"])
+        """True if a revision has had traffic. Argo marks the first one stable before it has pods, but Healthy later."""
+        return bool(self.active) or any(condition["type"] == "Healthy" for condition in self.status["conditions"])
 
     def phase(self) -> Phase:
-        """The phase of the release. An abort counts once Argo's controller has acknowledged it."""
+        """Return the phase of the release. An abort only counts once Argo's controller has acknowledged it."""
         conditions: list[Mapping[str, Any]] = self.status["conditions"]
-        progress: Mapping[str, Any] = next((one for one in conditions if one["type"] == PROGRESSING), {})
+        progress: Mapping[str, Any] = next(
+            (condition for condition in conditions if condition["type"] == PROGRESSING), {}
+        )
         why = str(progress.get("message", ""))
         if self.current == self.stable:
             return Healthy(self.current, self.now)
         if aborted_at := self.status.get("abortedAt"):
             return Degraded(self.current, parse_time(aborted_at, self.now), Reason.ABORTED, why or "aborted")
         since = parse_time(progress.get("lastTransitionTime"), self.now)
-        if progress.get("reason") == FROZEN:  # our own status, whose record was lost
+        if progress.get("reason") == FROZEN:  # this controller wrote the status, and the record was lost
             return Degraded(self.current, since, Reason.FROZEN, why, why)
         if self.active == self.current:
             if self._inconclusive_run(POST_ANALYSIS) is None:
@@ -130,30 +134,30 @@ class _ArgoStatus:
         return self._paused() or Progressing(self.current, self.now)
 
     def gates(self) -> Iterator[GateMemory]:
-        """The gates that were asked already, with their answers."""
+        """Yield the state of the gates that have already been evaluated."""
         phase = self.phase()
-        ran = self._run_status(PRE_ANALYSIS)
-        terminated = bool(ran.get("message"))  # then Argo calls it successful, too
-        if ran.get("status") == AnalysisPhase.SUCCESSFUL and not terminated:
-            yield self._answered(PRE_ANALYSIS, "yes", f"AnalysisRun {ran['name']} was successful")
+        run_status = self._run_status(PRE_ANALYSIS)
+        terminated = bool(run_status.get("message"))  # Argo also reports a terminated run as Successful
+        if run_status.get("status") == AnalysisPhase.SUCCESSFUL and not terminated:
+            yield self._answered(PRE_ANALYSIS, "yes", f"AnalysisRun {run_status['name']} was successful")
         for gate in (PRE_ANALYSIS, POST_ANALYSIS):
             if run := self._inconclusive_run(gate):
                 yield GateMemory(gate, self.current, self.attempt, self.now, run=run)
         if isinstance(phase, Paused) and phase.gate == PROMOTION:
             yield GateMemory(PROMOTION, self.current, self.attempt, phase.since)
         if isinstance(phase, Degraded) and phase.reason is Reason.ABORTED and self.active != self.current:
-            for one in gates_of(self.rollout, Stage.ON_ABORT):
-                yield self._answered(one.name, "yes", "the abort was over before")
+            for hook in gates_of(self.rollout, Stage.ON_ABORT):
+                yield self._answered(hook.name, "yes", "the abort had finished before the takeover")
 
     def _answered(self, gate: str, answer: str, why: str) -> GateMemory:
         return GateMemory(gate, self.current, self.attempt, self.now, answer, why)
 
     def _pauses(self) -> dict[str, str]:
-        """When each pause began, by Argo's reason for it."""
-        return {one.get("reason", ""): one.get("startTime", "") for one in self.status.get("pauseConditions", ())}
+        """Return the start time of each pause, by Argo's pause reason."""
+        return {pause.get("reason", ""): pause.get("startTime", "") for pause in self.status.get("pauseConditions", ())}
 
     def _paused(self) -> Paused | None:
-        """The pause before the promotion, also one that a client has ended and Argo's controller has not yet."""
+        """Return the pause before promotion, even if a client has ended it and Argo has not processed that yet."""
         if self._inconclusive_run(PRE_ANALYSIS):
             return Paused(self.current, self.now, PauseReason.INCONCLUSIVE, gate=PRE_ANALYSIS)
         pauses = self._pauses()
@@ -168,16 +172,16 @@ class _ArgoStatus:
         return Paused(self.current, since, PauseReason.CLOCK, gate=PROMOTION, until=until)
 
     def _run_status(self, gate: str) -> Mapping[str, str]:
-        """The status of this gate's last analysis run, if that was about the current revision."""
-        ran: Mapping[str, str] = self.status.get("blueGreen", {}).get(f"{gate}RunStatus", {})
-        return ran if f"-{self.current}-" in ran.get("name", "") else {}
+        """Return the status of this gate's last analysis run, or an empty dict if it was for another revision."""
+        run_status: Mapping[str, str] = self.status.get("blueGreen", {}).get(f"{gate}RunStatus", {})
+        return run_status if f"-{self.current}-" in run_status.get("name", "") else {}
 
     def _inconclusive_run(self, gate: str) -> AnalysisRun | None:
-        """This gate's run, if it was inconclusive: a person has to decide, as before."""
+        """Return this gate's run if it was inconclusive. An operator still has to decide after the takeover."""
         strategy = self.rollout.strategy
         analysis = strategy.pre_promotion_analysis if gate == PRE_ANALYSIS else strategy.post_promotion_analysis
-        ran = self._run_status(gate)
-        if analysis is None or ran.get("status") != AnalysisPhase.INCONCLUSIVE:
+        run_status = self._run_status(gate)
+        if analysis is None or run_status.get("status") != AnalysisPhase.INCONCLUSIVE:
             return None
         return AnalysisRun(
             gate,
@@ -186,6 +190,6 @@ class _ArgoStatus:
             self.now,
             definition=definition_of(analysis),
             phase=AnalysisPhase.INCONCLUSIVE,
-            message=f"so ended AnalysisRun {ran['name']}",
+            message=f"result of AnalysisRun {run_status['name']}",
             finished_at=self.now,
         )

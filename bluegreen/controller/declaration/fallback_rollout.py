@@ -1,7 +1,7 @@
-"""The fallback for a Rollout whose spec cannot be used, since a template is missing or a field is wrong.
+"""Builds a fallback spec for a Rollout that is invalid because a template is missing or a field is wrong.
 
-What can still be read keeps the rollout running: replicas, aborts and scale-downs go on. All gates stay closed, so that
-nothing new is released until the spec is fixed.
+The fields that can still be read keep the rollout running, so scaling, aborts and scale-downs continue. All gates stay
+closed, so nothing new is released until the spec is fixed.
 """
 
 from __future__ import annotations
@@ -42,58 +42,60 @@ STRATEGY_FIELDS: Final = (
 
 @frozen
 class ClosedGate:
-    """Takes the place of all gates of a stage that cannot be read, and never opens."""
+    """A gate that never opens. It replaces the gates of a stage when they cannot be read."""
 
     stage: Stage
-    why: str = "waits until the declaration is mended"
+    why: str = "waiting for the spec to be fixed"
     deadline_seconds: int | None = field(default=None, init=False)
     on_deadline: OnDeadline = field(default=OnDeadline.HOLD, init=False)
 
     @property
     def name(self) -> str:
-        """One for each stage."""
+        """The gate's name, which is unique for each stage."""
         return f"declaration/{self.stage}"
 
     def answer(self, release: Release, now: datetime) -> CannotSay:
-        """Always that it cannot say."""
+        """Return `CannotSay`, always."""
         return CannotSay(self.why)
 
 
 async def fallback_rollout(api: Api, specs: SpecReader, declared: Object, record: Record) -> Rollout:
-    """A rollout that keeps everything as it is. Raises `SpecError` when not even that can be read."""
+    """Return a spec that keeps the rollout in its current state. Raises `SpecError` if even that cannot be read."""
     spec: Mapping[str, Any] = declared["spec"]
-    kept = {key: spec[key] for key in SPEC_FIELDS if key in spec}
+    valid_fields = {key: spec[key] for key in SPEC_FIELDS if key in spec}
     template = await current_template(api, declared, record)
-    if "workloadRef" not in kept:
-        kept |= {"template": template or spec.get("template"), "selector": spec.get("selector")}
+    if "workloadRef" not in valid_fields:
+        valid_fields |= {"template": template or spec.get("template"), "selector": spec.get("selector")}
     strategy = (spec.get("strategy") or {}).get("blueGreen") or {}
-    kept["strategy"] = {"blueGreen": {key: strategy[key] for key in STRATEGY_FIELDS if key in strategy}}
-    rollout = await _read_valid_part(api, specs, declared, kept)
-    past = {Stage.PRE_PREVIEW} if template else set[Stage]()
-    return evolve(rollout, gates=tuple(ClosedGate(stage) for stage in Stage if stage not in past))
+    valid_fields["strategy"] = {"blueGreen": {key: strategy[key] for key in STRATEGY_FIELDS if key in strategy}}
+    rollout = await _read_valid_part(api, specs, declared, valid_fields)
+    passed_stages = {Stage.PRE_PREVIEW} if template else set[Stage]()
+    return evolve(rollout, gates=tuple(ClosedGate(stage) for stage in Stage if stage not in passed_stages))
 
 
 async def current_template(api: Api, declared: Object, record: Record) -> Mapping[str, JSON] | None:
-    """The pod template of the current revision, from its ReplicaSet: the spec may already have another one."""
+    """Return the current revision's pod template from its ReplicaSet. The spec may already have a different one."""
     metadata = declared["metadata"]
-    found, _ = await api.list(REPLICA_SET, metadata["namespace"], labels=f"{ROLLOUT_LABEL}={metadata['name']}")
-    return next((one.template for one in read_revisions(found) if one.id == record.current), None)
+    replica_sets, _ = await api.list(REPLICA_SET, metadata["namespace"], labels=f"{ROLLOUT_LABEL}={metadata['name']}")
+    return next((revision.template for revision in read_revisions(replica_sets) if revision.id == record.current), None)
 
 
-async def _read_valid_part(api: Api, specs: SpecReader, declared: Object, kept: dict[str, Any]) -> Rollout:
-    """Reads this spec without the fields that are wrong. `replicas` is never left out: the default is 1, and what runs
-    would be scaled down."""
+async def _read_valid_part(api: Api, specs: SpecReader, declared: Object, valid_fields: dict[str, Any]) -> Rollout:
+    """Read the spec, dropping invalid fields until it is accepted.
+
+    `replicas` is never dropped. Its default is 1, so the running revision would be scaled down.
+    """
     while True:
         try:
-            return await specs.read_without_analysis(api, {**declared, "spec": kept})
+            return await specs.read_without_analysis(api, {**declared, "spec": valid_fields})
         except SpecError as error:
-            wrong = [one.path for one in error.problems if one.path != ("spec", "replicas")]
-            if not any(_remove({"spec": kept}, path) for path in wrong):
+            invalid_paths = [problem.path for problem in error.problems if problem.path != ("spec", "replicas")]
+            if not any(_remove({"spec": valid_fields}, path) for path in invalid_paths):
                 raise
 
 
 def _remove(fields: Any, path: tuple[str | int, ...]) -> bool:
-    """Removes the field at this path; whether there was one."""
+    """Remove the field at `path`. Return True if it existed."""
     for name in path[:-1]:
         fields = fields.get(name) if isinstance(fields, dict) else None
     return isinstance(fields, dict) and fields.pop(path[-1], None) is not None

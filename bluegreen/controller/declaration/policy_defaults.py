@@ -1,8 +1,8 @@
-"""The defaults that an attempt of a Rollout runs with: those that there were when it began.
+"""Resolves the default policies for each attempt of a Rollout. An attempt keeps the defaults that it started with.
 
-They are RolloutPolicy objects with `defaultFor`, and remembered in a condition of the Rollout's status: one that is
-changed counts from the next attempt on, after a restart too. Without that condition, no default counted. While they
-cannot be known, a gate holds the promotion of a new attempt up. Nothing else waits for them.
+Defaults are RolloutPolicy objects with `defaultFor`. They are stored in a condition of the Rollout's status, so a
+changed default applies from the next attempt, even after a restart. If that condition is missing, no default applied.
+While the defaults cannot be read, a gate blocks the promotion of a new attempt. Nothing else waits for them.
 """
 
 from __future__ import annotations
@@ -34,9 +34,9 @@ from bluegreen.manifests import Loaded
 from bluegreen.manifests.kinds.policy import DefaultFor
 
 DEFAULTS: Final = "bluegreen.dev/Defaults"
-"""The type of the condition that has the defaults of the present attempt in its message."""
+"""The type of the status condition whose message holds the defaults of the current attempt."""
 AGAIN_S: Final = 30.0
-"""How soon to look again for policies that could not be listed: nothing tells when they can be."""
+"""Seconds before retrying after the policies could not be listed. No watch event signals that listing works again."""
 log = logging.getLogger("bluegreen")
 
 
@@ -61,10 +61,10 @@ class Defaults:
 
 
 class AttemptDefaults:
-    """Finds the defaults for the attempts of one Rollout object, and has its spec read with them.
+    """Finds the defaults for each attempt of one Rollout object, and reads its spec with them.
 
-    `home` is the controller's own namespace, where a default for the cluster is. Reading the newest defaults marks
-    nothing, so that a change of theirs has no Rollout reconciled but those that wait for it.
+    `home` is the controller's namespace, which holds the cluster-wide default. Reading the latest defaults creates no
+    cache dependency. A change to a default therefore only triggers the Rollouts that are blocked by unreadable ones.
     """
 
     def __init__(self, informers: Informers, specs: SpecReader, namespace: str, name: str, home: str) -> None:
@@ -76,103 +76,117 @@ class AttemptDefaults:
         self.current = Defaults()
         """The defaults that the last `read` used."""
         self._next_attempt = 0
-        """The attempt that is about to begin, with the newest defaults."""
-        self._missing = ""
-        """Why promotions are held up, as it was logged last."""
+        """The number of the attempt that is about to start with the latest defaults."""
+        self._logged_problem = ""
+        """The last logged reason why promotions are blocked."""
         self.again_s: float | None = None
-        """How soon to read again what no change will tell of."""
+        """Seconds until the policies should be read again, if no watch event would trigger that."""
 
     async def read(self, cache: CachedClient, declared: Object, record: Record | None) -> Loaded:
-        """The rollout that an object declares, with the defaults of its attempt. Raises as `SpecReader.read` does."""
+        """Return the declared rollout with its attempt's defaults. Raises the same errors as `SpecReader.read`."""
         self.again_s = None
         self.current = await self._defaults(cache, declared, record)
         why = self.current.unreadable
         stages = {Stage.PRE_PROMOTION}
         try:
             loaded = await self._specs.read(cache, declared, self.current.policies)
-        except PermanentBackendError as error:  # nor is it known which hooks and gates the rollout has
-            if record is None or not await self._has_plain_layer(cache, declared, record):
+        except PermanentBackendError as error:  # the rollout's hooks and gates are unknown too
+            if record is None or not await self._has_only_default_router(cache, declared, record):
                 raise
             loaded = await self._specs.read(cache, declared, self.current.policies, own_policy=False)
             why = str(error)
             stages = set(Stage)
             self.again_s = AGAIN_S
-        before = self._missing
-        self._missing = why
+        before = self._logged_problem
+        self._logged_problem = why
         if why and why != before:
             log.warning(
-                "%s/%s: nothing is promoted, since the defaults are not known: %s", self._namespace, self._name, why
+                "%s/%s: promotions are blocked because the default policies cannot be read: %s",
+                self._namespace,
+                self._name,
+                why,
             )
         if not why:
             return loaded
-        gates = tuple(ClosedGate(one, f"waits until policies can be read: {why}") for one in Stage if one in stages)
+        message = f"waiting until the policies can be read: {why}"
+        gates = tuple(ClosedGate(stage, message) for stage in Stage if stage in stages)
         rollout = loaded.rollouts[0]
         return evolve(loaded, rollouts=(evolve(rollout, gates=(*rollout.gates, *gates)),))
 
     async def check(self, before: Record | None, after: Record) -> None:
-        """Raises `RecordConflict` when an attempt begins and there are other defaults than were read: it is to be
-        decided on with those."""
+        """Raise `RecordConflict` if `after` starts a new attempt and the defaults have changed since they were read.
+
+        The attempt is then decided again with the latest defaults.
+        """
         if before is None or after.attempt in (before.attempt, self._next_attempt):
             return
-        if await self._newest(CachedClient(self._informers), self.current) != self.current:
+        if await self._latest(CachedClient(self._informers), self.current) != self.current:
             self._next_attempt = after.attempt
-            raise RecordConflict("the next attempt begins with other defaults")
+            raise RecordConflict("the default policies have changed for the next attempt")
 
     async def _defaults(self, cache: CachedClient, declared: Object, record: Record | None) -> Defaults:
         remembered = remembered_defaults(declared, record) if record else Defaults()
         if record is not None and record.attempt >= self._next_attempt and not remembered.unreadable:
             return remembered
         client = CachedClient(self._informers)
-        newest = await self._newest(client, remembered)
-        if newest.unreadable:
+        latest = await self._latest(client, remembered)
+        if latest.unreadable:
             cache.marks |= client.marks
-        return newest
+        return latest
 
-    async def _newest(self, client: CachedClient, before: Defaults) -> Defaults:
-        """The defaults that there are now. A cluster without the kind has none, unless some counted `before`."""
-        found = list[Object]()
+    async def _latest(self, client: CachedClient, before: Defaults) -> Defaults:
+        """Return the latest defaults. Without the RolloutPolicy CRD there are none, unless `before` has some."""
+        listed = list[Object]()
         try:
-            for reach, namespace in ((DefaultFor.NAMESPACE, self._namespace), (DefaultFor.CLUSTER, self._home)):
-                labels = f"{ROLLOUT_LABEL}={default_label(reach)}"
-                found += (await client.list(ROLLOUT_POLICY, namespace, labels=labels))[0]
+            for scope, namespace in ((DefaultFor.NAMESPACE, self._namespace), (DefaultFor.CLUSTER, self._home)):
+                labels = f"{ROLLOUT_LABEL}={default_label(scope)}"
+                listed += (await client.list(ROLLOUT_POLICY, namespace, labels=labels))[0]
         except (PermanentBackendError, NotInstalled) as error:
             self.again_s = AGAIN_S
             if isinstance(error, NotInstalled) and before == Defaults():
                 return before
             return Defaults(unreadable=str(error))
-        policies = tuple(_policy(one["metadata"]["name"], one["metadata"]["namespace"], one["spec"]) for one in found)
-        wrong = self._specs.problems_of(policies)
-        return Defaults(unreadable=wrong) if wrong else Defaults(policies)
+        policies = tuple(
+            _stored_policy(body["metadata"]["name"], body["metadata"]["namespace"], body["spec"]) for body in listed
+        )
+        problems = self._specs.problems_of(policies)
+        return Defaults(unreadable=problems) if problems else Defaults(policies)
 
-    async def _has_plain_layer(self, cache: CachedClient, declared: Object, record: Record) -> bool:
-        """Whether a rollout whose policy is not known has surely no other layer than its active Service."""
+    async def _has_only_default_router(self, cache: CachedClient, declared: Object, record: Record) -> bool:
+        """Return True if the rollout's only router is certainly its active Service, although its policy is unknown."""
         strategy = (declared["spec"].get("strategy") or {}).get("blueGreen") or {}
         service = await cache.get(SERVICE, self._namespace, str(strategy.get("activeService", "")))
-        layers = {layer.name for layer in record.layers if not layer.name.startswith(UNSERVED)}
-        plain = layers <= {RouterSpec().name, f"{RouterSpec().name}/preview"}
-        return plain and annotations_of(service).get(MANAGED_BY) == self._name
+        routers = {router.name for router in record.layers if not router.name.startswith(UNSERVED)}
+        only_default = routers <= {RouterSpec().name, f"{RouterSpec().name}/preview"}
+        return only_default and annotations_of(service).get(MANAGED_BY) == self._name
 
 
 def remembered_defaults(declared: Object, record: Record) -> Defaults:
-    """What the status says of the present attempt. What a version without defaults has left there is of an old one.
+    """Return the defaults that the status stores for the current attempt.
 
-    Whoever may write a status could write anything there: only what is the default for many rollouts is taken from it,
-    which has neither hooks nor secrets.
+    A condition for another attempt is ignored. It was left by a controller version that does not support defaults.
+    Anyone with write access to the status can edit the condition. Therefore only policies with `defaultFor` are
+    accepted, and those cannot have hooks or secrets.
     """
-    text = next((one.get("message") for one in conditions_in(declared) if one["type"] == DEFAULTS), None)
+    text = next(
+        (condition.get("message") for condition in conditions_in(declared) if condition["type"] == DEFAULTS), None
+    )
     try:
-        said: Mapping[str, Any] = json.loads(str(text)) if text else {}
-        if said.get("attempt") != record.attempt:
+        content: Mapping[str, Any] = json.loads(str(text)) if text else {}
+        if content.get("attempt") != record.attempt:
             return Defaults()
-        found = [_policy(str(one["name"]), str(one["namespace"]), one["spec"]) for one in said.get("policies", ())]
-        if all(one["spec"]["defaultFor"] in set(DefaultFor) for one in found):
-            return Defaults(tuple(found), str(said.get("unreadable", "")))
+        policies = [
+            _stored_policy(str(policy["name"]), str(policy["namespace"]), policy["spec"])
+            for policy in content.get("policies", ())
+        ]
+        if all(policy["spec"]["defaultFor"] in set(DefaultFor) for policy in policies):
+            return Defaults(tuple(policies), str(content.get("unreadable", "")))
     except (ValueError, AttributeError, TypeError, LookupError):
         pass
-    return Defaults(unreadable=f"the condition {DEFAULTS} was damaged")
+    return Defaults(unreadable=f"the status condition {DEFAULTS} is corrupt")
 
 
-def _policy(name: str, namespace: str, spec: Object) -> Object:
-    """A policy as it is remembered: without the rest of its metadata."""
+def _stored_policy(name: str, namespace: str, spec: Object) -> Object:
+    """Return a RolloutPolicy object in its stored form, whose only metadata is its name and namespace."""
     typed = {"apiVersion": ROLLOUT_POLICY.version, "kind": ROLLOUT_POLICY.name}
     return {**typed, "metadata": {"name": name, "namespace": namespace}, "spec": spec}

@@ -1,4 +1,4 @@
-"""What the rules of `bluegreen.lint` warn of in a Rollout object and the objects around it, for the object's status."""
+"""Collects the lint warnings for a Rollout object and its related objects, to be shown in the Rollout's status."""
 
 from __future__ import annotations
 
@@ -26,52 +26,55 @@ from bluegreen.lint import ALLOW
 from bluegreen.manifests import Loaded
 from bluegreen.manifests.syntax.problems import shortened
 
-_OF_FILES: Final = ("", "ignored", "not-in-files")
-"""Rules that say something to whoever has the manifest's files, or types a command."""
+_CLI_ONLY_RULES: Final = ("", "ignored", "not-in-files")
+"""Lint rules that are only useful to a user who has the manifest files or runs a command."""
 LENGTH_MAX: Final = 4000
-"""In characters: it is stored in each object."""
+"""The maximum length of the warnings, in characters. They are stored in every Rollout object."""
 
 
 class RolloutWarnings:
-    """Reads the warnings about one rollout. What is warned of in the objects around it is kept until one changes."""
+    """Reads the warnings for one rollout. Warnings about related objects are cached until one of them changes."""
 
     def __init__(self) -> None:
-        self._read_from: tuple[str, ...] = ()
-        self._around = ""
+        self._fingerprints: tuple[str, ...] = ()
+        self._related_warnings = ""
 
     async def read(self, api: Api, declared: Object, loaded: Loaded) -> str | None:
-        """All of them in one line, empty if there are none; None when `api` does not know the objects around it."""
+        """Return all warnings on one line (empty if there are none), or None if a related object cannot be read."""
         rollout = loaded.rollouts[0]
-        around = list[Object]()
-        for kind, name in _objects_around(rollout):
+        related = list[Object]()
+        for kind, name in _related_objects(rollout):
             try:
-                around.append({**await api.get(kind, rollout.namespace, name), "kind": kind.name})
+                related.append({**await api.get(kind, rollout.namespace, name), "kind": kind.name})
             except NotFound:
-                continue  # the layer tells of it, or whoever reads the template
+                continue  # the router reports this, or the code that reads the template
             except BackendError:
                 return None
-        read_from = tuple(map(_version, (declared, *around)))
-        if self._read_from != read_from:
-            found = object_warnings(rollout, declared, around)
-            self._read_from = read_from
-            self._around = format_problems(one.problem for one in found)
-        own = format_problems(one for one in loaded.warnings if one.rule not in _OF_FILES)
-        return shortened("; ".join(filter(None, (own, self._around))), LENGTH_MAX)
+        fingerprints = tuple(map(_fingerprint, (declared, *related)))
+        if self._fingerprints != fingerprints:
+            findings = object_warnings(rollout, declared, related)
+            self._fingerprints = fingerprints
+            self._related_warnings = format_problems(finding.problem for finding in findings)
+        spec_warnings = format_problems(warning for warning in loaded.warnings if warning.rule not in _CLI_ONLY_RULES)
+        return shortened("; ".join(filter(None, (spec_warnings, self._related_warnings))), LENGTH_MAX)
 
 
-def _objects_around(rollout: Rollout) -> Iterator[tuple[Kind, str]]:
-    """The rollout's Services, and the workload that has its template."""
+def _related_objects(rollout: Rollout) -> Iterator[tuple[Kind, str]]:
+    """Yield the kind and name of the rollout's Services, and of the workload that holds its template."""
     for name in filter(None, (rollout.strategy.active_service, rollout.strategy.preview_service)):
         yield SERVICE, name
     if (reference := rollout.workload_ref) is not None:
         yield WORKLOADS[reference.kind], reference.name
 
 
-def _version(one: Object) -> str:
-    """Changes with what is declared or allowed. A Service has no generation, and a switch must not count."""
-    if generation := one["metadata"].get("generation"):
-        return f"{generation} {annotations_of(one).get(ALLOW)}"
-    spec = one.get("spec") or {}
+def _fingerprint(body: Object) -> str:
+    """Return a value that changes whenever the object's spec or its allowed lint rules change.
+
+    A Service has no generation, so its content is hashed. A traffic switch does not change the result.
+    """
+    if generation := body["metadata"].get("generation"):
+        return f"{generation} {annotations_of(body).get(ALLOW)}"
+    spec = body.get("spec") or {}
     selector = {**(spec.get("selector") or {}), HASH_LABEL: ""}
-    declared = {**spec, "selector": selector}, labels_of(one), {**annotations_of(one), WRITE: ""}
+    declared = {**spec, "selector": selector}, labels_of(body), {**annotations_of(body), WRITE: ""}
     return str(hash(json_text.dumps(declared)))

@@ -29,14 +29,14 @@ from bluegreen.errors import Problem, SpecError
 from bluegreen.manifests import Loaded, ManifestError, read_objects
 
 CACHED_MAX: Final = 2000
-"""So many rollouts are cached as they were read: reading one takes milliseconds."""
+"""The maximum number of parsed rollouts in the cache. Parsing one takes milliseconds."""
 TEMPLATES_MAX: Final = 100
-"""A rollout that needs more is refused when it is read, so that the others need not be fetched."""
+"""Fetching stops after this many templates. A rollout that needs more is rejected when it is parsed."""
 _IGNORED: Final = ("resourceVersion", "managedFields", "generation", "uid", "creationTimestamp", "selfLink")
 
 
 class SpecReader:
-    """Reads Rollout objects, and caches the last ones by everything that they were read from."""
+    """Parses Rollout objects. Recent results are cached, and reused while none of their inputs has changed."""
 
     def __init__(self) -> None:
         self._cache: LruDict[str, tuple[str, Loaded | SpecError]] = LruDict(CACHED_MAX)
@@ -44,18 +44,18 @@ class SpecReader:
     async def read(
         self, api: Api, declared: Object, defaults: Sequence[Object] = (), *, own_policy: bool = True
     ) -> Loaded:
-        """The one rollout that an object declares, with its templates and its policy from `api`, and the warnings.
+        """Return the rollout that an object declares, with its warnings. Templates and policy are fetched from `api`.
 
-        `defaults` are the policies that count where its own says nothing. Without `own_policy`, a RolloutPolicy for it
-        is not looked for. Raises `SpecError` with everything that is wrong, and `BackendError` when `api` does not
-        answer.
+        `defaults` are the policies that apply where the rollout's own policy sets nothing. If `own_policy` is False,
+        the rollout's RolloutPolicy object is not fetched. Raises `SpecError` with all problems, or `BackendError` if
+        `api` fails.
         """
-        policies = await _policies(api, declared) if own_policy else []
-        objects = [_plain(declared), *await _templates(api, declared), *policies, *defaults]
+        policies = await _fetch_policies(api, declared) if own_policy else []
+        objects = [_as_authored(declared), *await _fetch_templates(api, declared), *policies, *defaults]
         return self._parse(objects, declared["metadata"].get("uid", ""))
 
     def problems_of(self, defaults: Sequence[Object]) -> str:
-        """What is wrong with policies that are defaults, in one line; empty if nothing is."""
+        """Return the problems of these default policies on one line, or an empty string if they are valid."""
         try:
             if defaults:
                 self._parse(list(defaults))
@@ -64,87 +64,101 @@ class SpecReader:
         return ""
 
     async def read_without_analysis(self, api: Api, declared: Object, routers: Sequence[JSON] = ()) -> Rollout:
-        """The rollout that an object declares, without its templates, and with nothing of its policy but the layers,
-        which `routers` replaces if it has any. Raises as `read` does."""
+        """Return the declared rollout without its analysis templates, and with only the routers of its policy.
+
+        If `routers` is not empty, it replaces the policy's routers. Raises the same errors as `read`.
+        """
         spec = dict(declared["spec"])
-        policies = [spec.pop("policy", None), *(one.get("spec") for one in await _policies(api, declared))]
-        routers = routers or next((one["routers"] for one in policies if one and one.get("routers")), ())
+        policies = [spec.pop("policy", None), *(body.get("spec") for body in await _fetch_policies(api, declared))]
+        routers = routers or next((source["routers"] for source in policies if source and source.get("routers")), ())
         policy = {"rolloutRef": {"name": declared["metadata"]["name"]}, "routers": list(routers)}
-        head = {"apiVersion": ROLLOUT_POLICY.version, "kind": "RolloutPolicy", "metadata": _plain(declared)["metadata"]}
-        beside = [{**head, "spec": policy}] if routers else []
-        return self._parse([_plain({**declared, "spec": spec}), *beside]).rollouts[0]
+        head = {
+            "apiVersion": ROLLOUT_POLICY.version,
+            "kind": "RolloutPolicy",
+            "metadata": _as_authored(declared)["metadata"],
+        }
+        policy_objects = [{**head, "spec": policy}] if routers else []
+        return self._parse([_as_authored({**declared, "spec": spec}), *policy_objects]).rollouts[0]
 
     def _parse(self, objects: list[Object], uid: str = "") -> Loaded:
-        """With the `uid` of the object that is read, it takes the place of what that declared before."""
+        """Parse the objects, or return the cached result. With `uid`, the result replaces that object's last one."""
         text = json_text.dumps(objects)
-        known = self._cache.get(uid or text)
-        _, found = self._cache.keep(uid or text, known if known and known[0] == text else (text, _load(objects)))
-        if isinstance(found, SpecError):
-            raise found.with_traceback(None)
-        return found
+        cached = self._cache.get(uid or text)
+        _, result = self._cache.keep(uid or text, cached if cached and cached[0] == text else (text, _load(objects)))
+        if isinstance(result, SpecError):
+            raise result.with_traceback(None)
+        return result
 
 
-def format_problems(found: Iterable[Problem]) -> str:
-    """Problems of a rollout in one line, for its status."""
-    problems = list[str]()
-    for one in found:
-        place = ".".join(map(str, one.path))
-        file = getattr(one, "file", "")
-        where = " ".join(filter(None, (file if not file.startswith("Rollout ") else "", place)))
-        name = f" [{one.rule}]" if one.rule else ""
-        problems.append(f"{where}: {one.message}{name}" + (f" ({one.remedy})" if one.remedy else ""))
-    return "; ".join(problems)
+def format_problems(problems: Iterable[Problem]) -> str:
+    """Format the problems of a rollout on one line, for its status."""
+    parts = list[str]()
+    for problem in problems:
+        path = ".".join(map(str, problem.path))
+        file = getattr(problem, "file", "")
+        where = " ".join(filter(None, (file if not file.startswith("Rollout ") else "", path)))
+        rule = f" [{problem.rule}]" if problem.rule else ""
+        parts.append(f"{where}: {problem.message}{rule}" + (f" ({problem.remedy})" if problem.remedy else ""))
+    return "; ".join(parts)
 
 
-async def _templates(api: Api, declared: Object) -> list[Object]:
-    """The templates that it refers to, those that these refer to, and so on; each once, also in a cycle."""
+async def _fetch_templates(api: Api, declared: Object) -> list[Object]:
+    """Fetch the templates that the Rollout refers to, directly or indirectly. Each is fetched once, even in a cycle."""
     namespace = declared["metadata"]["namespace"]
-    found = dict[tuple[Kind, str], Object]()
+    templates = dict[tuple[Kind, str], Object]()
     strategy = ((declared.get("spec") or {}).get("strategy") or {}).get("blueGreen") or {}
-    left = [*_references(strategy.get("prePromotionAnalysis")), *_references(strategy.get("postPromotionAnalysis"))]
-    while left and len(found) <= TEMPLATES_MAX:
-        kind, name = left.pop()
-        if (kind, name) not in found:
-            with suppress(NotFound):  # `read_objects` reports that it is missing, and where
-                one = await api.get(kind, "" if kind is CLUSTER_ANALYSIS_TEMPLATE else namespace, name)
-                found[kind, name] = {**_plain(one), "apiVersion": kind.version, "kind": kind.name}
-                left += _references(one.get("spec"))
-    return list(found.values())
+    pending = [
+        *_template_references(strategy.get("prePromotionAnalysis")),
+        *_template_references(strategy.get("postPromotionAnalysis")),
+    ]
+    while pending and len(templates) <= TEMPLATES_MAX:
+        kind, name = pending.pop()
+        if (kind, name) not in templates:
+            with suppress(NotFound):  # `read_objects` reports the missing template and where it is referenced
+                template = await api.get(kind, "" if kind is CLUSTER_ANALYSIS_TEMPLATE else namespace, name)
+                templates[kind, name] = {**_as_authored(template), "apiVersion": kind.version, "kind": kind.name}
+                pending += _template_references(template.get("spec"))
+    return list(templates.values())
 
 
-async def _policies(api: Api, declared: Object) -> list[Object]:
+async def _fetch_policies(api: Api, declared: Object) -> list[Object]:
     metadata = declared["metadata"]
     with suppress(NotInstalled):
         indexed = f"{ROLLOUT_LABEL}={metadata['name']}" if isinstance(api, CachedClient) else ""
-        found, _ = await api.list(ROLLOUT_POLICY, metadata["namespace"], labels=indexed)
-        policies = (one for one in found if rollout_name(one) == metadata["name"])
-        return [{**_plain(one), "apiVersion": ROLLOUT_POLICY.version, "kind": "RolloutPolicy"} for one in policies]
+        listed, _ = await api.list(ROLLOUT_POLICY, metadata["namespace"], labels=indexed)
+        policies = (policy for policy in listed if rollout_name(policy) == metadata["name"])
+        return [
+            {**_as_authored(policy), "apiVersion": ROLLOUT_POLICY.version, "kind": "RolloutPolicy"}
+            for policy in policies
+        ]
     return []
 
 
 def _load(objects: list[Object]) -> Loaded | SpecError:
     try:
         loaded = read_objects(objects, check=kubernetes.check, elsewhere=("Rollout",))
-        return evolve(loaded, objects=(), notes=())  # the cache need not keep them
+        return evolve(loaded, objects=(), notes=())  # these are not needed, and would use memory in the cache
     except ManifestError as error:
         return error
 
 
-def _plain(one: Object) -> dict[str, Any]:
-    """The object as its author wrote it, without its status and what the API server has added."""
-    metadata = {key: value for key, value in one["metadata"].items() if key not in _IGNORED}
-    if notes := metadata.get("annotations"):  # the revision is ours: it changes with each release
-        metadata["annotations"] = {key: one for key, one in notes.items() if key not in (ARGO_REVISION, LAST_APPLIED)}
-    return {key: value for key, value in {**one, "metadata": metadata}.items() if key != "status"}
+def _as_authored(body: Object) -> dict[str, Any]:
+    """Return the object as its author wrote it, without its status and the fields that the API server adds."""
+    metadata = {key: value for key, value in body["metadata"].items() if key not in _IGNORED}
+    if annotations := metadata.get("annotations"):  # the controller changes the revision annotation with each release
+        metadata["annotations"] = {
+            key: value for key, value in annotations.items() if key not in (ARGO_REVISION, LAST_APPLIED)
+        }
+    return {key: value for key, value in {**body, "metadata": metadata}.items() if key != "status"}
 
 
-def _references(block: Any) -> Iterator[tuple[Kind, str]]:
-    """The templates that a part of a manifest refers to. `read_objects` reports what is wrong with it."""
-    for one in (block.get("templates") if isinstance(block, dict) else None) or ():
-        if isinstance(one, dict) and isinstance(name := one.get("templateName"), str):
-            yield CLUSTER_ANALYSIS_TEMPLATE if one.get("clusterScope") else ANALYSIS_TEMPLATE, name
+def _template_references(block: Any) -> Iterator[tuple[Kind, str]]:
+    """Yield the templates that a manifest block refers to. Invalid entries are skipped: `read_objects` reports them."""
+    for reference in (block.get("templates") if isinstance(block, dict) else None) or ():
+        if isinstance(reference, dict) and isinstance(name := reference.get("templateName"), str):
+            yield CLUSTER_ANALYSIS_TEMPLATE if reference.get("clusterScope") else ANALYSIS_TEMPLATE, name
 
 
 def rollout_name(policy: Object) -> str:
-    """The Rollout that a RolloutPolicy is for."""
+    """Return the name of the Rollout that a RolloutPolicy applies to."""
     return str(((policy.get("spec") or {}).get("rolloutRef") or {}).get("name", ""))

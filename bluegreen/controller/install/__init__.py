@@ -21,11 +21,14 @@ from bluegreen.controller.observability.http_server import PORT
 __all__ = ["LABELS", "argo_crds", "bluegreen_crds", "controller", "installation", "user_roles"]
 
 LABELS: Final = {"app.kubernetes.io/part-of": "bluegreen"}
-"""On everything that is deleted with the controller. The kinds stay, since rollouts would be deleted with them, and so
-do the roles of people, who may still want to see rollouts: there may be another controller, too."""
+"""The labels on every object that is deleted when the controller is uninstalled.
+
+The CRDs are kept, because deleting them would delete all rollouts. The user roles are kept too, because users may still
+need to see rollouts, and another controller may be running.
+"""
 _POD_LABELS: Final = {"app.kubernetes.io/name": NAME}
 ARGO_SERVICE: Final = "argo-rollouts-metrics"
-"""Argo's name for the Service of its metrics, which Prometheus has as the `job` of each of them."""
+"""The name of Argo's metrics Service. Prometheus uses it as the `job` label of every metric."""
 _GROUP: Final = "rbac.authorization.k8s.io"
 
 
@@ -38,41 +41,46 @@ def installation(
     features: Collection[str] = USUAL,
     flow_schema: bool = True,
 ) -> list[Object]:
-    """All objects, in the order in which they can be created.
+    """Return all objects of an installation, in the order in which they can be created.
 
-    `instance` is the id of one of several controllers. `features` are those of `rbac.FEATURES` whose rights it has.
-    `namespaced`: for a controller of its own namespace only, by somebody who may write to no other; the namespace and
-    our kinds have to exist already. Without `flow_schema` a Kubernetes before 1.29 takes them, too.
+    `instance` is the instance ID, for clusters with several controllers. `features` are the keys of `rbac.FEATURES`
+    that the controller gets RBAC permissions for. With `namespaced`, the controller only manages its own namespace, and
+    can be installed by a user who can only write to that namespace. The namespace and bluegreen's CRDs must then exist
+    already. Set `flow_schema` to False for Kubernetes versions before 1.29.
     """
-    around = (
+    prerequisites = (
         []
         if namespaced
         else [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}}, *bluegreen_crds()]
     )
     roles = user_roles(namespace if namespaced else "")
-    program = controller(image, namespace, instance=instance, namespaced=namespaced, features=features)
-    return [*around, *roles, *(one for one in program if flow_schema or one["kind"] != "FlowSchema")]
+    controller_objects = controller(image, namespace, instance=instance, namespaced=namespaced, features=features)
+    return [
+        *prerequisites,
+        *roles,
+        *(body for body in controller_objects if flow_schema or body["kind"] != "FlowSchema"),
+    ]
 
 
 def controller(
     image: str, namespace: str, *, instance: str = "", namespaced: bool = False, features: Collection[str] = USUAL
 ) -> list[Object]:
-    """The controller's Deployment with its account and its roles."""
+    """Return the controller's Deployment and its related objects, including its ServiceAccount and roles."""
     rules = controller_rules(namespaced=namespaced, features=features)
-    given = [
-        *_given("Role", NAME, [*rules, *OWN_NAMESPACE] if namespaced else OWN_NAMESPACE, namespace),
-        *([] if namespaced else _given("ClusterRole", f"{NAME}:{namespace}", rules, namespace)),
+    roles = [
+        *_role_with_binding("Role", NAME, [*rules, *OWN_NAMESPACE] if namespaced else OWN_NAMESPACE, namespace),
+        *([] if namespaced else _role_with_binding("ClusterRole", f"{NAME}:{namespace}", rules, namespace)),
     ]
     objects: list[Object] = [
         {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": NAME}},
-        *given,
-        *([] if namespaced else [_lease_first(namespace)]),
-        *_program(image, instance=instance, watched=namespace if namespaced else ""),
+        *roles,
+        *([] if namespaced else [_lease_flow_schema(namespace)]),
+        *_workload_objects(image, instance=instance, watched=namespace if namespaced else ""),
     ]
-    return [_placed(one, namespace) for one in objects]
+    return [_with_metadata(body, namespace) for body in objects]
 
 
-def _given(kind: str, name: str, rules: Sequence[Object], namespace: str) -> list[Object]:
+def _role_with_binding(kind: str, name: str, rules: Sequence[Object], namespace: str) -> list[Object]:
     metadata = {"name": name}
     version = f"{_GROUP}/v1"
     account: dict[str, Any] = {"kind": "ServiceAccount", "name": NAME, "namespace": namespace}
@@ -83,9 +91,11 @@ def _given(kind: str, name: str, rules: Sequence[Object], namespace: str) -> lis
     ]
 
 
-def _lease_first(namespace: str) -> Object:
-    """Has the API server answer for the Lease before the thousands of calls of a busy controller, as it does for the
-    Leases of Kubernetes' own."""
+def _lease_flow_schema(namespace: str) -> Object:
+    """Return a FlowSchema that gives the controller's Lease requests the same priority as Kubernetes' own.
+
+    The API server then serves them ahead of the thousands of other requests of a busy controller.
+    """
     rule = {
         "subjects": [{"kind": "ServiceAccount", "serviceAccount": {"name": NAME, "namespace": namespace}}],
         "resourceRules": [
@@ -97,15 +107,17 @@ def _lease_first(namespace: str) -> Object:
     return {"apiVersion": "flowcontrol.apiserver.k8s.io/v1", "kind": "FlowSchema", "metadata": metadata, "spec": level}
 
 
-def _placed(one: Object, namespace: str) -> Object:
-    metadata = {**one["metadata"], "labels": {**LABELS, **one["metadata"].get("labels", {})}}
-    everywhere = one["kind"].startswith("Cluster") or one["kind"] == "FlowSchema"
-    return {**one, "metadata": metadata if everywhere else {**metadata, "namespace": namespace}}
+def _with_metadata(body: Object, namespace: str) -> Object:
+    metadata = {**body["metadata"], "labels": {**LABELS, **body["metadata"].get("labels", {})}}
+    cluster_scoped = body["kind"].startswith("Cluster") or body["kind"] == "FlowSchema"
+    return {**body, "metadata": metadata if cluster_scoped else {**metadata, "namespace": namespace}}
 
 
-def _program(image: str, *, instance: str, watched: str) -> list[Object]:
-    """The Deployment and what belongs to it: two pods, one of which leads. `watched`: the only namespace that the
-    controller watches, empty for all."""
+def _workload_objects(image: str, *, instance: str, watched: str) -> list[Object]:
+    """Return the Deployment, with one leader and one standby pod, and its related objects.
+
+    `watched` is the only namespace that the controller watches. An empty string means all namespaces.
+    """
     selector = {"matchLabels": _POD_LABELS}
     ports = {"ports": [{"name": "metrics", "port": PORT, "targetPort": "metrics"}]}
     options = {"--instance-id": instance, "--namespace": watched}
@@ -121,27 +133,27 @@ def _program(image: str, *, instance: str, watched: str) -> list[Object]:
                 "podSelector": selector,
                 "policyTypes": ["Ingress", "Egress"],
                 "ingress": [{"ports": [{"port": PORT}]}],
-                "egress": [{}],  # metrics, webhooks and gateways are wherever rollouts say
+                "egress": [{}],  # rollouts can use metric providers, webhooks and gateways at any address
             },
         ),
     ]
 
 
 def _argo_service(spec: Object) -> Object:
-    """The Service by which ServiceMonitors and dashboards for Argo's controller find the metrics of this one."""
+    """Return the Service through which ServiceMonitors and dashboards for Argo find this controller's metrics."""
     labels = {"component": "server", "name": ARGO_SERVICE, "part-of": "argo-rollouts"}
-    metadata = {"name": ARGO_SERVICE, "labels": {f"app.kubernetes.io/{key}": one for key, one in labels.items()}}
+    metadata = {"name": ARGO_SERVICE, "labels": {f"app.kubernetes.io/{key}": value for key, value in labels.items()}}
     return {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec}
 
 
 def service_monitor(namespace: str) -> Object:
-    """A ServiceMonitor of the Prometheus Operator. Its figures have Argo's `job`, and the labels of each rollout."""
+    """Return a Prometheus Operator ServiceMonitor. It sets Argo's `job` label and keeps each rollout's labels."""
     job = {"targetLabel": "job", "replacement": ARGO_SERVICE}
     spec = {
         "selector": {"matchLabels": _POD_LABELS},
         "endpoints": [{"port": "metrics", "honorLabels": True, "relabelings": [job]}],
     }
-    return _placed(_object("monitoring.coreos.com/v1", "ServiceMonitor", spec), namespace)
+    return _with_metadata(_object("monitoring.coreos.com/v1", "ServiceMonitor", spec), namespace)
 
 
 def _object(version: str, kind: str, spec: Object) -> Object:
@@ -168,7 +180,7 @@ def _deployment(image: str, arguments: list[str]) -> Object:
         "serviceAccountName": NAME,
         "securityContext": {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}},
         "topologySpreadConstraints": [{**spread, "labelSelector": {"matchLabels": _POD_LABELS}}],
-        "terminationGracePeriodSeconds": 30,  # to finish its writes, and to hand over the lead
+        "terminationGracePeriodSeconds": 30,  # time to finish writes and to hand over leadership
         "containers": [container],
     }
     spec: dict[str, Any] = {

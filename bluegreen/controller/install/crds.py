@@ -1,12 +1,11 @@
-"""The CustomResourceDefinitions: Argo's kinds, and ours.
+"""The CustomResourceDefinitions for Argo's kinds and for bluegreen's own kinds.
 
-Those of `argoproj.io` are for clusters where Argo Rollouts never was: its own definitions serve as well, and are left
-as they are. Scale and status are subresources as in Argo's, so that an autoscaler and Argo's clients notice no
-difference.
+The `argoproj.io` CRDs are for clusters that never had Argo Rollouts. Argo's own CRDs also work, and are left unchanged.
+Scale and status are subresources, as in Argo's CRDs, so autoscalers and Argo's clients see no difference.
 
-The schema of a spec comes from the tables by which manifests are read. With it the API server refuses a text where a
-number belongs, and `kubectl explain` lists the fields. Unknown fields are kept: they may be Argo's, or a newer
-version's, and the controller reports a misspelt one with its place and what was probably meant.
+The schema of each spec is generated from the field tables of the manifest parser. It lets the API server reject a
+string where a number is required, and lets `kubectl explain` list the fields. Unknown fields are preserved, because
+they may belong to Argo or to a newer version. The controller reports a misspelled field with its path and a suggestion.
 """
 
 from __future__ import annotations
@@ -44,7 +43,7 @@ Schema: TypeAlias = dict[str, Any]
 
 _ANY: Final[Schema] = {"x-kubernetes-preserve-unknown-fields": True}
 _OBJECT: Final[Schema] = {"type": "object", **_ANY}
-"""An object with any fields."""
+"""The schema of an object with arbitrary fields."""
 _INTEGER: Final[Schema] = {"type": "integer", "format": "int32"}
 _TYPES: Final[Mapping[Reader, Schema]] = {
     boolean: {"type": "boolean"},
@@ -59,20 +58,20 @@ _TYPES: Final[Mapping[Reader, Schema]] = {
 }
 
 
-def _with(readers: Mapping[str, Reader], **known: Schema) -> Schema:
-    """An object with these fields, and any others. `known`: the schemas of those that have a table of their own."""
-    return {**_OBJECT, "properties": {key: known.get(key) or _TYPES.get(readers[key], _ANY) for key in readers}}
+def _object_schema(readers: Mapping[str, Reader], **nested: Schema) -> Schema:
+    """Return the schema of an object that has these fields and allows others. `nested` overrides field schemas."""
+    return {**_OBJECT, "properties": {key: nested.get(key) or _TYPES.get(readers[key], _ANY) for key in readers}}
 
 
-_BLUE_GREEN: Final = _with(BLUE_GREEN, maxUnavailable={"x-kubernetes-int-or-string": True})
+_BLUE_GREEN: Final = _object_schema(BLUE_GREEN, maxUnavailable={"x-kubernetes-int-or-string": True})
 _STRATEGY: Final[Schema] = {**_OBJECT, "properties": {"blueGreen": _BLUE_GREEN, "canary": _OBJECT}}
 
-_OWN_ROLLOUT: Final = _with(SPEC, strategy=_STRATEGY, policy=_with(POLICY))
-_ARGO_ROLLOUT: Final = _with({key: SPEC[key] for key in SPEC if key != "policy"}, strategy=_STRATEGY)
-_REACH: Final[Schema] = {"type": "string", "enum": [str(one) for one in DefaultFor]}
-_ROLLOUT_POLICY: Final = _with({"rolloutRef": mapping, "defaultFor": text, **POLICY}, defaultFor=_REACH)
-_ANALYSIS_TEMPLATE: Final = _with(TEMPLATE)
-_ANALYSIS_RUN: Final = _with(RUN)
+_OWN_ROLLOUT: Final = _object_schema(SPEC, strategy=_STRATEGY, policy=_object_schema(POLICY))
+_ARGO_ROLLOUT: Final = _object_schema({key: SPEC[key] for key in SPEC if key != "policy"}, strategy=_STRATEGY)
+_DEFAULT_FOR: Final[Schema] = {"type": "string", "enum": [str(scope) for scope in DefaultFor]}
+_ROLLOUT_POLICY: Final = _object_schema({"rolloutRef": mapping, "defaultFor": text, **POLICY}, defaultFor=_DEFAULT_FOR)
+_ANALYSIS_TEMPLATE: Final = _object_schema(TEMPLATE)
+_ANALYSIS_RUN: Final = _object_schema(RUN)
 
 _TIME: Final = _TYPES[timestamp]
 _DURATION: Final[Schema] = {
@@ -84,15 +83,15 @@ _DURATION: Final[Schema] = {
     },
 }
 _ROLLOUT_STATUS: Final[Schema] = {**_OBJECT, "properties": {"duration": _DURATION}}
-_UNSEEN: Final[Schema] = {**_ROLLOUT_STATUS, "default": {"observedGeneration": -1}}
-"""A status that no controller has written yet. Without one, Flux and Helm would take an object for done."""
+_OWN_ROLLOUT_STATUS: Final[Schema] = {**_ROLLOUT_STATUS, "default": {"observedGeneration": -1}}
+"""A status schema whose default marks a new object as unprocessed. Otherwise Flux and Helm would consider it ready."""
 
 CLUSTER_WIDE: Final = (CLUSTER_ANALYSIS_TEMPLATE,)
-"""The kinds whose objects are in no namespace."""
+"""The cluster-scoped kinds."""
 
 _AGE: Final = ("Age", "date", ".metadata.creationTimestamp")
 _STATUS: Final = ("Status", "string", ".status.phase")
-_COUNTS: Final = (
+_ROLLOUT_COLUMNS: Final = (
     ("Desired", "integer", ".spec.replicas"),
     ("Current", "integer", ".status.replicas"),
     ("Up-to-date", "integer", ".status.updatedReplicas"),
@@ -100,12 +99,12 @@ _COUNTS: Final = (
     _AGE,
     ("Phase", "string", ".status.phase"),
 )
-_FOR: Final = (
+_POLICY_COLUMNS: Final = (
     ("Rollout", "string", ".spec.rolloutRef.name"),
     ("Default-for", "string", ".spec.defaultFor"),
     _AGE,
 )
-_SCALED: Final[Object] = {
+_ROLLOUT_SUBRESOURCES: Final[Object] = {
     "status": {},
     "scale": {
         "specReplicasPath": ".spec.replicas",
@@ -116,12 +115,12 @@ _SCALED: Final[Object] = {
 
 
 def argo_crds() -> list[Object]:
-    """The kinds of Argo Rollouts.
+    """Return the CRDs of Argo Rollouts.
 
-    Experiment is among them although none is ever run: Argo's kubectl plugin lists them before it shows a rollout.
+    Experiment is included although experiments are never run. Argo's kubectl plugin lists them to show a rollout.
     """
     return [
-        _definition(ROLLOUT, "ro", _ARGO_ROLLOUT, _COUNTS, _SCALED, _ROLLOUT_STATUS),
+        _definition(ROLLOUT, "ro", _ARGO_ROLLOUT, _ROLLOUT_COLUMNS, _ROLLOUT_SUBRESOURCES, _ROLLOUT_STATUS),
         _definition(ANALYSIS_TEMPLATE, "at", _ANALYSIS_TEMPLATE),
         _definition(CLUSTER_ANALYSIS_TEMPLATE, "cat", _ANALYSIS_TEMPLATE),
         _definition(ANALYSIS_RUN, "ar", _ANALYSIS_RUN, (_STATUS, _AGE)),
@@ -130,16 +129,16 @@ def argo_crds() -> list[Object]:
 
 
 def bluegreen_crds() -> list[Object]:
-    """The kinds that Argo does not have."""
+    """Return bluegreen's own CRDs: Rollout and RolloutPolicy."""
     return [
-        _definition(OWN_ROLLOUT, "", _OWN_ROLLOUT, _COUNTS, _SCALED, _UNSEEN),
-        _definition(ROLLOUT_POLICY, "", _ROLLOUT_POLICY, _FOR),
+        _definition(OWN_ROLLOUT, "", _OWN_ROLLOUT, _ROLLOUT_COLUMNS, _ROLLOUT_SUBRESOURCES, _OWN_ROLLOUT_STATUS),
+        _definition(ROLLOUT_POLICY, "", _ROLLOUT_POLICY, _POLICY_COLUMNS),
     ]
 
 
 def _definition(
     kind: Kind,
-    short: str,
+    short_name: str,
     spec: Schema,
     columns: Sequence[tuple[str, str, str]] = (_AGE,),
     subresources: Object | None = None,
@@ -171,7 +170,7 @@ def _definition(
         "spec": {
             "group": kind.group,
             "scope": "Cluster" if kind in CLUSTER_WIDE else "Namespaced",
-            "names": {**names, "shortNames": [short]} if short else names,
+            "names": {**names, "shortNames": [short_name]} if short_name else names,
             "versions": [{**version, "subresources": subresources} if subresources else version],
         },
     }

@@ -1,4 +1,4 @@
-"""The RBAC rules of the controller, and the roles for people."""
+"""The RBAC rules for the controller, and the roles for users."""
 
 from __future__ import annotations
 
@@ -30,98 +30,105 @@ READ: Final = "get list watch"
 _ROLLOUTS: Final = (ROLLOUT, OWN_ROLLOUT)
 
 
-def _part(kind: Kind, part: str) -> Kind:
-    return Kind(kind.version, kind.name, f"{kind.plural}/{part}")
+def _subresource(kind: Kind, name: str) -> Kind:
+    return Kind(kind.version, kind.name, f"{kind.plural}/{name}")
 
 
 _CONTROLLER: Final[Rights] = {
-    **dict.fromkeys(_ROLLOUTS, f"{READ} patch: what is declared; the annotations that Argo's clients read"),
-    **{_part(kind, "status"): "update patch: the record, and what clients read" for kind in _ROLLOUTS},
-    **{_part(kind, "finalizers"): "update: to own what it makes, in clusters that ask for it" for kind in _ROLLOUTS},
-    **dict.fromkeys((ROLLOUT_POLICY, ANALYSIS_TEMPLATE, CLUSTER_ANALYSIS_TEMPLATE), "list watch: what is declared"),
-    ANALYSIS_RUN: "list watch create patch delete: one for each analysis, and those of people",
-    POD: "watch: why a revision is not ready",
-    _part(POD, "eviction"): "create: restartAt",
-    Kind("v1", "Event", "events"): "create patch: what happens",
-    LEASE: "list watch: Argo Rollouts' own controller, wherever it is",
-    CONFIG_MAP: "get: the record of a rollout that is driven without the controller",
+    **dict.fromkeys(_ROLLOUTS, f"{READ} patch: read the spec; write the annotations that Argo's clients read"),
+    **{_subresource(kind, "status"): "update patch: write the record and the status" for kind in _ROLLOUTS},
+    **{
+        _subresource(kind, "finalizers"): "update: set owner references, in clusters that require this permission"
+        for kind in _ROLLOUTS
+    },
+    **dict.fromkeys((ROLLOUT_POLICY, ANALYSIS_TEMPLATE, CLUSTER_ANALYSIS_TEMPLATE), "list watch: read the spec"),
+    ANALYSIS_RUN: "list watch create patch delete: create one for each analysis; run those that users create",
+    POD: "watch: find out why a revision is not ready",
+    _subresource(POD, "eviction"): "create: restart pods for restartAt",
+    Kind("v1", "Event", "events"): "create patch: record Events",
+    LEASE: "list watch: detect the Argo Rollouts controller in any namespace",
+    CONFIG_MAP: "get: find the record of a rollout that runs without the controller",
 }
 FEATURES: Final[Mapping[str, str]] = {
-    "istio": "layers of the kind `istio`",
-    "job": "hooks and metrics of the kind `job`",
+    "istio": "routers of kind `istio`",
+    "job": "hooks and metrics of kind `job`",
     "Deployment": "`workloadRef` to a Deployment",
     "PodTemplate": "`workloadRef` to a PodTemplate",
-    "Secret": "arguments of analyses, hooks and layers that come from a Secret",
-    "gatewayApi": "layers of the kind `gatewayApi`",
-    "ingressWeights": "layers of the kind `ingressWeights`",
+    "Secret": "values from a Secret in analyses, hooks and routers",
+    "gatewayApi": "routers of kind `gatewayApi`",
+    "ingressWeights": "routers of kind `ingressWeights`",
 }
-"""What each feature is whose rights can be left out."""
+"""A description of each feature whose RBAC permissions are optional."""
 USUAL: Final = ("istio", "job", "Deployment", "PodTemplate", "Secret")
-"""The features whose rights are given unless somebody says otherwise."""
+"""The features whose RBAC permissions are granted by default."""
 CONTROLLER: Final[Mapping[str, Rights]] = {
-    "": {**RIGHTS[""], **_CONTROLLER, POD: "list watch patch: why a revision is not ready; its label and metadata"},
+    "": {
+        **RIGHTS[""],
+        **_CONTROLLER,
+        POD: "list watch patch: find out why a revision is not ready; update pod labels and metadata",
+    },
     **{feature: rights for feature, rights in RIGHTS.items() if feature not in ("", "alone")},
-    "Secret": {SECRET: "get: by the name that a manifest refers to"},
+    "Secret": {SECRET: "get: read the Secrets that a manifest refers to by name"},
 }
-"""The rights of the controller's account: always (`""`), and for each feature."""
+"""The RBAC permissions of the controller's ServiceAccount, by feature. Those under `""` are always granted."""
 OWN_NAMESPACE: Final[Sequence[Object]] = [
     {"apiGroups": [LEASE.group], "resources": [LEASE.plural], "verbs": ["create"]},
     {"apiGroups": [LEASE.group], "resources": [LEASE.plural], "verbs": ["get", "patch"], "resourceNames": [NAME]},
 ]
-"""The rules for the controller's own namespace, where its Lease is."""
+"""The rules for the controller's own namespace, which holds its Lease."""
 
-_SEEN: Final[Rights] = dict.fromkeys(
+_VIEW: Final[Rights] = dict.fromkeys(
     (
         *(*_ROLLOUTS, ROLLOUT_POLICY, ANALYSIS_TEMPLATE, CLUSTER_ANALYSIS_TEMPLATE, ANALYSIS_RUN, EXPERIMENT),
         *(REPLICA_SET, POD, DEPLOYMENT),
     ),
     READ,
 )
-_PROMOTED: Final[Rights] = {_part(kind, "status"): "patch" for kind in _ROLLOUTS}
-_EDITED: Final[Rights] = {
+_PROMOTE: Final[Rights] = {_subresource(kind, "status"): "patch" for kind in _ROLLOUTS}
+_EDIT: Final[Rights] = {
     **dict.fromkeys((*_ROLLOUTS, ROLLOUT_POLICY, ANALYSIS_TEMPLATE, ANALYSIS_RUN), "create update patch delete"),
-    **{_part(kind, "scale"): "get update patch" for kind in _ROLLOUTS},
-    DEPLOYMENT: "update patch",  # for a new image, or an old one, where the template is in what `workloadRef` names
+    **{_subresource(kind, "scale"): "get update patch" for kind in _ROLLOUTS},
+    DEPLOYMENT: "update patch",  # to set or roll back the image when the template comes from `workloadRef`
     POD_TEMPLATE: "get list watch update patch",
 }
-PEOPLE: Final[Mapping[str, tuple[Rights, ...]]] = {
-    "rollout-viewer": (_SEEN,),
-    "rollout-promoter": (_SEEN, _PROMOTED),
-    "rollout-editor": (_SEEN, _PROMOTED, _EDITED),
+USER_ROLES: Final[Mapping[str, tuple[Rights, ...]]] = {
+    "rollout-viewer": (_VIEW,),
+    "rollout-promoter": (_VIEW, _PROMOTE),
+    "rollout-editor": (_VIEW, _PROMOTE, _EDIT),
 }
-"""Roles for people and for pipelines: to see releases, to promote and abort them, to declare them."""
-_INCLUDED: Final = {"rollout-viewer": "view", "rollout-editor": "edit"}
-"""Each role of ours is aggregated to this one of Kubernetes', as with Argo Rollouts."""
+"""The roles for users and pipelines: to view releases, to promote and abort them, and to edit rollouts."""
+_AGGREGATED_TO: Final = {"rollout-viewer": "view", "rollout-editor": "edit"}
+"""The built-in Kubernetes role that each role is aggregated to, as in Argo Rollouts."""
 
 
 def controller_rules(*, namespaced: bool, features: Collection[str] = USUAL) -> list[dict[str, Any]]:
-    """The rules of the controller's ClusterRole, or of its Role if it is `namespaced`, with those of these features."""
+    """Return the rules of the controller's ClusterRole (or Role, if `namespaced`), with these features enabled."""
     return [rule for name in CONTROLLER if not name or name in features for rule in feature_rules(name, namespaced)]
 
 
 def feature_rules(feature: str, namespaced: bool) -> list[dict[str, Any]]:
-    """The rules for one of the features of `CONTROLLER`."""
-    return rules_of(_within(CONTROLLER[feature], namespaced))
+    """Return the RBAC rules for one feature in `CONTROLLER`."""
+    return rules_of(_for_scope(CONTROLLER[feature], namespaced))
 
 
 def user_roles(namespace: str = "") -> list[Object]:
-    """The roles for people: a Role each in this namespace, or ClusterRoles without one."""
+    """Return the roles for users and pipelines: Roles in `namespace`, or ClusterRoles if it is empty."""
     return [
         {
             "apiVersion": "rbac.authorization.k8s.io/v1",
             "kind": "Role" if namespace else "ClusterRole",
-            "metadata": {"name": name, **({"namespace": namespace} if namespace else _included(name))},
-            "rules": rules_of(*(_within(one, bool(namespace)) for one in rights)),
+            "metadata": {"name": name, **({"namespace": namespace} if namespace else _aggregation_labels(name))},
+            "rules": rules_of(*(_for_scope(group, bool(namespace)) for group in rights)),
         }
-        for name, rights in PEOPLE.items()
+        for name, rights in USER_ROLES.items()
     ]
 
 
-def _included(name: str) -> dict[str, Any]:
-    whole = _INCLUDED.get(name)
-    return {"labels": {f"rbac.authorization.k8s.io/aggregate-to-{whole}": "true"}} if whole else {}
+def _aggregation_labels(name: str) -> dict[str, Any]:
+    builtin_role = _AGGREGATED_TO.get(name)
+    return {"labels": {f"rbac.authorization.k8s.io/aggregate-to-{builtin_role}": "true"}} if builtin_role else {}
 
 
-def _within(rights: Rights, namespaced: bool) -> Rights:
-    """Without cluster-wide kinds, which a Role cannot have."""
+def _for_scope(rights: Rights, namespaced: bool) -> Rights:
+    """Return the permissions without cluster-scoped kinds if `namespaced`, because a Role cannot grant those."""
     return {kind: verbs for kind, verbs in rights.items() if not (namespaced and kind in CLUSTER_WIDE)}

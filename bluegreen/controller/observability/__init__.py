@@ -1,7 +1,7 @@
-"""Events, metrics, log and health of the controller. None of it holds up a release.
+"""The controller's Kubernetes Events, metrics, log and health checks. None of them can block a release.
 
-`rollout_events` follows each rollout through the events of its engine, and derives the Kubernetes Events from them.
-`event_recorder` writes these, and `metrics` counts them. `log` writes a line for each change of phase.
-`release_durations` times releases, `object_metrics` has the metrics of each object, `exposition` writes Prometheus'
-text format, and `http_server` serves /metrics, /healthz and /readyz.
+`rollout_events` derives Kubernetes Events from the events of each rollout's engine. `event_recorder` writes them, and
+`metrics` counts them. `log` writes a line for each phase change. `release_durations` times releases, and
+`object_metrics` holds the per-object metrics. `exposition` writes the Prometheus text format, and `http_server` serves
+/metrics, /healthz and /readyz.
 """

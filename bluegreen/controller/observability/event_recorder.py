@@ -1,6 +1,7 @@
-"""Records Kubernetes Events on Rollout objects: `kubectl describe` shows them, and people's triggers wait for them.
+"""Records Kubernetes Events on Rollout objects. `kubectl describe` shows them, and users' triggers wait for them.
 
-An ordinary release makes six, those of Argo's controller in its order, and so do triggers and tests find them.
+A normal release creates the same six Events as Argo's controller, in the same order, so existing triggers and tests
+keep working.
 """
 
 from __future__ import annotations
@@ -30,46 +31,48 @@ log = logging.getLogger("bluegreen")
 EVENT: Final = Kind("v1", "Event", "events")
 COMPONENT: Final = "bluegreen-controller"
 AT_ONCE = 50
+"""The maximum number of Events written per `EVERY_S`. This limit is separate from the rate limit for releases."""
 EVERY_S = 1.0
-"""The rate limit for Events, beside that for releases. One after the other they take half the processor time that they
-would at even intervals, here and in the API server."""
+"""Seconds between bursts of Events. Bursts take half the CPU time of evenly spaced writes, also in the API server."""
 QUEUED_MAX: Final = 20_000
-"""So many Events wait to be written at most, those of 3,000 releases; further ones are dropped."""
+"""The maximum number of queued Events, enough for 3,000 releases. Further Events are dropped."""
 KEPT_MAX: Final = 4000
-"""The counts of so many Events are kept."""
+"""The maximum number of Events whose counts are kept in memory."""
 REPEAT_S: Final = 60.0
-"""The same Event is updated this often at most."""
+"""The minimum time between two updates of the same Event, in seconds."""
 RETRY_S = 5.0
+"""Seconds before a failed write is retried."""
 OLD_S = 600.0
-"""A failed write is tried again at this interval, until the Event is this old."""
-COMPLAIN_S: Final = 600.0
-"""How often the log says that Events cannot be written."""
+"""Seconds after which a queued Event is no longer retried."""
+WARN_EVERY_S: Final = 600.0
+"""The minimum time between two warnings that Events cannot be written, in seconds."""
 FLUSH_S: Final = 2.0
-"""When the controller ends, so long it may take to write what waits."""
+"""The time allowed for writing queued Events at shutdown, in seconds."""
 MESSAGE_MAX: Final = 1024
+"""The maximum length of an Event's message, in characters."""
 
 
 @define(eq=False)
 class _QueuedEvent:
-    """An Event with the object that it belongs to, and how often it has happened."""
+    """An Event, the object that it belongs to, and the number of times that it has occurred."""
 
     name: str
-    about: Mapping[str, Any]
+    involved_object: Mapping[str, Any]
     event: RolloutEvent
     first: datetime
     last: datetime
     count: int = 0
     created: bool = False
-    """Whether the server has it."""
+    """True if the Event exists in the API server."""
     due_s: float = 0.0
     queued_at_s: float = 0.0
 
 
 class EventRecorder:
-    """Writes Events in the background, for as long as its block lasts. No release waits for it, or fails with it.
+    """Writes Events in the background while its `async with` block is open. It never delays or fails a release.
 
-    `api` is a connection of its own: Events must not use up the rate limit of releases, and are written even after
-    another controller has taken the lead.
+    `api` should be a separate connection. Events must not use up the rate limit for releases, and they are still
+    written after another controller has become the leader.
     """
 
     def __init__(self, api: Api) -> None:
@@ -78,8 +81,8 @@ class EventRecorder:
         self._queue: dict[str, _QueuedEvent] = {}
         self._wake = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
-        self._complained_s = -math.inf
-        self._ending = False
+        self._warned_at_s = -math.inf
+        self._closing = False
 
     async def __aenter__(self) -> Self:
         self._task = asyncio.create_task(self._write_queued(), name="event recorder")
@@ -88,23 +91,23 @@ class EventRecorder:
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        assert self._task is not None  # it was entered
-        self._ending = True
+        assert self._task is not None  # set by `__aenter__`
+        self._closing = True
         self._wake.set()
         with suppress(TimeoutError):
             async with asyncio.timeout(FLUSH_S):
                 await self._task
 
     def record(self, declared: Object, event: RolloutEvent) -> None:
-        """Queues an Event about this Rollout object. Returns at once."""
+        """Queue an Event for this Rollout object. Never blocks."""
         now = datetime.now(UTC)
         now_s = asyncio.get_running_loop().time()
-        name = _name(declared, event)
+        name = _event_name(declared, event)
         entry = self._queue.get(name) or self._entries.get(name)
         entry = entry or _QueuedEvent(name, _involved_object(declared), event, now, now)
         if name not in self._queue:
             if len(self._queue) >= QUEUED_MAX:
-                self._complain(f"more than {QUEUED_MAX} wait for the server")
+                self._warn(f"the queue is full ({QUEUED_MAX} Events)")
                 return
             self._queue[name] = entry
             entry.queued_at_s = now_s
@@ -116,71 +119,71 @@ class EventRecorder:
 
     async def _write_queued(self) -> None:
         clock = asyncio.get_running_loop().time
-        left = AT_ONCE
+        budget = AT_ONCE
         refill_s = 0.0
-        while self._queue or not self._ending:
-            if not left and not self._ending:
+        while self._queue or not self._closing:
+            if not budget and not self._closing:
                 await asyncio.sleep(refill_s - clock())
             self._wake.clear()
-            entry = self._next(clock())
+            entry = self._next_entry(clock())
             wait_s = entry.due_s - clock() if entry else math.inf
-            if entry is None or (wait_s > 0 and not self._ending):
+            if entry is None or (wait_s > 0 and not self._closing):
                 with suppress(TimeoutError):
                     await asyncio.wait_for(self._wake.wait(), wait_s if entry else None)
                 continue
             if clock() >= refill_s:
-                left = AT_ONCE
+                budget = AT_ONCE
                 refill_s = clock() + EVERY_S
-            left = max(left - 1, 0)
+            budget = max(budget - 1, 0)
             del self._queue[entry.name]
-            await self._try(entry)
+            await self._try_write(entry)
 
-    def _next(self, now_s: float) -> _QueuedEvent | None:
-        """The first one that is due, or else the one that will be first. Of a long queue that is mostly the head."""
-        due = next((one for one in self._queue.values() if one.due_s <= now_s), None)
-        return due or min(self._queue.values(), key=lambda one: one.due_s, default=None)
+    def _next_entry(self, now_s: float) -> _QueuedEvent | None:
+        """Return the first Event that is due, or else the one due soonest. In a long queue it is usually the head."""
+        due = next((entry for entry in self._queue.values() if entry.due_s <= now_s), None)
+        return due or min(self._queue.values(), key=lambda entry: entry.due_s, default=None)
 
-    async def _try(self, entry: _QueuedEvent) -> None:
+    async def _try_write(self, entry: _QueuedEvent) -> None:
         clock = asyncio.get_running_loop().time
         try:
             await self._write(entry)
             entry.due_s = clock() + REPEAT_S
-        except Exception as error:  # whatever it was: the others are to be written
+        except Exception as error:  # no error may stop the remaining Events
             if isinstance(error, NotFound) or "being terminated" in str(error):
                 return  # its namespace is being deleted
-            self._complain(str(error) or type(error).__name__)
-            passes = isinstance(error, BackendError) and not error.permanent
-            if passes and not self._ending and clock() - entry.queued_at_s < OLD_S:
+            self._warn(str(error) or type(error).__name__)
+            transient = isinstance(error, BackendError) and not error.permanent
+            if transient and not self._closing and clock() - entry.queued_at_s < OLD_S:
                 entry.due_s = clock() + RETRY_S
                 self._queue.setdefault(entry.name, entry)
 
     async def _write(self, entry: _QueuedEvent) -> None:
-        namespace = entry.about["namespace"]
+        namespace = entry.involved_object["namespace"]
         if entry.created:
-            with suppress(NotFound):  # the server forgets Events after an hour
-                await self._api.patch(EVENT, namespace, entry.name, _changes(entry))
+            with suppress(NotFound):  # the API server deletes Events after an hour
+                await self._api.patch(EVENT, namespace, entry.name, _mutable_fields(entry))
                 return
         try:
             await self._api.create(EVENT, namespace, _body(entry))
-        except AlreadyExists:  # written before this process began: what a patch of nothing returns has its count
+        except AlreadyExists:  # an earlier process created it; an empty patch returns its count
             before = await self._api.patch(EVENT, namespace, entry.name, {})
             entry.count += before.get("count") or 0
             entry.created = True
-            await self._api.patch(EVENT, namespace, entry.name, _changes(entry))
+            await self._api.patch(EVENT, namespace, entry.name, _mutable_fields(entry))
         entry.created = True
 
-    def _complain(self, why: str) -> None:
+    def _warn(self, reason: str) -> None:
         now_s = asyncio.get_running_loop().time()
-        if now_s - self._complained_s >= COMPLAIN_S:
-            self._complained_s = now_s
-            log.warning("Events are not written: %s", why)
+        if now_s - self._warned_at_s >= WARN_EVERY_S:
+            self._warned_at_s = now_s
+            log.warning("cannot write Events: %s", reason)
 
 
-def _name(declared: Object, event: RolloutEvent) -> str:
-    """The Event's name, which is the same for the same Event in every process."""
+def _event_name(declared: Object, event: RolloutEvent) -> str:
+    """Return the name of the Event object. Every process derives the same name for the same Event."""
     metadata = declared["metadata"]
-    what = metadata["uid"], event.reason, event.about or event.message
-    return f"{metadata['name'][:200].rstrip('-.')}.{sha256(repr(what).encode()).hexdigest()[:16]}"
+    identity = metadata["uid"], event.reason, event.about or event.message
+    return f"{metadata['name'][:200].rstrip('-.')}.{sha256(repr(identity).encode()).hexdigest()[:16]}"
 
 
 def _involved_object(declared: Object) -> dict[str, Any]:
@@ -194,7 +197,7 @@ def _involved_object(declared: Object) -> dict[str, Any]:
     }
 
 
-def _changes(entry: _QueuedEvent) -> dict[str, Any]:
+def _mutable_fields(entry: _QueuedEvent) -> dict[str, Any]:
     message = entry.event.message
     return {
         "message": message if len(message) <= MESSAGE_MAX else f"{message[: MESSAGE_MAX - 1]}…",
@@ -205,12 +208,12 @@ def _changes(entry: _QueuedEvent) -> dict[str, Any]:
 
 def _body(entry: _QueuedEvent) -> dict[str, Any]:
     return {
-        "metadata": {"name": entry.name, "namespace": entry.about["namespace"]},
-        "involvedObject": entry.about,
+        "metadata": {"name": entry.name, "namespace": entry.involved_object["namespace"]},
+        "involvedObject": entry.involved_object,
         "reason": entry.event.reason,
         "type": "Warning" if entry.event.warning else "Normal",
         "source": {"component": COMPONENT},
         "reportingComponent": COMPONENT,
         "firstTimestamp": format_time(entry.first),
-        **_changes(entry),
+        **_mutable_fields(entry),
     }

@@ -1,7 +1,7 @@
-"""Prometheus' text exposition format, for the metrics that each object has.
+"""Writes per-object metrics in the Prometheus text exposition format.
 
-`prometheus_client` writes the others. For ten thousand rollouts it would take seconds, and it cannot name a counter as
-Argo does, without `_total`.
+`prometheus_client` writes all other metrics. It would take seconds for ten thousand rollouts, and it cannot name a
+counter without `_total`, as Argo does.
 """
 
 from __future__ import annotations
@@ -18,68 +18,68 @@ from typing import Final
 from attrs import define, field
 
 SLICE_S: Final = 0.005
-"""Other tasks wait this long at most while a page is written."""
+"""The maximum time that writing a page blocks other tasks, in seconds."""
 RECONCILE_S: Final = (0.01, 0.15, 0.25, 0.5, 1.0)
-"""The buckets of Argo's `..._reconcile`, in seconds."""
+"""The bucket bounds of Argo's `..._reconcile` histograms, in seconds."""
 _ESCAPES: Final = str.maketrans({"\\": r"\\", '"': r"\"", "\n": r"\n"})
 
 
 def format_labels(**values: str) -> str:
-    """Labels in this format, without the braces: `namespace="default",name="shop"`."""
+    """Format labels without the braces, for example `namespace="default",name="shop"`."""
     return ",".join(f'{name}="{value.translate(_ESCAPES)}"' for name, value in values.items())
 
 
 class MetricsPage:
-    """A page that is being written. Other tasks run in between, and may change what it is written from."""
+    """A metrics page that is being written. Other tasks run between writes, and may change the source data."""
 
     def __init__(self) -> None:
         self._text = BytesIO()
         self._since_s = monotonic()
 
     async def pause(self) -> None:
-        """Lets other tasks run if they have waited long enough. To be called after each object."""
+        """Yield to other tasks if the time slice is used up. Call this after each object."""
         if monotonic() - self._since_s > SLICE_S:
             await asyncio.sleep(0)
             self._since_s = monotonic()
 
-    async def write(self, name: str, kind: str, about: str, samples: Iterable[str]) -> None:
-        """Writes a metric with its help, its type and its samples (`{namespace="default"} 1`), if it has any."""
+    async def write(self, name: str, kind: str, help_text: str, samples: Iterable[str]) -> None:
+        """Write a metric's help, type and samples, such as `{namespace="default"} 1`. Skip it if it has no samples."""
         empty = True
-        for one in filter(None, samples):
+        for sample in filter(None, samples):
             if empty:
-                self._text.write(f"# HELP {name} {about}\n# TYPE {name} {kind}\n".encode())
+                self._text.write(f"# HELP {name} {help_text}\n# TYPE {name} {kind}\n".encode())
                 empty = False
-            self._text.write(f"{name}{one}\n".encode())
+            self._text.write(f"{name}{sample}\n".encode())
             await self.pause()
 
     def finish(self, rest: bytes) -> bytes:
-        """The whole page, which ends with `rest`."""
+        """Append `rest` and return the complete page."""
         self._text.write(rest)
         return self._text.getvalue()
 
 
 def join_samples(name: str, samples: Iterable[str]) -> str:
-    """Several samples of one metric as one, for `MetricsPage.write`."""
+    """Join several samples of one metric into a single item for `MetricsPage.write`."""
     return f"\n{name}".join(samples)
 
 
 @define
 class ReconcileHistogram:
-    """How long reconciles took. It is small, since each rollout has one."""
+    """A histogram of reconcile durations. It is kept small because every rollout has one."""
 
     counts: list[int] = field(factory=lambda: [0] * (len(RECONCILE_S) + 1))
     sum_s: float = 0.0
 
     def observe(self, seconds: float) -> None:
-        """Counts one that took so long."""
+        """Record one reconcile of this duration."""
         self.counts[bisect_left(RECONCILE_S, seconds)] += 1
         self.sum_s += seconds
 
-    def samples(self, name: str, head: str) -> str:
-        """The samples of the metric `name`, with the labels `head`."""
+    def samples(self, name: str, labels: str) -> str:
+        """Return the samples of the metric `name`, with the already formatted `labels`."""
         totals = tuple(accumulate(self.counts))
-        values = [part for total in totals for part in (head, total)]
-        return _histogram(name) % (*values, head, self.sum_s, head, totals[-1])
+        values = [part for total in totals for part in (labels, total)]
+        return _histogram(name) % (*values, labels, self.sum_s, labels, totals[-1])
 
 
 @cache

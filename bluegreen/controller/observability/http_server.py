@@ -15,10 +15,11 @@ from aiohttp import web
 from bluegreen.errors import PermanentBackendError
 
 PORT: Final = 8090
-"""Argo's port for its metrics."""
+"""The default port, which is the same as Argo's metrics port."""
 CACHED_S: Final = 1.0
-"""A page of metrics is served again for so long, so that frequent requests cost no more."""
+"""Seconds for which a metrics page is reused, so that frequent scrapes cost nothing extra."""
 STOP_S: Final = 1.0
+"""The time that open requests get to finish at shutdown, in seconds."""
 CONTENT: Final = "text/plain; version=0.0.4; charset=utf-8"
 
 
@@ -26,14 +27,14 @@ CONTENT: Final = "text/plain; version=0.0.4; charset=utf-8"
 async def serve(
     port: int = PORT, *, ready: Callable[[], bool], alive: Callable[[], bool], metrics: Callable[[], Awaitable[bytes]]
 ) -> AsyncGenerator[int]:
-    """Serves `/healthz`, `/readyz` and `/metrics` on all addresses while the block lasts.
+    """Serve `/healthz`, `/readyz` and `/metrics` on all addresses while the `async with` block is open.
 
-    Yields the port, which is a free one for 0. Raises `PermanentBackendError` when it is taken.
+    Yields the port. Port 0 picks a free one. Raises `PermanentBackendError` if the port is in use.
     """
 
     def health(is_ok: Callable[[], bool]) -> Callable[[web.Request], Awaitable[web.Response]]:
         async def check(_: web.Request) -> web.Response:
-            return web.Response(text="ok\n") if is_ok() else web.Response(text="not now\n", status=503)
+            return web.Response(text="ok\n") if is_ok() else web.Response(text="unavailable\n", status=503)
 
         return check
 
@@ -47,7 +48,7 @@ async def serve(
             if monotonic() - written_s >= CACHED_S:
                 page = await metrics()
                 written_s = monotonic()
-        # As a stream: copied at once, a large page would block the event loop.
+        # Stream the page. Copying a large page at once would block the event loop.
         return web.Response(body=BytesIO(page), headers={"Content-Type": CONTENT})
 
     app = web.Application(client_max_size=1024)
@@ -65,11 +66,11 @@ async def serve(
 
 
 def _listen(port: int) -> socket.socket:
-    """One socket for IPv4 and IPv6: two would get different ports for 0."""
+    """Open one socket for both IPv4 and IPv6. With port 0, two sockets would get different ports."""
     try:
         if socket.has_dualstack_ipv6():
             return socket.create_server(("", port), family=socket.AF_INET6, dualstack_ipv6=True)
         return socket.create_server(("", port))
     except OSError as error:
-        remedy = "name another one with --metrics-port"
-        raise PermanentBackendError(f"port {port} cannot be had: {error.strerror}", remedy=remedy) from None
+        remedy = "choose another port with --metrics-port"
+        raise PermanentBackendError(f"cannot listen on port {port}: {error.strerror}", remedy=remedy) from None

@@ -1,4 +1,4 @@
-"""The controller's log: a line for each change of phase and for what fails, as text or JSON."""
+"""The controller's log, as text or JSON. It has one line for each phase change and for each failure."""
 
 from __future__ import annotations
 
@@ -27,23 +27,26 @@ log = logging.getLogger("bluegreen")
 
 FORMATS: Final = ("text", "json")
 REPEAT_S: Final = 600.0
-"""What goes on failing is logged again at this interval."""
+"""Seconds before a persistent failure is logged again."""
 KEPT_MAX = 1000
+"""The maximum number of logged failures that are remembered."""
 FRAMES_MAX = 8
+"""The maximum number of stack frames in a log line."""
 FAILURES_MAX = 20
+"""The maximum number of failures logged per `WITHIN_S`. More than that usually share one cause, already logged."""
 WITHIN_S = 60.0
-"""So many failures are logged in so long: when more fails at once, it has one cause, which the log has by then."""
+"""The time window for `FAILURES_MAX`, in seconds."""
 
 
 def start_logging(form: str = "text", stream: TextIO | None = None) -> None:
-    """Writes the log to the stream (stderr), as lines for people (`text`) or for machines (`json`).
+    """Send the log to `stream` (default: stderr), in the format `text` or `json`.
 
-    Of other libraries it has only warnings.
+    Other libraries only log warnings and errors.
     """
     if form not in FORMATS:
-        raise ValueError(f"{form!r} is no format of a log: use {' or '.join(FORMATS)}")
+        raise ValueError(f"unknown log format {form!r}: use {' or '.join(FORMATS)}")
     handler = logging.StreamHandler(stream or sys.stderr)
-    handler.setFormatter(_Json() if form == "json" else _Text())
+    handler.setFormatter(_JsonFormatter() if form == "json" else _TextFormatter())
     root = logging.getLogger()
     root.handlers[:] = [handler]
     root.setLevel(logging.WARNING)
@@ -51,28 +54,28 @@ def start_logging(form: str = "text", stream: TextIO | None = None) -> None:
 
 
 class RolloutLogger:
-    """Logs what the engines of all rollouts report."""
+    """Logs the events of all rollouts' engines."""
 
     def __init__(self) -> None:
         self._logged: LruDict[tuple[str, ...], float] = LruDict(KEPT_MAX)
-        """When each failure was logged last."""
+        """The time at which each failure was last logged."""
         self._since_s = -inf
         self._failures = 0
 
     def on_event(self, name: Name, event: Event, tracker: RolloutTracker) -> None:
-        """Logs an event of this rollout's engine, if it is worth a line. `tracker` has had it before."""
-        about = {"namespace": name[0], "rollout": name[1]}
+        """Log an engine event if it is a phase change or a persistent failure. Pass the event to `tracker` first."""
+        labels = {"namespace": name[0], "rollout": name[1]}
         match event:
-            case Saved(record) if _is_news(tracker, record):
-                _log_phase(about, tracker.previous_phase, record)
+            case Saved(record) if _should_log(tracker, record):
+                _log_phase(labels, tracker.previous_phase, record)
             case Failed() if is_persistent(event):
-                self._failed(about, event)
+                self._log_failure(labels, event)
             case _:
                 pass
 
-    def _failed(self, about: dict[str, str], event: Failed) -> None:
+    def _log_failure(self, labels: dict[str, str], event: Failed) -> None:
         now_s = asyncio.get_running_loop().time()
-        key = *about.values(), event.what, type(event.error).__name__
+        key = *labels.values(), event.what, type(event.error).__name__
         if now_s - self._logged.get(key, -inf) < REPEAT_S:
             return
         if now_s - self._since_s > WITHIN_S:
@@ -83,53 +86,54 @@ class RolloutLogger:
             return
         self._logged.keep(key, now_s)
         log.warning(
-            "%s/%s: %s%s", *about.values(), format_failure(event), _traceback(event.error), extra={"about": about}
+            "%s/%s: %s%s", *labels.values(), format_failure(event), _traceback(event.error), extra={"about": labels}
         )
         if self._failures == FAILURES_MAX:
-            log.warning("more failures than are logged: rollout_reconcile_error counts them, by rollout")
+            log.warning("too many failures to log them all; see the metric rollout_reconcile_error for each rollout")
 
 
-def _is_news(tracker: RolloutTracker, record: Record) -> bool:
-    """Whether the phase has changed, or what it waits for, or the release was aborted again."""
+def _should_log(tracker: RolloutTracker, record: Record) -> bool:
+    """Return True if the phase or the reason for a pause has changed, or the release was aborted again."""
     before = tracker.previous_phase
     after = record.phase
-    aborted = any(one.what == stored_text.ABORTED for one in tracker.new_entries)
+    aborted = any(entry.what == stored_text.ABORTED for entry in tracker.new_entries)
     return type(before) is not type(after) or pause_of(before) != pause_of(after) or aborted
 
 
 def _traceback(error: Exception) -> str:
-    """Where a bug of this program is, in one line. Its causes are left out, since they might have secrets in them."""
+    """Return the stack of an unexpected error on one line. Its causes are omitted because they may contain secrets."""
     if isinstance(error, BluegreenError | TimeoutError):
         return ""
     frames = reversed(extract_tb(error.__traceback__)[-FRAMES_MAX:])
-    return f" (at {' < '.join(f'{Path(one.filename).name}:{one.lineno}' for one in frames)})"
+    return f" (at {' < '.join(f'{Path(frame.filename).name}:{frame.lineno}' for frame in frames)})"
 
 
-def _log_phase(about: dict[str, str], before: Phase | None, record: Record) -> None:
+def _log_phase(labels: dict[str, str], before: Phase | None, record: Record) -> None:
     phase = record.phase
-    was = type(before).__name__ if before else ""
-    now = type(phase).__name__
+    old_name = type(before).__name__ if before else ""
+    new_name = type(phase).__name__
     why = phase.why if isinstance(phase, Degraded) else phase.message
-    asked = (one.by for one in reversed(record.history) if one.by and before and one.at > before.since)
-    fields = {"revision": phase.revision, "from": was, "to": now, "why": why, "by": next(asked, "")}
-    line = f"{about['namespace']}/{about['rollout']}: {f'{was} -> ' if was not in ('', now) else ''}{now}"
+    actors = (entry.by for entry in reversed(record.history) if entry.by and before and entry.at > before.since)
+    fields = {"revision": phase.revision, "from": old_name, "to": new_name, "why": why, "by": next(actors, "")}
+    transition = new_name if old_name in ("", new_name) else f"{old_name} -> {new_name}"
+    line = f"{labels['namespace']}/{labels['rollout']}: {transition}"
     line += f", revision {phase.revision}" if phase.revision and phase.revision not in why else ""
     line += f": {why}" if why else ""
     line += f" (by {fields['by']})" if fields["by"] and f"by {fields['by']}" not in why else ""
     level = logging.WARNING if isinstance(phase, Degraded) else logging.INFO
-    log.log(level, "%s", line, extra={"about": {**about, **{key: value for key, value in fields.items() if value}}})
+    log.log(level, "%s", line, extra={"about": {**labels, **{key: value for key, value in fields.items() if value}}})
 
 
-class _Text(logging.Formatter):
-    """`2026-05-04T12:00:00Z INFO default/shop: Paused -> Promoting, ...`; without control characters for a terminal."""
+class _TextFormatter(logging.Formatter):
+    """Formats `2026-05-04T12:00:00Z INFO default/shop: Paused -> Promoting, ...`, without control characters."""
 
     def format(self, record: logging.LogRecord) -> str:
         line = f"{_time(record)} {record.levelname} {printable(record.getMessage())}"
         return f"{line}\n{self.formatException(record.exc_info)}" if record.exc_info else line
 
 
-class _Json(logging.Formatter):
-    """One object a line: `time`, `level`, `message`, and the fields of what it is about."""
+class _JsonFormatter(logging.Formatter):
+    """Formats one JSON object per line, with `time`, `level`, `message` and the fields that describe the rollout."""
 
     def format(self, record: logging.LogRecord) -> str:
         fields = {"time": _time(record), "level": record.levelname.lower(), "message": record.getMessage()}

@@ -1,4 +1,4 @@
-"""The controller's metrics: Argo's, by their names and labels, so that its alerts and dashboards work; and our own."""
+"""The controller's Prometheus metrics. Argo's metrics keep their names and labels, so its dashboards still work."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ WORKQUEUE_S: Final = tuple(10.0**power for power in range(-8, 4))
 
 
 class ControllerMetrics:
-    """All metrics of one controller, in a registry of its own. Those of an object end with it."""
+    """All metrics of one controller, in their own registry. An object's metrics disappear when it is deleted."""
 
     def __init__(self) -> None:
         self._rollouts = ObjectMetrics(ROLLOUT_GAUGES, rollout_row, "rollout")
@@ -54,34 +54,40 @@ class ControllerMetrics:
         ProcessCollector(registry=registry)
         self._workqueue = WorkqueueMetrics("Rollouts", registry)
 
-        def histogram(name: str, about: str, label: str, buckets: tuple[float, ...]) -> Histogram:
-            return Histogram(name, about, [label] if label else [], buckets=buckets, registry=registry)
+        def histogram(name: str, help_text: str, label: str, buckets: tuple[float, ...]) -> Histogram:
+            return Histogram(name, help_text, [label] if label else [], buckets=buckets, registry=registry)
 
         self._durations = {
-            "rollout": histogram("rollout_duration_seconds", "From start to end of a release.", "status", RELEASE_S),
+            "rollout": histogram("rollout_duration_seconds", "Total duration of a release.", "status", RELEASE_S),
             "progression": histogram(
-                "rollout_progression_duration_seconds", "The same, without waiting for people.", "status", PROGRESSION_S
+                "rollout_progression_duration_seconds",
+                "Duration of a release, excluding manual pauses.",
+                "status",
+                PROGRESSION_S,
             ),
             "manual_pause": histogram(
-                "rollout_manual_pause_duration_seconds", "How long a release waited for people.", "status", PAUSE_S
+                "rollout_manual_pause_duration_seconds", "Time a release spent in manual pauses.", "status", PAUSE_S
             ),
             "switch": histogram(
-                "bluegreen_switch_seconds", "From the decision until a layer has followed.", "direction", SWITCH_S
+                "bluegreen_switch_seconds",
+                "Time from the decision to switch a router until it has propagated.",
+                "direction",
+                SWITCH_S,
             ),
             "rollback": histogram(
-                "bluegreen_rollback_seconds", "From an abort until all traffic is back.", "", SWITCH_S
+                "bluegreen_rollback_seconds", "Time from an abort until all traffic is rolled back.", "", SWITCH_S
             ),
         }
-        self._decisions = Counter("bluegreen_decisions", "Decisions on a look at the world.", registry=registry)
-        self._writes = Counter("bluegreen_writes", "What was written, by its purpose.", ["what"], registry=registry)
+        self._decisions = Counter("bluegreen_decisions", "Number of decisions made by the engines.", registry=registry)
+        self._writes = Counter("bluegreen_writes", "Number of writes, by purpose.", ["what"], registry=registry)
         self._requests = Counter(
             "controller_clientset_k8s_request",
-            "Calls to the API server.",
+            "Number of requests to the API server.",
             ["kind", "verb", "status_code"],
             registry=registry,
         )
         memory = Gauge(
-            "go_memstats_heap_alloc_bytes", "Memory of this process, for Argo's dashboard.", registry=registry
+            "go_memstats_heap_alloc_bytes", "Resident memory of this process, for Argo's dashboard.", registry=registry
         )
         memory.set_function(resident_bytes)
         info = Gauge("argo_rollouts_controller_info", "The running version.", ["version"], registry=registry)
@@ -90,16 +96,16 @@ class ControllerMetrics:
     def on_event(
         self, name: Name, event: Event, tracker: RolloutTracker, rollout_events: Iterable[RolloutEvent]
     ) -> None:
-        """Counts an event of this rollout's engine, and the Kubernetes Events that `tracker` has derived from it."""
+        """Count an engine event, and the Kubernetes Events that `tracker` has derived from it."""
         counters = self._rollouts.counters(name)
-        for one in rollout_events:
-            counters.add_event(one)
+        for rollout_event in rollout_events:
+            counters.add_event(rollout_event)
         match event:
             case Decided():
                 self._decisions.inc()
             case Saved():
                 self._writes.labels("record").inc()
-                if any(one.what == stored_text.STARTED for one in tracker.new_entries):
+                if any(entry.what == stored_text.STARTED for entry in tracker.new_entries):
                     counters.values.clear()
             case Acted(Ensure() | Retire() | Forget() | Prepare() | Point() as action):
                 self._writes.labels(type(action).__name__.lower()).inc()
@@ -109,24 +115,27 @@ class ControllerMetrics:
                 pass
 
     def on_duration(self, duration: Duration) -> None:
-        """Counts a duration."""
+        """Record a duration in its histogram."""
         histogram = self._durations[duration.what]
         (histogram.labels(duration.label) if duration.label else histogram).observe(duration.seconds)
 
     def on_reconciled(self, kind: Kind, name: Name, timing: WorkTiming, *, failed: bool) -> None:
-        """Counts a reconcile: by its object if that is a Rollout, or an AnalysisRun."""
+        """Count a reconcile. Rollouts and AnalysisRuns are also counted per object."""
         if kind in (*ROLLOUTS, ANALYSIS_RUN):
             metrics = self._runs if kind is ANALYSIS_RUN else self._rollouts
             metrics.counters(name).add_reconcile(timing.took_s, failed=failed)
         self._workqueue.on_done(timing, failed=failed)
 
     def on_request(self, verb: str, kind: str, status: int) -> None:
-        """Counts a call to the API server: `verb` as a Role has it (`get`), `kind` in the plural (`rollouts`)."""
+        """Count an API request. `verb` is an RBAC verb such as `get`, and `kind` is a plural such as `rollouts`."""
         self._requests.labels(kind, verb.capitalize(), str(status)).inc()
 
     async def page(self, controller: Controller) -> bytes:
-        """The page that Prometheus reads. With ten thousand rollouts the first one takes a second, and later ones a
-        fraction of that; other tasks run meanwhile."""
+        """Return the metrics page for Prometheus.
+
+        With ten thousand rollouts, the first page takes a second and later pages a fraction of that. Other tasks keep
+        running in the meantime.
+        """
         page = MetricsPage()
         objects = controller.managed_objects
         await self._rollouts.write(page, objects(*ROLLOUTS))
@@ -134,31 +143,33 @@ class ControllerMetrics:
         await self._templates.write(page, objects(ANALYSIS_TEMPLATE, CLUSTER_ANALYSIS_TEMPLATE))
         await self._workqueue.write(page, controller.queue)
         leads = f'{{name="bluegreen-controller"}} {int(controller.leads)}'
-        await page.write("leader_election_master_status", "gauge", "Whether this controller leads.", [leads])
-        standby = (f"{{{format_labels(namespace=one)}}} 1" for one in controller.argo.at_work())
-        await page.write("bluegreen_standby", "gauge", "What is left to Argo Rollouts' controller.", standby)
+        await page.write("leader_election_master_status", "gauge", "1 if this controller is the leader.", [leads])
+        standby = (f"{{{format_labels(namespace=namespace)}}} 1" for namespace in controller.argo.at_work())
+        await page.write("bluegreen_standby", "gauge", "Namespaces left to the Argo Rollouts controller.", standby)
         return page.finish(generate_latest(self._registry))
 
 
 class WorkqueueMetrics:
-    """The metrics of a workqueue, under the names that every Kubernetes controller has for them."""
+    """The metrics of a work queue, under the standard names of Kubernetes controllers."""
 
     def __init__(self, name: str, registry: CollectorRegistry) -> None:
         self._name = name
 
-        def histogram(what: str, about: str) -> Histogram:
-            return Histogram(f"workqueue_{what}", about, ["name"], buckets=WORKQUEUE_S, registry=registry).labels(name)
+        def histogram(suffix: str, help_text: str) -> Histogram:
+            return Histogram(f"workqueue_{suffix}", help_text, ["name"], buckets=WORKQUEUE_S, registry=registry).labels(
+                name
+            )
 
-        def counter(what: str, about: str) -> Counter:
-            return Counter(f"workqueue_{what}", about, ["name"], registry=registry).labels(name)
+        def counter(suffix: str, help_text: str) -> Counter:
+            return Counter(f"workqueue_{suffix}", help_text, ["name"], registry=registry).labels(name)
 
-        self._adds = counter("adds", "How many keys were taken from the queue.")
-        self._retries = counter("retries", "How many keys were queued again after a failure.")
-        self._waited = histogram("queue_duration_seconds", "How long a key waits in the queue.")
-        self._worked = histogram("work_duration_seconds", "How long the work on a key takes.")
+        self._adds = counter("adds", "Number of keys taken from the queue.")
+        self._retries = counter("retries", "Number of keys requeued after a failure.")
+        self._waited = histogram("queue_duration_seconds", "Time a key waits in the queue.")
+        self._worked = histogram("work_duration_seconds", "Time taken to process a key.")
 
     def on_done(self, timing: WorkTiming, *, failed: bool) -> None:
-        """Counts a key that was done."""
+        """Count a key that has been processed."""
         self._adds.inc()
         self._waited.observe(timing.waited_s)
         self._worked.observe(timing.took_s)
@@ -166,18 +177,22 @@ class WorkqueueMetrics:
             self._retries.inc()
 
     async def write(self, page: MetricsPage, queue: WorkQueue[Any]) -> None:
-        """Writes the gauges of the queue as it is now."""
-        in_hand_s = queue.in_hand_s()
-        for what, about, value in (
-            ("depth", "How many keys are due.", queue.due()),
-            ("unfinished_work_seconds", "How long all work in progress has taken so far.", sum(in_hand_s)),
-            ("longest_running_processor_seconds", "The same of the oldest alone.", max(in_hand_s, default=0.0)),
+        """Write the queue's current gauges to the page."""
+        in_progress_s = queue.in_hand_s()
+        for suffix, help_text, value in (
+            ("depth", "Number of keys that are due.", queue.due()),
+            ("unfinished_work_seconds", "Total time spent so far on work in progress.", sum(in_progress_s)),
+            (
+                "longest_running_processor_seconds",
+                "Age of the oldest work in progress.",
+                max(in_progress_s, default=0.0),
+            ),
         ):
-            await page.write(f"workqueue_{what}", "gauge", about, [f'{{name="{self._name}"}} {value}'])
+            await page.write(f"workqueue_{suffix}", "gauge", help_text, [f'{{name="{self._name}"}} {value}'])
 
 
 def resident_bytes() -> float:
-    """The memory of this process that is in RAM; 0 where the system does not say."""
+    """Return the resident memory of this process in bytes, or 0 if the system does not report it."""
     try:
         return int(Path("/proc/self/statm").read_text().split()[1]) * os.sysconf("SC_PAGESIZE")
     except OSError:

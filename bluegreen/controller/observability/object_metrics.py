@@ -1,4 +1,4 @@
-"""Metrics of each Rollout, AnalysisRun and template: Argo's gauges, read off the objects, and counters."""
+"""Per-object metrics for Rollouts, AnalysisRuns and templates: Argo's gauges, and counters."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from bluegreen.core.spec import JSON
 Name: TypeAlias = tuple[str, str]
 """An object's namespace and name."""
 Row: TypeAlias = tuple[str, ...]
-"""An object's samples for several gauges, each as `MetricsPage.write` takes them; empty where it has none."""
+"""One object's samples for several metrics, in the form that `MetricsPage.write` takes. An empty string means none."""
 
 PHASES: Final = {
     "NewReplicaSetAvailable": "Completed",
@@ -31,57 +31,57 @@ PHASES: Final = {
     "RolloutAborted": "Abort",
     "RolloutFrozen": "Abort",
 }
-"""The `phase` of `rollout_info`, by the reason of the condition `Progressing`."""
+"""The `phase` label of `rollout_info` for each reason of the `Progressing` condition."""
 _OLD_PHASES: Final = ("Completed", "Progressing", "Paused", "Timeout", "Error", "Abort")
 _RUN_PHASES: Final = frozenset(map(str, AnalysisPhase))
 
 ROLLOUT_GAUGES: Final = {
-    "rollout_info": "Which phase a rollout is in.",
+    "rollout_info": "The current phase of a rollout.",
     "rollout_info_replicas_available": "The available replicas of a rollout.",
     "rollout_info_replicas_unavailable": "The unavailable replicas of a rollout.",
     "rollout_info_replicas_desired": "The desired replicas of a rollout.",
     "rollout_info_replicas_updated": "The updated replicas of a rollout.",
-    "rollout_phase": "As rollout_info, which is to be used instead.",
+    "rollout_phase": "The current phase of a rollout. Use rollout_info instead.",
 }
 RUN_GAUGES: Final = {
-    "analysis_run_info": "Which phase an analysis run is in.",
-    "analysis_run_phase": "As analysis_run_info, which is to be used instead.",
-    "analysis_run_metric_type": "What measures a metric of an analysis run.",
-    "analysis_run_metric_phase": "Which phase a metric of an analysis run is in.",
+    "analysis_run_info": "The current phase of an analysis run.",
+    "analysis_run_phase": "The current phase of an analysis run. Use analysis_run_info instead.",
+    "analysis_run_metric_type": "The provider of a metric in an analysis run.",
+    "analysis_run_metric_phase": "The current phase of a metric in an analysis run.",
 }
 TEMPLATE_GAUGES: Final = {
     "analysis_template_info": "An analysis template.",
     "analysis_template_metric_info": "A metric of an analysis template.",
 }
 COUNTED_MAX: Final = 100_000
-"""Counters are kept for so many objects at most. Those of a deleted object go when the next page is written."""
+"""The maximum number of objects with counters. A deleted object's counters are dropped at the next scrape."""
 VALUES_MAX: Final = 100
-"""So many metrics of one rollout have their last value on the page."""
+"""The maximum number of analysis metrics per rollout whose last value is exported."""
 
 
 @define
 class ObjectCounters:
-    """What is counted of one object."""
+    """The counters of one object."""
 
     reconciles: ReconcileHistogram = field(factory=ReconcileHistogram)
     errors: int = 0
     events: dict[tuple[str, str], int] = field(factory=dict[tuple[str, str], int])
-    """By type and reason."""
+    """The number of Events, by type and reason."""
     values: dict[tuple[str, str], float] = field(factory=dict[tuple[str, str], float])
-    """The last values, by analysis and metric."""
+    """The last measured values, by analysis and metric."""
 
     def add_reconcile(self, seconds: float, *, failed: bool) -> None:
-        """Counts a reconcile that took so long."""
+        """Count a reconcile of this duration."""
         self.reconciles.observe(seconds)
         self.errors += failed
 
     def add_event(self, event: RolloutEvent) -> None:
-        """Counts an Event, whether it is written or not."""
+        """Count an Event, whether or not it is written to the API server."""
         key = "Warning" if event.warning else "Normal", event.reason
         self.events[key] = self.events.get(key, 0) + 1
 
     def set_value(self, outcome: Outcome) -> None:
-        """Keeps what was measured, if it is a number."""
+        """Store a measured value if it is a number. Otherwise drop the metric's previous value."""
         key = outcome.key.run, outcome.key.metric
         value = None if outcome.error or outcome.no_data else _number(decoded(outcome.value))
         if value is None:
@@ -91,59 +91,63 @@ class ObjectCounters:
 
 
 class ObjectMetrics:
-    """The metrics of all objects of a kind: gauges, which `row` reads off an object when it has changed, and counters,
-    whose names begin with `prefix`."""
+    """The gauges and counters of all objects of one kind.
+
+    `row` computes an object's gauges, and is called again only when the object changes. The counter names start with
+    `prefix`.
+    """
 
     def __init__(self, gauges: Mapping[str, str], row: Callable[[Object], Row], prefix: str = "") -> None:
         self._gauges = gauges
         self._row = row
         self._rows: dict[Name, tuple[CachedObject, Row]] = {}
-        self._counted = {
-            f"{prefix}_reconcile": ("histogram", "How long a reconcile takes, in seconds."),
-            f"{prefix}_reconcile_error": ("counter", "How many reconciles have failed."),
-            f"{prefix}_events_total": ("counter", "What happened, by the reason of its Event."),
-            "bluegreen_analysis_value": ("gauge", "The last value that an analysis has measured."),
+        self._counter_metrics = {
+            f"{prefix}_reconcile": ("histogram", "Duration of a reconcile, in seconds."),
+            f"{prefix}_reconcile_error": ("counter", "Number of failed reconciles."),
+            f"{prefix}_events_total": ("counter", "Number of Events, by type and reason."),
+            "bluegreen_analysis_value": ("gauge", "The last value that an analysis measured."),
         }
         self._counters: LruDict[Name, ObjectCounters] = LruDict(COUNTED_MAX)
 
     def counters(self, name: Name) -> ObjectCounters:
-        """The counters of one object, which start at 0."""
+        """Return the counters of one object. New counters start at 0."""
         return self._counters.keep(name, self._counters.get(name) or ObjectCounters())
 
     async def write(self, page: MetricsPage, objects: Iterable[CachedObject]) -> None:
-        """Writes the metrics of these objects, and forgets those of all others."""
-        # Each name once: Argo's group and ours may both have a Rollout of that name.
-        there = {(one.namespace, one.name): one for one in objects}
+        """Write the metrics of these objects, and drop the metrics of all others."""
+        # Export each name once: Argo's API group and bluegreen's may both have a Rollout with the same name.
+        by_name = {(cached.namespace, cached.name): cached for cached in objects}
         rows = dict[Name, tuple[CachedObject, Row]]()
-        for name, one in there.items():
-            known = self._rows.get(name)
-            rows[name] = known if known and known[0] is one else (one, self._row(one.body))
+        for name, cached in by_name.items():
+            previous = self._rows.get(name)
+            rows[name] = previous if previous and previous[0] is cached else (cached, self._row(cached.body))
             await page.pause()
         self._rows = rows
-        for place, (gauge, about) in enumerate(self._gauges.items()):
-            await page.write(gauge, "gauge", about, (row[place] for _, row in rows.values()))
-        for gone in self._counters.keys() - rows.keys():
-            del self._counters[gone]
-        counted = list[Row]()
+        for index, (gauge, help_text) in enumerate(self._gauges.items()):
+            await page.write(gauge, "gauge", help_text, (row[index] for _, row in rows.values()))
+        for deleted in self._counters.keys() - rows.keys():
+            del self._counters[deleted]
+        counter_rows = list[Row]()
         for name, counters in list(self._counters.items()):
-            counted.append(self._counter_row(*name, counters))
+            counter_rows.append(self._counter_row(*name, counters))
             await page.pause()
-        for place, (metric, (kind, about)) in enumerate(self._counted.items()):
-            await page.write(metric, kind, about, (row[place] for row in counted))
+        for index, (metric, (kind, help_text)) in enumerate(self._counter_metrics.items()):
+            await page.write(metric, kind, help_text, (row[index] for row in counter_rows))
 
     def _counter_row(self, namespace: str, name: str, counters: ObjectCounters) -> Row:
-        head = format_labels(namespace=namespace, name=name)
-        (reconciles, _, events, values) = self._counted
+        object_labels = format_labels(namespace=namespace, name=name)
+        (reconciles, _, events, values) = self._counter_metrics
         counts = (
-            f'{{{head},type="{kind}",reason="{reason}"}} {count}' for (kind, reason), count in counters.events.items()
+            f'{{{object_labels},type="{kind}",reason="{reason}"}} {count}'
+            for (kind, reason), count in counters.events.items()
         )
         measured = (
-            f"{{{head},{format_labels(analysis=analysis, metric=metric)}}} {value!r}"
+            f"{{{object_labels},{format_labels(analysis=analysis, metric=metric)}}} {value!r}"
             for (analysis, metric), value in counters.values.items()
         )
         return (
-            counters.reconciles.samples(reconciles, head),
-            f"{{{head}}} {counters.errors}" if counters.errors else "",
+            counters.reconciles.samples(reconciles, object_labels),
+            f"{{{object_labels}}} {counters.errors}" if counters.errors else "",
             join_samples(events, counts),
             join_samples(values, measured),
         )
@@ -155,82 +159,86 @@ def _number(value: JSON) -> float | None:
     return float(value) if isinstance(value, int | float) and not isinstance(value, bool) else None
 
 
-def rollout_row(one: Object) -> Row:
-    """The samples of a Rollout for `ROLLOUT_GAUGES`."""
-    head = _head(one)
-    phase = phase_of(one)
-    status = one.get("status") or {}
-    spec = one.get("spec") or {}
+def rollout_row(body: Object) -> Row:
+    """Return a Rollout's samples for `ROLLOUT_GAUGES`."""
+    object_labels = _object_labels(body)
+    phase = phase_of(body)
+    status = body.get("status") or {}
+    spec = body.get("spec") or {}
     strategy = next((name for name in ("blueGreen", "canary") if name in (spec.get("strategy") or {})), "none")
-    there = status.get("replicas") or 0
-    ready = status.get("availableReplicas") or 0
-    wanted = spec.get("replicas")
-    old = (f'{{{head},strategy="{strategy}",phase="{each}"}} {int(each == phase)}' for each in _OLD_PHASES)
+    replicas = status.get("replicas") or 0
+    available = status.get("availableReplicas") or 0
+    desired = spec.get("replicas")
+    phase_samples = (
+        f'{{{object_labels},strategy="{strategy}",phase="{candidate}"}} {int(candidate == phase)}'
+        for candidate in _OLD_PHASES
+    )
     return (
-        f'{{{head},strategy="{strategy}",traffic_router="",phase="{phase}"}} 1',
-        f"{{{head}}} {ready}",
-        f"{{{head}}} {there - ready}",
-        f"{{{head}}} {1 if wanted is None else wanted}",
-        f"{{{head}}} {status.get('updatedReplicas') or 0}",
-        join_samples("rollout_phase", old),
+        f'{{{object_labels},strategy="{strategy}",traffic_router="",phase="{phase}"}} 1',
+        f"{{{object_labels}}} {available}",
+        f"{{{object_labels}}} {replicas - available}",
+        f"{{{object_labels}}} {1 if desired is None else desired}",
+        f"{{{object_labels}}} {status.get('updatedReplicas') or 0}",
+        join_samples("rollout_phase", phase_samples),
     )
 
 
 def phase_of(rollout: Object) -> str:
-    """The phase that Argo's `rollout_info` has, which alerts and dashboards query."""
-    conditions = {one["type"]: one for one in (rollout.get("status") or {}).get("conditions") or ()}
+    """Return the `phase` label of Argo's `rollout_info` metric, which alerts and dashboards query."""
+    conditions = {condition["type"]: condition for condition in (rollout.get("status") or {}).get("conditions") or ()}
     if conditions.get("InvalidSpec", {}).get("status") == "True":
         return "InvalidSpec"
     progressing = conditions.get("Progressing", {})
     return PHASES.get(progressing.get("reason", ""), "Error" if progressing.get("status") == "False" else "Progressing")
 
 
-def run_row(one: Object) -> Row:
-    """The samples of an AnalysisRun for `RUN_GAUGES`."""
-    head = _head(one)
-    status = one.get("status") or {}
+def run_row(body: Object) -> Row:
+    """Return an AnalysisRun's samples for `RUN_GAUGES`."""
+    object_labels = _object_labels(body)
+    status = body.get("status") or {}
     results = {result["name"]: result for result in status.get("metricResults") or ()}
     types = list[str]()
     phases = list[str]()
-    for name, kind in _metrics(one):
-        labels = f"{head},{format_labels(metric=name, type=kind)}"
+    for name, kind in _metrics(body):
+        labels = f"{object_labels},{format_labels(metric=name, type=kind)}"
         result = results.get(name, {})
         types.append(f"{{{labels}}} 1")
         phases += _phase_samples(f'{labels},dry_run="{str(bool(result.get("dryRun"))).lower()}"', result)
     return (
-        f'{{{head},phase="{_run_phase(status)}"}} 1',
-        join_samples("analysis_run_phase", _phase_samples(head, status)),
+        f'{{{object_labels},phase="{_run_phase(status)}"}} 1',
+        join_samples("analysis_run_phase", _phase_samples(object_labels, status)),
         join_samples("analysis_run_metric_type", types),
         join_samples("analysis_run_metric_phase", phases),
     )
 
 
-def template_row(one: Object) -> Row:
-    """The samples of an AnalysisTemplate or ClusterAnalysisTemplate for `TEMPLATE_GAUGES`."""
-    head = _head(one)
-    metrics = (f"{{{head},{format_labels(type=kind, metric=name)}}} 1" for name, kind in _metrics(one))
-    return f"{{{head}}} 1", join_samples("analysis_template_metric_info", metrics)
+def template_row(body: Object) -> Row:
+    """Return the samples of an AnalysisTemplate or ClusterAnalysisTemplate for `TEMPLATE_GAUGES`."""
+    object_labels = _object_labels(body)
+    metrics = (f"{{{object_labels},{format_labels(type=kind, metric=name)}}} 1" for name, kind in _metrics(body))
+    return f"{{{object_labels}}} 1", join_samples("analysis_template_metric_info", metrics)
 
 
-def _head(one: Object) -> str:
-    return format_labels(namespace=one["metadata"].get("namespace", ""), name=one["metadata"]["name"])
+def _object_labels(body: Object) -> str:
+    return format_labels(namespace=body["metadata"].get("namespace", ""), name=body["metadata"]["name"])
 
 
 def _run_phase(status: Mapping[str, Any]) -> str:
-    """The phase if it is a known one: anybody may write a status, and a label must not take just any value."""
+    """Return the phase, or an empty string if it is unknown. Users can write any status, but labels must be bounded."""
     return status.get("phase", "") if status.get("phase") in _RUN_PHASES else ""
 
 
-def _phase_samples(head: str, status: Mapping[str, Any]) -> Iterator[str]:
-    """A sample for each phase; for a run that is over only that of its own phase, which saves most of them."""
+def _phase_samples(object_labels: str, status: Mapping[str, Any]) -> Iterator[str]:
+    """Return one sample per phase. A finished run only gets the sample for its own phase, which saves most samples."""
     phase = AnalysisPhase(_run_phase(status) or "Pending")
     return (
-        f'{{{head},phase="{each}"}} {int(each is phase)}' for each in ((phase,) if phase.is_terminal else AnalysisPhase)
+        f'{{{object_labels},phase="{candidate}"}} {int(candidate is phase)}'
+        for candidate in ((phase,) if phase.is_terminal else AnalysisPhase)
     )
 
 
-def _metrics(one: Object) -> Iterator[tuple[str, str]]:
-    """The name and type of each metric. Names are unique, since Prometheus would reject the whole page otherwise."""
-    metrics = (one.get("spec") or {}).get("metrics") or ()
+def _metrics(body: Object) -> Iterator[tuple[str, str]]:
+    """Yield the name and type of each metric. Duplicate names are dropped, or Prometheus would reject the page."""
+    metrics = (body.get("spec") or {}).get("metrics") or ()
     for name, provider in {metric["name"]: metric.get("provider") or {} for metric in metrics}.items():
         yield name, next((TYPES[key] for key in provider if key in TYPES), "Unknown Provider")

@@ -1,4 +1,4 @@
-"""Reconciles an AnalysisRun that no Rollout has made: takes its measurements, and stores the results in its status."""
+"""Reconciles a standalone AnalysisRun: takes its measurements, and stores the results in its status."""
 
 from __future__ import annotations
 
@@ -34,16 +34,16 @@ from bluegreen.metrics import Context, Providers
 _TTL: Final = {AnalysisPhase.SUCCESSFUL: "secondsAfterSuccess", AnalysisPhase.FAILED: "secondsAfterFailure"}
 
 
-def needs_no_reconcile(one: CachedObject) -> bool:
-    """Whether there is nothing to do for an AnalysisRun: it is over, or belongs to a Rollout, and has no TTL."""
-    return (one.label is not None or '"completedAt"' in one.text) and '"ttlStrategy"' not in one.text
+def needs_no_reconcile(cached: CachedObject) -> bool:
+    """Return True if an AnalysisRun has no TTL, and has either finished or belongs to a Rollout."""
+    return (cached.label is not None or '"completedAt"' in cached.text) and '"ttlStrategy"' not in cached.text
 
 
 class StandaloneRun:
-    """Reconciles one AnalysisRun object, with the methods of a `Reconciler`.
+    """Reconciles one AnalysisRun object. It has the same interface as `Reconciler`.
 
-    One that belongs to a Rollout is synced by that Rollout's reconciler. Here it is only deleted when its `ttlStrategy`
-    says so.
+    A run that belongs to a Rollout is synced by that Rollout's reconciler. This class only deletes such a run when its
+    `ttlStrategy` expires.
     """
 
     def __init__(self, key: ObjectKey, shared: Dependencies) -> None:
@@ -55,94 +55,96 @@ class StandaloneRun:
         self._spec: Any = None
         self._analysis: Analysis | None = None
         self.marks: set[Mark] = set()
-        """Empty: it depends on nothing but the object itself."""
+        """Always empty, because a run depends on no other object."""
 
     async def reconcile(self) -> float | None:
-        """Does what is due. Returns in how many seconds to requeue; None: only when the object changes.
+        """Reconcile the run. Return the seconds until the next reconcile, or None to wait for a change.
 
-        Raises `BackendError`.
+        Raises `BackendError` if an API request fails.
         """
-        one = self._shared.informers.of(ANALYSIS_RUN).get(self._key.namespace, self._key.name)
-        if one is None or "deletionTimestamp" in one["metadata"]:
+        body = self._shared.informers.of(ANALYSIS_RUN).get(self._key.namespace, self._key.name)
+        if body is None or "deletionTimestamp" in body["metadata"]:
             await self.close()
             return None
-        if self._version and is_newer(self._version, one["metadata"]["resourceVersion"]):
+        if self._version and is_newer(self._version, body["metadata"]["resourceVersion"]):
             return STALE_CACHE_S
-        if phase_in(one.get("status") or {}).is_terminal:
+        if phase_in(body.get("status") or {}).is_terminal:
             await self.close()
-            return await self._expire(one)
-        if ROLLOUT_LABEL in (one["metadata"].get("labels") or {}):
+            return await self._expire(body)
+        if ROLLOUT_LABEL in (body["metadata"].get("labels") or {}):
             return None
-        return await self._measure(one)
+        return await self._measure(body)
 
     async def close(self) -> None:
-        """Cancels what it measures."""
+        """Cancel the running measurements."""
         self._run = None
         await self._tasks.close()
 
-    async def _expire(self, one: Object) -> float | None:
-        left_s = ttl_left_s(one, self._shared.clock.now())
-        if left_s is None or left_s > 0:
-            return left_s
+    async def _expire(self, body: Object) -> float | None:
+        remaining_s = ttl_left_s(body, self._shared.clock.now())
+        if remaining_s is None or remaining_s > 0:
+            return remaining_s
         with suppress(NotFound):
             await self._shared.connection.api.delete(ANALYSIS_RUN, self._key.namespace, self._key.name)
         return None
 
-    async def _measure(self, one: Object) -> float | None:
-        """Takes the next step of the run. Results are saved before anything else is measured."""
+    async def _measure(self, body: Object) -> float | None:
+        """Advance the run by one step. Results are saved before the next measurements start."""
         now = self._shared.clock.now()
-        run = self._run or run_from_status(one, now)
-        if one["spec"].get("terminate"):
-            await self._write(one, run.ended(now, "terminated"))
+        run = self._run or run_from_status(body, now)
+        if body["spec"].get("terminate"):
+            await self._write(body, run.ended(now, "terminated"))
             return None
         try:
-            analysis = self._read_spec(one)
+            analysis = self._read_spec(body)
         except SpecError as error:
-            message = f"nothing is measured: {format_problems(error.problems)}"
-            await self._write(one, evolve(run, phase=AnalysisPhase.ERROR, message=message, finished_at=now))
+            message = f"invalid spec: {format_problems(error.problems)}"
+            await self._write(body, evolve(run, phase=AnalysisPhase.ERROR, message=message, finished_at=now))
             return None
         tasks = self._tasks.value or await self._open_tasks()
         outcomes = tasks.outcomes()
         progress = advance(analysis, run, outcomes, RunContext(NO_REVISION), now)
-        await self._write(one, progress.run, analysis)
+        await self._write(body, progress.run, analysis)
         self._run = progress.run
         tasks.acknowledge(outcomes)
         for task in progress.tasks:
             tasks.start(task)
         return None if progress.when is None else max((progress.when - now).total_seconds(), 0.0)
 
-    def _read_spec(self, one: Object) -> Analysis:
-        """What is to be measured. Raises `SpecError` with everything that is wrong with it."""
-        if self._analysis is None or one["spec"] != self._spec:
-            self._analysis = read_run(one)
-            self._spec = one["spec"]
+    def _read_spec(self, body: Object) -> Analysis:
+        """Return the analysis that the run declares. Raises `SpecError` with all problems of its spec."""
+        if self._analysis is None or body["spec"] != self._spec:
+            self._analysis = read_run(body)
+            self._spec = body["spec"]
         return self._analysis
 
     async def _open_tasks(self) -> Tasks:
         context = _measuring_tasks(self._key, self._shared, lambda _: self._shared.enqueue(self._key))
         return await self._tasks.open(context, f"AnalysisRun {self._key}")
 
-    async def _write(self, one: Object, run: AnalysisRun, analysis: Analysis | None = None) -> None:
-        before = one.get("status") or {}
+    async def _write(self, body: Object, run: AnalysisRun, analysis: Analysis | None = None) -> None:
+        before = body.get("status") or {}
         if patch := merge_patch(before, run_status(run, before, analysis)):
             key = self._key
             api = self._shared.connection.api
-            found = await api.patch(ANALYSIS_RUN, key.namespace, key.name, {"status": patch})
-            self._version = found["metadata"]["resourceVersion"]
+            updated = await api.patch(ANALYSIS_RUN, key.namespace, key.name, {"status": patch})
+            self._version = updated["metadata"]["resourceVersion"]
 
 
 @asynccontextmanager
 async def _measuring_tasks(
     key: ObjectKey, shared: Dependencies, on_finished: Callable[[Outcome], None]
 ) -> AsyncGenerator[Tasks]:
-    """Takes measurements with the installed providers and the Secrets of the run's namespace."""
+    """Yield `Tasks` that measure with the installed providers and the Secrets of the run's namespace."""
     where = key.namespace, key.name
-    place = Rollout(key.name, BlueGreen(key.name), namespace=key.namespace)  # only names the namespace
-    own = restricted_providers(shared.connection, place, partial(shared.informers.of(ANALYSIS_RUN).get, *where))
-    providers = Providers(Context(rollout=key.name, namespace=key.namespace), own)
+    placeholder = Rollout(key.name, BlueGreen(key.name), namespace=key.namespace)  # only its namespace is used
+    restricted = restricted_providers(
+        shared.connection, placeholder, partial(shared.informers.of(ANALYSIS_RUN).get, *where)
+    )
+    providers = Providers(Context(rollout=key.name, namespace=key.namespace), restricted)
     try:
         async with (
-            kubernetes.backend_for(place, shared.connection, metrics=providers, drive=False) as backend,
+            kubernetes.backend_for(placeholder, shared.connection, metrics=providers, drive=False) as backend,
             Tasks(backend, shared.clock, on_finished) as tasks,
         ):
             yield tasks
@@ -150,10 +152,10 @@ async def _measuring_tasks(
         await providers.close()
 
 
-def ttl_left_s(one: Object, now: datetime) -> float | None:
-    """In how many seconds a run that is over is to be deleted, by its `ttlStrategy`; None when it is kept."""
-    status = one.get("status") or {}
-    ttl = (one.get("spec") or {}).get("ttlStrategy") or {}
+def ttl_left_s(body: Object, now: datetime) -> float | None:
+    """Return the seconds until a finished run's `ttlStrategy` expires, or None if the run is kept."""
+    status = body.get("status") or {}
+    ttl = (body.get("spec") or {}).get("ttlStrategy") or {}
     after_s = ttl.get(_TTL.get(phase_in(status), ""), ttl.get("secondsAfterCompletion"))
     if after_s is None or "completedAt" not in status:
         return None

@@ -1,4 +1,4 @@
-"""What is shared by those who release an object that a Rollout has pointed: live looks at who may still need it."""
+"""The base class for cleaning up Services and routes. It uses uncached reads to check if they are still needed."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from bluegreen.controller.runtime.cached_client import CachedClient
 from bluegreen.errors import BackendError
 
 SOON_S: Final = 0.2
-"""How often it is checked whether pods that were scaled down have gone."""
+"""Seconds between checks for whether scaled-down pods are gone."""
 AGAIN_S: Final = 10.0
-"""The same while others decide about them. A change of their ReplicaSets is heard of at once."""
+"""Seconds between checks while something else controls the pods. A change to their ReplicaSets triggers one at once."""
 
 
-class ReleasedObject:
-    """An object with our annotation. There are thousands at rest."""
+class CleanupReconciler:
+    """Base class that reconciles one object with the managed-by annotation. Thousands may be idle at once."""
 
     __slots__ = ("_key", "_shared", "marks")
 
@@ -32,17 +32,17 @@ class ReleasedObject:
         self._key = key
         self._shared = shared
         self.marks: set[Mark] = set()
-        """What the last look at the cache depended on."""
+        """The cache entries that the last reconcile depended on."""
 
     @property
     def _api(self) -> Api:
         return self._shared.connection.api
 
     async def close(self) -> None:
-        """Does nothing: nothing is open."""
+        """Do nothing, because this reconciler holds no resources."""
 
     def _cache(self) -> CachedClient:
-        """A new look at the cache, of which `marks` tells."""
+        """Return a new cached client that records its dependencies in `marks`."""
         self.marks.clear()
         cache = CachedClient(self._shared.informers)
         cache.marks = self.marks
@@ -54,38 +54,44 @@ class ReleasedObject:
         return []
 
     async def _is_kept(self, revision: str, rollouts: Collection[Object]) -> bool:
-        """Whether a revision's ReplicaSet is to stay. Those of a Rollout that is gone are deleted after it, unless it
-        has left them to themselves. When one changes, the Service is reconciled."""
+        """Return True if a revision's ReplicaSet has replicas and is going to stay.
+
+        The ReplicaSets of a deleted Rollout are deleted after it, unless they were orphaned. Any change to a ReplicaSet
+        in the namespace triggers another reconcile.
+        """
         informer = self._shared.informers.of(REPLICA_SET)
         self.marks.update(informer.marks(self._key.namespace, ()))
-        there = {one["metadata"]["uid"] for one in rollouts}
-        for one in (await self._api.list(REPLICA_SET, self._key.namespace))[0]:
-            owners = {owner["uid"] for owner in one["metadata"].get("ownerReferences") or ()}
-            if revision_of(one) == revision and one["spec"].get("replicas") and owners <= there:
-                return "deletionTimestamp" not in one["metadata"]
+        rollout_uids = {rollout["metadata"]["uid"] for rollout in rollouts}
+        for replica_set in (await self._api.list(REPLICA_SET, self._key.namespace))[0]:
+            owners = {owner["uid"] for owner in replica_set["metadata"].get("ownerReferences") or ()}
+            if revision_of(replica_set) == revision and replica_set["spec"].get("replicas") and owners <= rollout_uids:
+                return "deletionTimestamp" not in replica_set["metadata"]
         return False
 
-    async def _is_driven_alone(self, owner: str) -> bool:
-        """Whether the annotation names a rollout that is driven without a Rollout object, and has its record beside."""
+    async def _has_configmap_record(self, owner: str) -> bool:
+        """Return True if the rollout `owner` runs without a Rollout object, and keeps its record in a ConfigMap."""
         with suppress(NotFound):
             await self._api.get(CONFIG_MAP, self._key.namespace, record_name(owner))
             return True
         return False
 
     async def _rollouts(self) -> list[Object]:
-        """All Rollouts of the namespace, of both kinds and of all controllers, read live."""
-        found = await asyncio.gather(*map(self._list, ROLLOUTS))
-        if all(one is None for one in found):
-            raise BackendError("the cluster knows no Rollouts: it cannot say that none names a Service")
-        return [one for some in found for one in some or ()]
+        """List the namespace's Rollouts, of both kinds and for all controllers, with uncached reads."""
+        lists = await asyncio.gather(*map(self._list, ROLLOUTS))
+        if all(rollouts is None for rollouts in lists):
+            raise BackendError("no Rollout CRD is installed, so it is unknown whether a Rollout uses this object")
+        return [rollout for rollouts in lists for rollout in rollouts or ()]
 
     async def _list(self, kind: Kind) -> list[Object] | None:
-        """All objects of a kind in the namespace, read live; None when it is not installed. A server that has just
-        started says so too, but not of a kind that the cache has had."""
+        """List the namespace's objects of a kind with an uncached read. Return None if the CRD is not installed.
+
+        An API server that has just started also reports CRDs as missing. If the cache has seen the kind, this raises
+        `BackendError` instead.
+        """
         try:
             return (await self._api.list(kind, self._key.namespace))[0]
         except NotInstalled:
             informer = self._shared.informers.of(kind)
             if not isinstance(informer.refusal, NotInstalled) or any(informer.everywhere()):
-                raise BackendError(f"the API server does not know the {kind.plural} of {kind.group} yet") from None
+                raise BackendError(f"the API server does not serve {kind.plural}.{kind.group} yet") from None
             return None

@@ -1,4 +1,4 @@
-"""What a reconciler is made with: the key of its object, and what all reconcilers of a process share."""
+"""The arguments of every reconciler: the key of its object, and the dependencies that all reconcilers share."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ OnEvent: TypeAlias = Callable[[Object, Event], None]
 
 @frozen(cache_hash=True)
 class ObjectKey:
-    """Names an object that is reconciled: a Rollout, or an AnalysisRun."""
+    """Identifies an object that is reconciled, such as a Rollout or an AnalysisRun."""
 
     kind: Kind
     namespace: str
@@ -32,7 +32,7 @@ class ObjectKey:
 
 @frozen
 class Dependencies:
-    """What all reconcilers share."""
+    """The dependencies that all reconcilers of a process share."""
 
     connection: Connection
     informers: Informers
@@ -40,9 +40,9 @@ class Dependencies:
     clock: Clock
     on_event: OnEvent
     enqueue: Callable[[ObjectKey], None]
-    """Has an object reconciled at once."""
+    """Schedules an immediate reconcile of an object."""
     missing_fields: set[tuple[Kind, str]] = field(factory=set[tuple[Kind, str]])
     """The status fields that the installed CRDs lack. See `StatusStore`."""
     busy: Callable[[], bool] = bool
-    """Whether objects wait for a worker."""
+    """Returns True if objects are waiting for a free worker."""
     statuses: StatusWriter = field(factory=StatusWriter)

@@ -1,4 +1,4 @@
-"""Which objects to reconcile when something in the cache changes."""
+"""Tracks which objects must be reconciled when a cache entry changes."""
 
 from __future__ import annotations
 
@@ -9,18 +9,18 @@ from bluegreen.controller.reconcilers.context import ObjectKey
 
 
 class Dependents:
-    """For each mark, the objects whose last reconcile depended on it."""
+    """Maps each cache mark to the objects whose last reconcile depended on it."""
 
     def __init__(self) -> None:
         self._keys: dict[Mark, ObjectKey | set[ObjectKey]] = {}
-        """Most marks have one, which is kept without a set: there are eight for each rollout."""
+        """A single key is stored without a set, to save memory. Most marks have one key, and a rollout has eight."""
 
     def of(self, marks: Iterable[Mark]) -> set[ObjectKey]:
-        """Those that depend on any of these marks."""
+        """Return the objects that depend on any of these marks."""
         return {key for mark in marks for key in self._of(mark)}
 
     def update(self, key: ObjectKey, before: Set[Mark], after: Set[Mark]) -> None:
-        """The object depends on other marks from now on."""
+        """Change the object's dependencies from the marks `before` to the marks `after`."""
         for mark in before ^ after:
             keys = self._of(mark)
             (keys.add if mark in after else keys.discard)(key)
@@ -30,5 +30,5 @@ class Dependents:
                 self._keys.pop(mark, None)
 
     def _of(self, mark: Mark) -> set[ObjectKey]:
-        found = self._keys.get(mark)
-        return {found} if isinstance(found, ObjectKey) else found or set()
+        keys = self._keys.get(mark)
+        return {keys} if isinstance(keys, ObjectKey) else keys or set()

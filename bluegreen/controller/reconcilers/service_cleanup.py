@@ -1,13 +1,14 @@
-"""Releases a Service that no Rollout names any more: takes the revision out of its selector, and our annotation off it.
+"""Cleans up a Service that no Rollout refers to: removes the revision from its selector, and the annotation.
 
-Whoever named it was deleted, is being deleted, has another name, or names another Service. A Rollout that names it
-instead gets it with the revision in it, and points it when it has one of its own.
+This happens when the Rollout was deleted, is being deleted, was renamed, or refers to another Service. If a different
+Rollout refers to the Service, it takes the Service over with the revision still in the selector. It switches the
+Service once it has a revision of its own.
 
-What always holds
-    1. The cache only says when to look. Only a live list of all Rollouts can say that none names the Service.
-    2. Without a revision, a Service selects all pods with its labels. Before that, revisions that have never had live
-       traffic are scaled to 0, if their Rollout does not drive them any more; if it does, the Service waits for it.
-    3. The Service never waits longer than the revision in its selector has pods that answer.
+Invariants
+    1. The cache only triggers a check. Only an uncached list of all Rollouts can prove that none refers to the Service.
+    2. Without a revision, a Service selects all pods with its labels. So revisions that never had live traffic are
+       first scaled to 0, if their Rollout no longer manages them. If it still does, the cleanup waits for the Rollout.
+    3. The cleanup only waits as long as the revision in the Service's selector has ready pods.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY, r
 from bluegreen.backends.kubernetes.workloads.pods import ready_since
 from bluegreen.controller.argo.canary import is_canary
 from bluegreen.controller.declaration.spec_reader import rollout_name
-from bluegreen.controller.reconcilers.cleanup import AGAIN_S, SOON_S, ReleasedObject
+from bluegreen.controller.reconcilers.cleanup import AGAIN_S, SOON_S, CleanupReconciler
 from bluegreen.controller.reconcilers.context import Dependencies, ObjectKey
 from bluegreen.controller.status.parser import status_in
 from bluegreen.controller.status.record_condition import has_record
@@ -45,26 +46,26 @@ from bluegreen.errors import Conflict
 log = logging.getLogger("bluegreen")
 
 
-def owner_in(one: CachedObject) -> str:
-    """The Rollout that a Service's annotation names; empty when it has none. Much faster than reading all of it."""
-    return one.text.partition(f'"{MANAGED_BY}":"')[2].partition('"')[0]
+def owner_in(cached: CachedObject) -> str:
+    """Return the Rollout that a Service's annotation names, or an empty string. This avoids parsing the object."""
+    return cached.text.partition(f'"{MANAGED_BY}":"')[2].partition('"')[0]
 
 
-class ServiceCleanup(ReleasedObject):
-    """Reconciles one Service with our annotation, with the methods of a `Reconciler`. There are thousands at rest."""
+class ServiceCleanup(CleanupReconciler):
+    """Reconciles one Service with the managed-by annotation. It has the same interface as `Reconciler`."""
 
     __slots__ = ("_live",)
 
     def __init__(self, key: ObjectKey, shared: Dependencies) -> None:
         super().__init__(key, shared)
         self._live: tuple[str, ...] = ()
-        """The revisions of its Rollout that had live traffic when that was last seen; empty when it never was."""
+        """The revisions that had live traffic when the Rollout was last seen. Empty if it was never seen."""
 
     async def reconcile(self) -> float | None:
-        """Releases the Service if that is due. Returns in how many seconds to requeue; None: only when something
-        changes.
+        """Clean up the Service if no Rollout uses it.
 
-        Raises `BackendError` when the cluster refuses or does not answer.
+        Returns the seconds until the next reconcile, or None to wait for a change. Raises `BackendError` if the API
+        server rejects a request or does not respond.
         """
         cache = self._cache()
         service = self._shared.informers.of(SERVICE).get(self._key.namespace, self._key.name)
@@ -74,89 +75,107 @@ class ServiceCleanup(ReleasedObject):
             with suppress(NotFound):
                 declared = await cache.get(kind, self._key.namespace, owner)
                 self._live = _live_revisions(declared) or self._live
-                if names(declared, service, ()) or names(declared, service, await self._policies(cache)):
+                if uses_service(declared, service, ()) or uses_service(declared, service, await self._policies(cache)):
                     await self._add_labels(service, declared)
                     return None
         try:
-            return await self._release()
+            return await self._clean_up()
         except (Conflict, NotFound):
             return SOON_S
 
     async def _add_labels(self, service: Object, declared: Object) -> None:
-        """Gives a Service whose manifest leaves the selector to us the labels of the Rollout's pods, beside the
-        revision: they are what it selects when it is released."""
+        """Add the Rollout's pod labels to a Service whose selector only has the revision.
+
+        Such a Service was declared without a selector. After the cleanup, it selects pods by these labels.
+        """
         labels = ((declared["spec"].get("selector") or {}).get("matchLabels")) or {}
         if labels and set(service["spec"].get("selector") or ()) == {HASH_LABEL}:
             metadata = {"resourceVersion": service["metadata"]["resourceVersion"]}
-            with suppress(Conflict, NotFound):  # whatever changed it has it reconciled again
+            with suppress(Conflict, NotFound):  # the other change triggers another reconcile
                 change = {"metadata": metadata, "spec": {"selector": labels}}
                 await self._api.patch(SERVICE, self._key.namespace, self._key.name, change)
 
-    async def _release(self) -> float | None:
-        """Looks live, and releases the Service, or hands it to the Rollout that names it."""
+    async def _clean_up(self) -> float | None:
+        """Check with uncached reads, then clean up the Service or hand it to the Rollout that uses it."""
         namespace = self._key.namespace
         name = self._key.name
         service, rollouts, policies = await asyncio.gather(
             self._api.get(SERVICE, namespace, name), self._rollouts(), self._list(ROLLOUT_POLICY)
         )
         owner = annotations_of(service).get(MANAGED_BY)
-        naming = {one["metadata"]["name"]: one for one in rollouts if names(one, service, policies or ())}
-        if owner is None or owner in naming or await self._is_driven_alone(owner):
+        users = {
+            rollout["metadata"]["name"]: rollout
+            for rollout in rollouts
+            if uses_service(rollout, service, policies or ())
+        }
+        if owner is None or owner in users or await self._has_configmap_record(owner):
             return None
         change = released(service)
-        heir = min(naming, default=None)
-        if heir:
-            if any(one["metadata"]["name"] == owner for one in rollouts if "deletionTimestamp" in one["metadata"]):
-                return None  # until it is gone: then it is known whether its pods stay
-            change["metadata"]["annotations"][MANAGED_BY] = heir
-        if heir and (_live_revisions(naming[heir]) or await self._is_kept(_revision(service), rollouts)):
+        successor = min(users, default=None)
+        if successor:
+            if any(
+                rollout["metadata"]["name"] == owner
+                for rollout in rollouts
+                if "deletionTimestamp" in rollout["metadata"]
+            ):
+                return None  # wait until the old Rollout is gone: only then is it known whether its pods stay
+            change["metadata"]["annotations"][MANAGED_BY] = successor
+        if successor and (_live_revisions(users[successor]) or await self._is_kept(_revision(service), rollouts)):
             del change["spec"]
         elif (wait_s := await self._wait_s(service, owner, rollouts)) is not None:
             return wait_s
         await self._api.patch(SERVICE, namespace, name, change)
-        what = f"Rollout {heir} takes it over" if heir else "no Rollout names it, and it selects all pods of its labels"
-        log.info("Service %s, which was managed by Rollout %s: %s", self._key, owner, what)
+        outcome = (
+            f"Rollout {successor} takes it over"
+            if successor
+            else "no Rollout uses it, so it selects all pods with its labels"
+        )
+        log.info("Service %s, previously managed by Rollout %s: %s", self._key, owner, outcome)
         return None
 
     async def _wait_s(self, service: Object, owner: str, rollouts: Collection[Object]) -> float | None:
-        """In how many seconds to look again, since with all its labels' pods the Service would lead to a revision that
-        has never had live traffic; None when it would not."""
-        selector = {key: one for key, one in (service["spec"].get("selector") or {}).items() if key != HASH_LABEL}
+        """Return the seconds to postpone the cleanup, or None if it can proceed.
+
+        The cleanup waits if it would make the Service route to a revision that has never had live traffic.
+        """
+        selector = {key: value for key, value in (service["spec"].get("selector") or {}).items() if key != HASH_LABEL}
         pinned = _revision(service)
-        own = [one for one in rollouts if one["metadata"]["name"] == owner]
-        self._live = _live_revisions(*own) or self._live
+        owners = [rollout for rollout in rollouts if rollout["metadata"]["name"] == owner]
+        self._live = _live_revisions(*owners) or self._live
         if not pinned or not selector or (self._live and pinned not in self._live):
             return None
         live = {pinned, *self._live, *_live_revisions(*rollouts)}
         pods = await self._pods(selector)
-        others = [one for one in pods if labels_of(one)[HASH_LABEL] not in live]
-        if not others or not any(ready_since(one) for one in pods if labels_of(one)[HASH_LABEL] == pinned):
+        others = [pod for pod in pods if labels_of(pod)[HASH_LABEL] not in live]
+        if not others or not any(ready_since(pod) for pod in pods if labels_of(pod)[HASH_LABEL] == pinned):
             return None
-        driven = any("deletionTimestamp" not in one["metadata"] for one in own)
-        if self._live and not driven and await self._scale_down(owner, others):
+        managed = any("deletionTimestamp" not in rollout["metadata"] for rollout in owners)
+        if self._live and not managed and await self._scale_down(owner, others):
             return SOON_S
         return AGAIN_S if await self._is_kept(pinned, rollouts) else None
 
     async def _pods(self, selector: Mapping[str, str]) -> list[Object]:
-        """The pods of all revisions that the Service would select, without those that are about to go."""
+        """List the pods of all revisions that match the selector, except terminating pods."""
         labels = ",".join([*(f"{key}={value}" for key, value in selector.items()), HASH_LABEL])
-        found, _ = await self._api.list(POD, self._key.namespace, labels=labels)
-        return [one for one in found if "deletionTimestamp" not in one["metadata"]]
+        pods, _ = await self._api.list(POD, self._key.namespace, labels=labels)
+        return [pod for pod in pods if "deletionTimestamp" not in pod["metadata"]]
 
     async def _scale_down(self, owner: str, pods: Collection[Object]) -> bool:
-        """Scales the ReplicaSets of these pods to 0, as far as they are this Rollout's; whether any is."""
-        revisions = {f"{owner}-{labels_of(one)[HASH_LABEL]}" for one in pods}
-        owners = {owner["name"] for one in pods for owner in one["metadata"].get("ownerReferences") or ()}
+        """Scale these pods' ReplicaSets to 0 if they belong to the Rollout `owner`. Return True if any does."""
+        revisions = {f"{owner}-{labels_of(pod)[HASH_LABEL]}" for pod in pods}
+        owners = {owner["name"] for pod in pods for owner in pod["metadata"].get("ownerReferences") or ()}
         for name in sorted(revisions & owners):
-            with suppress(NotFound):  # it was deleted, and its pods follow
+            with suppress(NotFound):  # the ReplicaSet was deleted, and its pods will be too
                 await self._api.patch(REPLICA_SET, self._key.namespace, name, {"spec": {"replicas": 0}})
         return bool(revisions & owners)
 
 
-def names(declared: Object, service: Object, policies: Iterable[Object]) -> bool:
-    """Whether a Rollout names this Service, in its strategy (`activeService`, `stableService`) or in the layers of its
-    policy. One that is being deleted names none. One that is handed over to Argo's controller keeps what it has until
-    that is done."""
+def uses_service(declared: Object, service: Object, policies: Iterable[Object]) -> bool:
+    """Return True if the Rollout refers to this Service in its strategy or in the routers of its policy.
+
+    Strategy fields include `activeService` and `stableService`. A terminating Rollout refers to no Service. A Rollout
+    that is being handed over to Argo's controller keeps its Services until the handover is complete.
+    """
     metadata = declared["metadata"]
     spec = declared.get("spec") or {}
     name = service["metadata"]["name"]
@@ -164,33 +183,37 @@ def names(declared: Object, service: Object, policies: Iterable[Object]) -> bool
         return False
     if is_canary(declared) and has_record(declared) and annotations_of(service).get(MANAGED_BY) == metadata["name"]:
         return True
-    own = [spec.get("policy"), *(one.get("spec") for one in policies if rollout_name(one) == metadata["name"])]
-    layers = [one.get("routers") for one in own if one]
-    one_of = f"-{labels_of(service)[HASH_LABEL]}" if HASH_LABEL in labels_of(service) else ""
-    return any(key.endswith("Service") and value == name for key, value in _texts(spec.get("strategy"))) or any(
-        (key in {*Slot, "pools"} and value == name) or (one_of and key == "rootService" and value + one_of == name)
-        for key, value in _texts(layers)
+    policy_specs = [
+        spec.get("policy"),
+        *(policy.get("spec") for policy in policies if rollout_name(policy) == metadata["name"]),
+    ]
+    routers = [policy.get("routers") for policy in policy_specs if policy]
+    revision_suffix = f"-{labels_of(service)[HASH_LABEL]}" if HASH_LABEL in labels_of(service) else ""
+    return any(key.endswith("Service") and value == name for key, value in _string_fields(spec.get("strategy"))) or any(
+        (key in {*Slot, "pools"} and value == name)
+        or (revision_suffix and key == "rootService" and value + revision_suffix == name)
+        for key, value in _string_fields(routers)
     )
 
 
-def _texts(block: Any, key: str = "") -> Iterator[tuple[str, str]]:
-    """Every text in a part of a manifest, with its field."""
+def _string_fields(block: Any, key: str = "") -> Iterator[tuple[str, str]]:
+    """Yield every string in a manifest block, recursively, with the name of its field."""
     if isinstance(block, str):
         yield key, block
     for inner, value in block.items() if isinstance(block, dict) else ():
-        yield from _texts(value, inner)
+        yield from _string_fields(value, inner)
     for value in block if isinstance(block, list) else ():
-        yield from _texts(value, key)
+        yield from _string_fields(value, key)
 
 
 def _revision(service: Object) -> str:
-    """The revision that a Service selects; empty when it selects none, or all."""
+    """Return the revision in a Service's selector, or an empty string if there is none."""
     return str((service["spec"].get("selector") or {}).get(HASH_LABEL, ""))
 
 
 def _live_revisions(*declared: Object) -> tuple[str, ...]:
-    """The revisions that have had live traffic, by the status of their Rollout: the stable one, and the active one."""
-    found = set[str | None]()
+    """Return the revisions that have had live traffic according to the Rollouts' status: stable and active."""
+    revisions = set[str | None]()
     for status in map(status_in, declared):
-        found |= {status.get("stableRS"), (status.get("blueGreen") or {}).get("activeSelector")}
-    return tuple(filter(None, found))
+        revisions |= {status.get("stableRS"), (status.get("blueGreen") or {}).get("activeSelector")}
+    return tuple(filter(None, revisions))

@@ -14,9 +14,10 @@ from bluegreen.backends.kubernetes.client.request_info import ApiRequest
 
 
 class CachedClient(Api):
-    """Answers `get` and `list`, and refuses the rest. `marks` is what its answers depended on.
+    """Serves `get` and `list` from the cache, and refuses all other requests.
 
-    No answer is older than what this process has seen live: `CacheLags` is raised instead.
+    `marks` collects the cache entries that the results depended on. A result is never older than an API response that
+    this process has seen. If the cache is behind, `CacheLags` is raised instead.
     """
 
     live = False
@@ -27,12 +28,12 @@ class CachedClient(Api):
         self.marks: set[Mark] = set()
 
     async def get(self, kind: Kind, namespace: str, name: str, part: str = "") -> Object:
-        """One object. Raises `NotFound` when there is none, and `CacheMiss` when that is not known."""
-        informer = self._known(kind)
+        """Return one object. Raises `NotFound` if it does not exist, or `CacheMiss` if the cache has not synced."""
+        informer = self._synced_informer(kind)
         self._depend(informer, [informer.mark(namespace, name)])
-        if (found := informer.get(namespace, name)) is None:
-            raise NotFound(f"there is no {kind.name} {namespace}/{name}")
-        return found
+        if (body := informer.get(namespace, name)) is None:
+            raise NotFound(f"{kind.name} {namespace}/{name} not found")
+        return body
 
     async def list(
         self,
@@ -43,30 +44,30 @@ class CachedClient(Api):
         fields: str = "",
         keep: Callable[[Object], Any] = keep_all,
     ) -> tuple[list[Any], str]:
-        """The objects that match, and the version of the cache."""
-        informer = self._known(kind)
+        """Return the matching objects and the resourceVersion of the cache."""
+        informer = self._synced_informer(kind)
         if fields.startswith("metadata.name="):
             name = fields.removeprefix("metadata.name=")
             self._depend(informer, [informer.mark(namespace, name)])
-            found = [one for one in (informer.get(namespace, name),) if one]
+            objects = [body for body in (informer.get(namespace, name),) if body]
         else:
             selector = parse_selector(labels)
             self._depend(informer, informer.marks(namespace, selector))
-            found = list(informer.select(namespace, selector))
-        return [keep(one) for one in found], informer.version
+            objects = list(informer.select(namespace, selector))
+        return [keep(body) for body in objects], informer.version
 
     async def _call(self, ask: ApiRequest, read: Callable[[bytes], Awaitable[Any]]) -> Any:
-        raise CacheMiss(f"{ask.verb} {ask.what}: that takes a live look")
+        raise CacheMiss(f"{ask.verb} {ask.what}: this request cannot be served from the cache")
 
     def _depend(self, informer: Informer, marks: Collection[Mark]) -> None:
         self.marks.update(marks)
         if informer.lags(marks):
-            raise CacheLags(f"the {informer.kind.plural} have changed, and the watch has yet to say so")
+            raise CacheLags(f"the cache of {informer.kind.plural} is behind the API server")
 
-    def _known(self, kind: Kind) -> Informer:
+    def _synced_informer(self, kind: Kind) -> Informer:
         informer = self._informers.of(kind)
         if informer.refusal:
             raise informer.refusal.with_traceback(None)
         if not informer.known.is_set():
-            raise CacheMiss(f"the {kind.plural} are not known yet")
+            raise CacheMiss(f"the cache of {kind.plural} has not synced yet")
         return informer

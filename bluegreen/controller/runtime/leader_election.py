@@ -1,18 +1,18 @@
-"""Leader election: one leader among several controllers, by a Lease that the leader renews.
+"""Elects one leader among several controller processes, with a Lease that the leader renews.
 
-The rules, for which clocks need not agree, but only run about equally fast:
+The processes' clocks need not agree. They only have to run at about the same speed. The rules:
 
-- Whoever has renewed the Lease leads for `LEADS` of its duration, counted from just before the renewal was sent.
-- Others take it when it was released, or when they have seen it unchanged for its whole duration.
-- Each write names the version that was seen, so that of several who try only one succeeds.
-- A Lease that a person has deleted or emptied may still have a leader who does not know yet: nobody else writes it at
-  once.
-- While the controller of Argo Rollouts renews its own Lease, nobody leads here. `argo_presence` finds one whose Lease
-  cannot be seen.
+- A process that renews the Lease is the leader for the fraction `LEADS` of its duration, counted from just before the
+  renewal was sent.
+- Another process takes the Lease if it was released, or after seeing it unchanged for its full duration.
+- Every write carries the resourceVersion that was last seen, so only one of several candidates succeeds.
+- If an operator deletes or clears the Lease, the leader may not have noticed yet. No other process takes it at once.
+- While the Argo Rollouts controller renews its own Lease, no process becomes the leader. `argo.presence` detects an
+  Argo controller whose Lease cannot be seen.
 
-The Lease lasts 5 s, a third of what is usual, and is renewed every 1.5 s, about as often as usual: after a crash there
-is no leader for 5 s at most, at no cost for the API server. In return the leader stops when the API server is away for
-4 s, which does no harm, since nothing can be done without it.
+The Lease lasts 5 s, a third of the usual duration. It is renewed every 1.5 s, which is about the usual rate. After a
+crash there is no leader for at most 5 s, at no extra cost to the API server. In return, the leader stops if the API
+server is unreachable for 4 s. That is harmless, because it can do nothing without the API server.
 """
 
 from __future__ import annotations
@@ -36,34 +36,39 @@ from bluegreen.controller.runtime.lease_watch import LONGEST_S, LeaseWatcher, Ob
 from bluegreen.errors import BackendError, Conflict
 
 LASTS_S: Final = 5.0
+"""The default duration of the Lease, in seconds."""
 LEADS: Final = 0.8
-"""The share of the duration for which a renewal lets it lead. The rest is for writes that are still on their way."""
+"""The fraction of the Lease duration for which a renewal grants leadership. The rest covers writes in flight."""
 RENEW: Final = 0.3
-"""The Lease is renewed after this share, give or take a fifth, so that controllers do not write at the same time."""
+"""The fraction of the Lease duration after which it is renewed. A 20% jitter keeps controllers from writing at once."""
 TIMEOUT: Final = 0.35
-"""After this share an unanswered renewal is sent again, on another connection."""
+"""The fraction of the Lease duration after which an unanswered renewal is sent again, on another connection."""
 RETRY: Final = 0.1
-"""After this share, at most, a failed renewal is tried again."""
+"""The maximum fraction of the Lease duration before a failed renewal is retried."""
 ARGO: Final = "argo-rollouts-controller-lock"
-"""The Lease of Argo Rollouts' controller, which never releases it. One that has an instance id reconciles other
-rollouts, and has a Lease with that id at the end of the name (since 1.10; before, nothing tells it by its Lease)."""
-LEFT: Final = "bluegreen.dev/left-by-argo"
-"""An annotation of our Lease with the versions of Argo's that have expired, so that the next leader need not wait."""
+"""The name of the Argo Rollouts controller's Lease. Argo never releases it.
+
+An Argo controller with an instance ID reconciles other rollouts. Since Argo Rollouts 1.10, that ID is appended to the
+Lease name. In earlier versions the Lease does not show the instance ID.
+"""
+EXPIRED_ARGO: Final = "bluegreen.dev/left-by-argo"
+"""An annotation on bluegreen's Lease that lists expired versions of Argo's Lease, so the next leader need not wait."""
 log = logging.getLogger("bluegreen")
 
 
 def alive_s() -> float:
-    """Seconds on a clock that never jumps, and that includes suspend where the system supports it."""
+    """Return the seconds on a monotonic clock that includes system suspend, where the platform supports that."""
     return time.clock_gettime(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))
 
 
 class LeaderElector:
-    """Takes part in leader election in a namespace, as an async context manager. Leave it when all work has ended: that
-    releases the Lease, and another controller leads within a second.
+    """An async context manager that takes part in the leader election of a namespace.
 
-    `api` should be a connection of its own, so that no rate limit delays a renewal. `identity` names this process for
-    people. `lasts_s` is the duration of the Lease, 1 to 60 s, and has to be the same for all. `instance` is the
-    controller's instance id: a controller of Argo's with another one, or none, is no rival.
+    Exit it after all work has stopped. That releases the Lease, and another controller takes over within a second.
+
+    `api` should be a separate connection, so that no rate limit delays a renewal. `identity` is a readable name for
+    this process. `lasts_s` is the Lease duration, from 1 to 60 seconds, and must be the same in all processes.
+    `instance` is the controller's instance ID. Only an Argo controller with the same ID blocks the election.
     """
 
     def __init__(
@@ -78,50 +83,55 @@ class LeaderElector:
         clock: Callable[[], float] = alive_s,
     ) -> None:
         if not 1 <= lasts_s <= LONGEST_S:
-            raise ValueError(f"a Lease of {lasts_s:g} s: it has to last 1 to {LONGEST_S:g} s")
+            raise ValueError(f"the Lease duration must be between 1 and {LONGEST_S:g} s, got {lasts_s:g} s")
         self._api = api
         self._namespace = namespace
         self._name = name
-        self._me = f"{identity or this_process()} {uuid4().hex[:8]}"  # containers may share a name and a process number
+        # Containers may share a host name and a process ID, so add a random suffix.
+        self._identity = f"{identity or this_process()} {uuid4().hex[:8]}"
         self._lasts_s = lasts_s
         self._clock = clock
         self._until_s = -inf
-        """It leads until then."""
+        """The clock time at which this process's leadership ends."""
         self._renew_at_s = -inf
         self._changed = asyncio.Event()
-        """Set for a moment whenever something changes."""
-        self._own_lease = LeaseWatcher(api, namespace, name, least_s=lasts_s, clock=clock, on_change=self._on_change)
+        """Set and cleared again on every change, to wake up waiters."""
+        self._own_lease = LeaseWatcher(
+            api, namespace, name, min_duration_s=lasts_s, clock=clock, on_change=self._on_change
+        )
         self._argo = f"{ARGO}-{instance}" if instance else ARGO
         self._argo_leases = LeaseWatcher(
-            api, "", self._argo, least_s=0, clock=clock, on_change=self._on_change, else_in=namespace
+            api, "", self._argo, min_duration_s=0, clock=clock, on_change=self._on_change, fallback_namespace=namespace
         )
         self._expired_argo: set[str] = set()
-        """Versions of Argo's Lease that a leader here has seen expire."""
+        """The versions of Argo's Lease that a bluegreen leader has seen expire."""
         self._tasks: list[asyncio.Task[None]] = []
         self._error = self._logged = ""
 
     def leads(self) -> bool:
-        """Whether this process may write now. Ask before each write: after a stall the answer is no."""
+        """Return True if this process may write now. Call it before every write: it returns False after a stall."""
         return self._clock() < self._until_s
 
     def argo_renews(self) -> bool | None:
-        """Whether a controller of Argo Rollouts renews its Lease, so that nobody leads here; False: one was seen to,
-        and has stopped; None: none was ever seen to."""
-        renewed = [one for one in self._argo_leases.seen.values() if one.holder and one.renewed]
+        """Return True if an Argo Rollouts controller is renewing its Lease, which blocks this election.
+
+        Returns False if one was seen renewing it and has stopped, and None if none was ever seen.
+        """
+        renewed = [lease for lease in self._argo_leases.seen.values() if lease.holder and lease.renewed]
         return any(map(self._is_running, renewed)) if renewed else None
 
     async def elected(self) -> None:
-        """Returns when it leads."""
+        """Wait until this process is the leader."""
         while not self.leads():
             await self._changed.wait()
 
     async def lost(self) -> None:
-        """Returns when it no longer leads."""
+        """Wait until this process is no longer the leader."""
         while (left_s := self._until_s - self._clock()) > 0:
             await self._wait(left_s)
 
     async def __aenter__(self) -> LeaderElector:
-        jobs = {"run": self._run(), "Lease": self._own_lease.follow(), "Argo": self._argo_leases.follow()}
+        jobs = {"run": self._run(), "Lease": self._own_lease.run(), "Argo": self._argo_leases.run()}
         self._tasks = [asyncio.create_task(job, name=f"leader election: {name}") for name, job in jobs.items()]
         return self
 
@@ -131,9 +141,9 @@ class LeaderElector:
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
-        with suppress(BackendError, TimeoutError):  # else it expires
+        with suppress(BackendError, TimeoutError):  # if this fails, the Lease expires
             async with asyncio.timeout(self._lasts_s):
-                await release_lease(self._api, self._namespace, self._name, self._me)
+                await release_lease(self._api, self._namespace, self._name, self._identity)
 
     async def _run(self) -> None:
         while True:
@@ -145,32 +155,34 @@ class LeaderElector:
                 async with asyncio.timeout(self._lasts_s * TIMEOUT):
                     await self._write()
                 self._error = ""
-            except Exception as error:  # whatever it was: somebody has to lead
+            except Exception as error:  # no error may end the election
                 if not isinstance(error, BackendError | TimeoutError):
-                    log.error("renewing the Lease %s failed, and is tried again", self._name, exc_info=error)
+                    log.error("failed to renew Lease %s; retrying", self._name, exc_info=error)
                 lost_race = isinstance(error, Conflict | AlreadyExists | NotFound)
-                self._error = "" if lost_race else str(error) or "the API server is too slow"
+                self._error = "" if lost_race else str(error) or "the request to the API server timed out"
                 await asyncio.sleep(self._lasts_s * RETRY * random.uniform(0.5, 1))
                 with suppress(BackendError, TimeoutError):
                     async with asyncio.timeout(self._lasts_s * TIMEOUT):
-                        await self._own_lease.look()
+                        await self._own_lease.refresh()
 
     def _due_s(self) -> float:
-        """Seconds until this process has to write the Lease; infinite while another one may."""
+        """Return the seconds until this process should write the Lease, or infinity while it must not."""
         seen = self._own_lease.seen.get(self._namespace)
         if not seen or not self._argo_leases.synced or any(self._rivals()):
             return inf
-        if seen.holder == self._me:
+        if seen.holder == self._identity:
             return self._renew_at_s - self._clock()
         return 0 if self.leads() or seen.free or seen.expired(self._lasts_s) else inf
 
     async def _write(self) -> None:
-        """Takes or renews the Lease as it was last seen. Raises `BackendError` when it has changed since."""
+        """Acquire or renew the Lease. Raises `BackendError` if it has changed since it was last seen."""
         seen = self._own_lease.seen[self._namespace]
-        left = [one.version for one in self._argo_leases.seen.values() if one.holder and not self._is_running(one)]
-        metadata: dict[str, Any] = {"name": self._name, "annotations": {LEFT: " ".join(left)}}
+        expired = [
+            argo.version for argo in self._argo_leases.seen.values() if argo.holder and not self._is_running(argo)
+        ]
+        metadata: dict[str, Any] = {"name": self._name, "annotations": {EXPIRED_ARGO: " ".join(expired)}}
         sent_s = self._clock()
-        spec = lease_spec(self._me, ceil(self._lasts_s))
+        spec = lease_spec(self._identity, ceil(self._lasts_s))
         if seen.lease:
             changed = {"metadata": {**metadata, "resourceVersion": seen.version}, "spec": spec}
             lease = await self._api.patch(LEASE, self._namespace, self._name, changed)
@@ -178,20 +190,20 @@ class LeaderElector:
             lease = await self._api.create(LEASE, self._namespace, {"metadata": metadata, "spec": spec})
         self._until_s = sent_s + self._lasts_s * LEADS
         self._renew_at_s = sent_s + self._lasts_s * RENEW * random.uniform(0.8, 1.2)
-        self._own_lease.wrote(lease)
+        self._own_lease.record_write(lease)
 
     def _on_change(self) -> None:
-        """Stops leading at once if somebody else has the Lease, or Argo's controller has started."""
+        """Give up leadership at once if another process holds the Lease or Argo's controller has started."""
         seen = self._own_lease.seen.get(self._namespace)
         if seen and seen.lease:
-            self._expired_argo.update((seen.lease["metadata"].get("annotations") or {}).get(LEFT, "").split())
-        if any(self._rivals()) or (seen and seen.holder not in ("", self._me)):
+            self._expired_argo.update((seen.lease["metadata"].get("annotations") or {}).get(EXPIRED_ARGO, "").split())
+        if any(self._rivals()) or (seen and seen.holder not in ("", self._identity)):
             self._until_s = -inf
         self._notify()
 
     def _rivals(self) -> Iterator[tuple[str, ObservedLease]]:
-        """The Leases of controllers of Argo Rollouts that may be running, each with its namespace."""
-        return ((namespace, one) for namespace, one in self._argo_leases.seen.items() if self._is_running(one))
+        """Return the namespace and Lease of every Argo Rollouts controller that may be running."""
+        return ((namespace, lease) for namespace, lease in self._argo_leases.seen.items() if self._is_running(lease))
 
     def _is_running(self, argo: ObservedLease) -> bool:
         return bool(argo.holder) and argo.version not in self._expired_argo and not argo.expired(0)
@@ -202,29 +214,29 @@ class LeaderElector:
         refusal = self._own_lease.refusal or self._argo_leases.refusal
         rival = next(self._rivals(), None)
         if refusal:
-            text = f"cannot lead: {refusal}"
+            text = f"cannot become the leader: {refusal}"
             level = logging.WARNING
         elif rival and rival[1].renewed:
-            text = self._remedy(*rival)
+            text = self._argo_conflict_message(*rival)
             level = logging.WARNING
         elif rival:
             wait_s = rival[1].lasts_s(0)
-            text = f"waits up to {wait_s:g} s to see whether Argo Rollouts' controller {rival[1].holder} still runs"
+            text = f"is waiting up to {wait_s:g} s to see if the Argo Rollouts controller {rival[1].holder} is running"
         elif self.leads():
-            text = "leads"
+            text = "is the leader"
         elif self._error:
-            text = f"does not lead: {self._error}"
+            text = f"is not the leader: {self._error}"
             level = logging.WARNING
         else:
-            text = f"stands by while {seen.holder if seen and seen.holder else 'nobody'} leads"
+            text = f"is on standby (leader: {seen.holder if seen and seen.holder else 'none'})"
         if text != self._logged:
-            log.log(level, "controller %s (Lease %s/%s) %s", self._me, self._namespace, self._name, text)
+            log.log(level, "controller %s (Lease %s/%s) %s", self._identity, self._namespace, self._name, text)
         self._logged = text
 
-    def _remedy(self, namespace: str, argo: ObservedLease) -> str:
+    def _argo_conflict_message(self, namespace: str, argo: ObservedLease) -> str:
         return (
-            f"does not lead: Argo Rollouts' own controller is at work (Lease {namespace}/{self._argo}, renewed by "
-            f"{argo.holder}), and two would undo each other's work. Scale it to 0: "
+            f"is not the leader: the Argo Rollouts controller is running (Lease {namespace}/{self._argo}, renewed by "
+            f"{argo.holder}), and two controllers would undo each other's changes. Scale it to 0: "
             f"kubectl -n {namespace} scale deployment argo-rollouts --replicas 0"
         )
 
@@ -232,7 +244,7 @@ class LeaderElector:
         self._changed.set()
         self._changed.clear()
 
-    async def _wait(self, most_s: float) -> None:
+    async def _wait(self, timeout_s: float) -> None:
         with suppress(TimeoutError):
-            async with asyncio.timeout(None if most_s == inf else max(most_s, 0.001)):
+            async with asyncio.timeout(None if timeout_s == inf else max(timeout_s, 0.001)):
                 await self._changed.wait()

@@ -1,6 +1,6 @@
-"""Watches the Leases that leader election depends on: what each says, and for how long it has not changed.
+"""Watches the Leases that leader election depends on, and tracks how long each has been unchanged.
 
-All times are by this process's clock. Times that others write into a Lease are never compared with it.
+All times come from this process's clock. They are never compared with timestamps that others write into a Lease.
 """
 
 from __future__ import annotations
@@ -20,46 +20,49 @@ from bluegreen.backends.kubernetes.client.kinds import LEASE, Object
 from bluegreen.errors import BackendError
 
 LONGEST_S: Final = 60.0
-"""No Lease counts for longer than this, whatever its duration says."""
+"""The maximum time for which a Lease is considered valid, in seconds, whatever duration it declares."""
 RETRY_S = 0.25
+"""Seconds before a retry after an error."""
 FORBIDDEN_RETRY_S = 5.0
-"""How soon to try again after an error; after the rights were missing."""
+"""Seconds before a retry after a request was denied for missing RBAC permissions."""
 log = logging.getLogger("bluegreen")
 
 
 @frozen
 class ObservedLease:
-    """A Lease as it was last seen; `lease` is None when it does not exist."""
+    """A Lease as it was last seen. `lease` is None if it does not exist."""
 
     version: str
-    """Its resourceVersion, or that of the list in which it was missing."""
+    """The Lease's resourceVersion, or that of the list from which it was missing."""
     since_s: float
-    """When it was first seen in this version."""
+    """The time at which this version was first seen."""
     confirmed_s: float
-    """When the last live read began that found this version."""
+    """The start time of the last uncached read that returned this version."""
     lease: Object | None = None
     renewed: bool = False
-    """Whether it was seen to change: then its holder is running."""
+    """True if the Lease was seen to change, which proves that its holder was running."""
 
     @property
     def holder(self) -> str:
-        """Who holds it; empty for nobody."""
+        """The identity of the holder, or an empty string if there is none."""
         return str(self._spec.get("holderIdentity") or "")
 
     @property
     def free(self) -> bool:
-        """Whether it was released, or never held. Where only the holder is missing, a person has edited it, and the
-        former holder may not know that yet."""
+        """True if the Lease was released or never held.
+
+        If only the holder is missing, an operator has edited the Lease, and the former holder may not have noticed.
+        """
         return self.lease is not None and not self.holder and not self._spec.get("renewTime")
 
-    def lasts_s(self, least_s: float) -> float:
-        """How long it is valid after a renewal, by the duration that its holder has written."""
+    def lasts_s(self, min_duration_s: float) -> float:
+        """Return the seconds for which the Lease is valid after a renewal, based on the duration that it declares."""
         duration_s = self._spec.get("leaseDurationSeconds") or 0
-        return max(least_s, min(duration_s, LONGEST_S))
+        return max(min_duration_s, min(duration_s, LONGEST_S))
 
-    def expired(self, least_s: float) -> bool:
-        """Whether it was not renewed for its whole duration: live reads that far apart have found the same version."""
-        return self.confirmed_s - self.since_s >= self.lasts_s(least_s)
+    def expired(self, min_duration_s: float) -> bool:
+        """Return True if two uncached reads, a full Lease duration apart, have returned the same version."""
+        return self.confirmed_s - self.since_s >= self.lasts_s(min_duration_s)
 
     @property
     def _spec(self) -> Object:
@@ -67,10 +70,10 @@ class ObservedLease:
 
 
 class LeaseWatcher:
-    """Watches the Leases of this name in a namespace ("": in all, or in `else_in` where the rights for that are
-    missing).
+    """Watches the Leases with this name in one namespace, or in all namespaces if `namespace` is empty.
 
-    Each counts for at least `least_s`. `on_change` is called after every read and every change.
+    If RBAC permissions are missing, only `fallback_namespace` is watched. Each Lease is considered valid for at least
+    `min_duration_s` seconds. `on_change` is called after every read and every change.
     """
 
     def __init__(
@@ -79,73 +82,73 @@ class LeaseWatcher:
         namespace: str,
         name: str,
         *,
-        least_s: float,
+        min_duration_s: float,
         clock: Callable[[], float],
         on_change: Callable[[], None],
-        else_in: str = "",
+        fallback_namespace: str = "",
     ) -> None:
         self._api = api
         self._namespace = namespace
         self._name = name
-        self._else_in = else_in
-        self._least_s = least_s
+        self._fallback_namespace = fallback_namespace
+        self._min_duration_s = min_duration_s
         self._clock = clock
         self._on_change = on_change
         self.seen: dict[str, ObservedLease] = {}
-        """By namespace."""
+        """The observed Leases, by namespace."""
         self.synced = False
-        """Whether a Lease that is not in `seen` does not exist."""
+        """True after the first successful list. From then on, a Lease that is not in `seen` does not exist."""
         self.refusal: BackendError | None = None
-        """Why they cannot be read."""
+        """The error that prevents reading the Leases, if any."""
 
-    async def follow(self) -> None:
-        """Watches them for ever. When the watch is silent for as long as a Lease is valid, it reads them again."""
+    async def run(self) -> None:
+        """Watch the Leases until cancelled. List them again if the watch is silent for a full Lease duration."""
         while True:
             retry_s = RETRY_S
             try:
-                version = await self.look()
+                version = await self.refresh()
                 async with asyncio.timeout(self._quiet_s()) as silence:
                     await self._watch(version, silence)
             except TimeoutError:
                 continue
             except Forbidden as refused:
                 retry_s = self._on_forbidden(refused)
-            except Exception as error:  # whatever it was: a standby must not stop watching
+            except Exception as error:  # no error may stop a standby from watching
                 if not isinstance(error, BackendError):
-                    log.error("watching the Lease %s failed, and begins anew", self._name, exc_info=error)
+                    log.error("failed to watch Lease %s; restarting the watch", self._name, exc_info=error)
             await asyncio.sleep(retry_s)
 
-    async def look(self) -> str:
-        """Reads them live; the resourceVersion of what was read. Raises `BackendError`."""
+    async def refresh(self) -> str:
+        """List the Leases with an uncached read, and return the list's resourceVersion. Raises `BackendError`."""
         began_s = self._clock()
-        found, version = await self._api.list(LEASE, self._namespace, fields=f"metadata.name={self._name}")
-        there = {str(one["metadata"]["namespace"]): one for one in found}
-        for namespace in {*there, *self.seen, *filter(None, [self._namespace])}:
-            self._update(namespace, there.get(namespace), version, began_s)
+        leases, version = await self._api.list(LEASE, self._namespace, fields=f"metadata.name={self._name}")
+        by_namespace = {str(lease["metadata"]["namespace"]): lease for lease in leases}
+        for namespace in {*by_namespace, *self.seen, *filter(None, [self._namespace])}:
+            self._update(namespace, by_namespace.get(namespace), version, began_s)
         self.synced = True
         self.refusal = None
         self._on_change()
         return version
 
-    def wrote(self, lease: Object) -> None:
-        """Takes the server's answer to a write."""
+    def record_write(self, lease: Object) -> None:
+        """Record the Lease that the API server returned for a write."""
         self._update(str(lease["metadata"]["namespace"]), lease, "")
         self._on_change()
 
     async def _watch(self, version: str, silence: asyncio.Timeout) -> None:
         fields = f"metadata.name={self._name}"
         async with aclosing(self._api.watch(LEASE, self._namespace, version, fields=fields)) as events:
-            async for what, lease in events:
-                if what == "BOOKMARK":
+            async for event_type, lease in events:
+                if event_type == "BOOKMARK":
                     continue
-                gone = what == "DELETED"
+                deleted = event_type == "DELETED"
                 metadata = lease["metadata"]
-                self._update(metadata["namespace"], None if gone else lease, metadata["resourceVersion"])
+                self._update(metadata["namespace"], None if deleted else lease, metadata["resourceVersion"])
                 silence.reschedule(asyncio.get_running_loop().time() + self._quiet_s())
                 self._on_change()
 
     def _update(self, namespace: str, lease: Object | None, version: str, confirmed_s: float | None = None) -> None:
-        """Keeps the newest version by the server's order: an answer and an event may overtake each other."""
+        """Store the Lease if its resourceVersion is newer. Responses and watch events can arrive out of order."""
         version = str(lease["metadata"]["resourceVersion"]) if lease else version
         known = self.seen.get(namespace)
         if known and (known.version == version or not (known.lease or lease)):
@@ -155,16 +158,16 @@ class LeaseWatcher:
             self.seen[namespace] = ObservedLease(version, now_s, confirmed_s or now_s, lease, renewed=self.synced)
 
     def _quiet_s(self) -> float:
-        """How long silence is trusted: until the first Lease would expire."""
-        held = [one for one in self.seen.values() if not one.expired(self._least_s)]
-        ends = [one.since_s + one.lasts_s(self._least_s) - self._clock() for one in held]
+        """Return the seconds for which a silent watch is trusted, which is until the first Lease would expire."""
+        held = [lease for lease in self.seen.values() if not lease.expired(self._min_duration_s)]
+        ends = [lease.since_s + lease.lasts_s(self._min_duration_s) - self._clock() for lease in held]
         return max(min(ends, default=LONGEST_S), RETRY_S)
 
     def _on_forbidden(self, refused: Forbidden) -> float:
-        """Watches only `else_in` if that may help; else notes the refusal. In how many seconds to try again."""
-        if self._else_in and self._namespace != self._else_in:
-            log.info("%s; looked for in namespace %s alone", refused, self._else_in)
-            self._namespace = self._else_in
+        """Switch to the fallback namespace if possible, or else record the error. Return the seconds until a retry."""
+        if self._fallback_namespace and self._namespace != self._fallback_namespace:
+            log.info("%s; watching only namespace %s", refused, self._fallback_namespace)
+            self._namespace = self._fallback_namespace
             return 0.0
         self.refusal = refused
         self._on_change()

@@ -1,4 +1,4 @@
-"""A dict of limited size."""
+"""A dict with a maximum size."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ V = TypeVar("V")
 
 
 class LruDict(OrderedDict[K, V], Generic[K, V]):
-    """Keeps the `size` entries that were set last by `keep`."""
+    """A dict that holds only the `size` entries that were most recently set with `keep`."""
 
     def __init__(self, size: int) -> None:
         super().__init__()
         self._size = size
 
     def keep(self, key: K, value: V) -> V:
-        """Sets and returns an entry. When there are too many, drops the one that was kept longest ago."""
+        """Set an entry and return its value. If the dict is over its size, evict the least recently set entry."""
         self[key] = value
         self.move_to_end(key)
         if len(self) > self._size:

@@ -1,5 +1,4 @@
-"""The workqueue: keys that wait to be reconciled, each once however often it is added, with delays, back-off, a rate
-limit for each key, and fairness."""
+"""A work queue of keys to reconcile, with deduplication, delays, backoff, a rate limit per key, and fairness."""
 
 from __future__ import annotations
 
@@ -15,17 +14,25 @@ from bluegreen.engine.act import TIMER_S
 K = TypeVar("K", bound=Hashable)
 
 RATE_LIMIT: Final = 20
-"""So often a second a key is given out at most, however often it is added: the others want to be reconciled too. It may
-be so often at once, too; after that it waits for its next turn, never for the rest of the second."""
+"""The maximum number of times per second that one key is handed out, so that it cannot starve other keys.
+
+This is also the burst size. After a burst, the key waits for its next slot rather than for the rest of the second.
+"""
 BEHIND_S: Final = 0.1
+"""The queue is behind if a key has been due for more than this many seconds."""
 FIRST_BACKOFF_S = 0.05
+"""The base of the exponential backoff, in seconds. It is doubled for every consecutive failure, including the first."""
 LAST_BACKOFF_S = 30.0
+"""The maximum backoff, in seconds."""
 
 
 @frozen
 class WorkTiming:
-    """How long a key had been due before it was taken, how long the work took, and in how many seconds the key is due
-    again, if that is known."""
+    """The timing of one processed key, in seconds.
+
+    `waited_s` is how long the key was due before it was taken, and `took_s` is how long the work took. `again_s` is the
+    delay until the key is due again, or None if it was not requeued.
+    """
 
     waited_s: float
     took_s: float
@@ -33,81 +40,80 @@ class WorkTiming:
 
 
 class WorkQueue(Generic[K]):
-    """A queue with a time for each key. The key that has been due longest is next, and no key is given out twice at the
-    same time.
+    """A queue in which each key has a due time. The key that has been due the longest is taken first.
 
-    What is urgent goes first. Times are those of the running loop. `take` gives a key out, and `done` has to be called
-    for it, whatever happened.
+    Urgent keys go before all others. A key is never handed out twice at the same time. After `take` has returned a key,
+    always call `done` for it, even after an error. Times come from the running event loop.
     """
 
     def __init__(self) -> None:
         self._due: dict[K, float] = {}
         self._heap: list[tuple[float, int, K]] = []
         self._number = 0
-        self._in_hand: dict[K, tuple[float, float]] = {}
-        """Of each key that is out: since when it was due, and since when it is out."""
+        self._in_progress: dict[K, tuple[float, float]] = {}
+        """For each key that is being processed: the time at which it was due, and the time at which it was taken."""
         self._urgent: dict[K, None] = {}
-        """Keys that go first, in this order."""
+        """The urgent keys, in the order in which they are taken."""
         self._failures: dict[K, int] = {}
-        self._rested: dict[K, float] = {}
-        """When each key will have all its turns again."""
+        self._refilled_at: dict[K, float] = {}
+        """The time at which each key's rate limit allows a full burst again."""
         self._changed = asyncio.Event()
 
     def __len__(self) -> int:
-        """How many keys wait, those with a delay included."""
+        """Return the number of queued keys, including those that are not due yet."""
         return len(self._due)
 
     def due(self) -> int:
-        """How many keys are due and wait to be taken."""
+        """Return the number of keys that are due and waiting to be taken."""
         now = asyncio.get_running_loop().time()
-        return sum(at <= now and key not in self._in_hand for key, at in self._due.items())
+        return sum(at <= now and key not in self._in_progress for key, at in self._due.items())
 
     def is_behind(self) -> bool:
-        """Whether a key has been due for longer than `BEHIND_S`, and waits to be taken."""
+        """Return True if a key has been due for more than `BEHIND_S` without being taken."""
         while self._heap and self._due.get(self._heap[0][2]) != self._heap[0][0]:
-            heapq.heappop(self._heap)  # it was taken, or made due earlier
+            heapq.heappop(self._heap)  # a stale entry: the key was taken, or rescheduled to an earlier time
         return bool(self._heap) and self._heap[0][0] < asyncio.get_running_loop().time() - BEHIND_S
 
     def in_hand_s(self) -> list[float]:
-        """For how long each key has been out."""
+        """Return the seconds for which each key in progress has been processed so far."""
         now = asyncio.get_running_loop().time()
-        return [now - since for _, since in self._in_hand.values()]
+        return [now - since for _, since in self._in_progress.values()]
 
     def is_out(self, key: K) -> bool:
-        """Whether it was taken, and is not done yet."""
-        return key in self._in_hand
+        """Return True if the key has been taken and `done` has not been called for it yet."""
+        return key in self._in_progress
 
     def add(self, key: K, after_s: float = 0.0, *, urgent: bool = False) -> None:
-        """Makes the key due after so many seconds, unless it is due earlier already. An urgent one goes first."""
+        """Schedule the key in `after_s` seconds, unless it is already due earlier. An urgent key is taken first."""
         if urgent:
             self._urgent[key] = None
         at = asyncio.get_running_loop().time() + after_s
-        if key in self._rested:
-            at = max(at, self._rested[key] - (RATE_LIMIT - 1) / RATE_LIMIT)
+        if key in self._refilled_at:
+            at = max(at, self._refilled_at[key] - (RATE_LIMIT - 1) / RATE_LIMIT)
         if at < self._due.get(key, float("inf")):
             self._due[key] = at
-            if key not in self._in_hand:
+            if key not in self._in_progress:
                 self._push(key, at)
 
     def drop(self, key: K) -> None:
-        """Forgets a key whose object is gone."""
+        """Remove a key whose object no longer exists."""
         self._due.pop(key, None)
         self._urgent.pop(key, None)
         self._failures.pop(key, None)
-        self._rested.pop(key, None)
+        self._refilled_at.pop(key, None)
 
     async def take(self) -> K:
-        """Waits for the next key that is due."""
+        """Wait until a key is due, and return it."""
         while True:
             self._changed.clear()
             now = asyncio.get_running_loop().time()
             for key in self._urgent:
-                if key not in self._in_hand and self._due.get(key, now + 1) <= now:
-                    return self._give_out(key, now)
+                if key not in self._in_progress and self._due.get(key, now + 1) <= now:
+                    return self._hand_out(key, now)
             while self._heap and self._heap[0][0] <= now:
                 at, _, key = heapq.heappop(self._heap)
-                if self._due.get(key) == at and key not in self._in_hand:
-                    return self._give_out(key, now)
+                if self._due.get(key) == at and key not in self._in_progress:
+                    return self._hand_out(key, now)
             wait_s = max(self._heap[0][0] - now, TIMER_S) if self._heap else None
             try:
                 async with asyncio.timeout(wait_s):
@@ -116,24 +122,27 @@ class WorkQueue(Generic[K]):
                 continue
 
     def done(self, key: K, again_s: float | None = None, *, failed: bool = False) -> WorkTiming:
-        """Takes a key back. `again_s` requeues it after so many seconds. After a failure a growing back-off does, if
-        that is longer."""
+        """Mark a key as processed, and return its timing.
+
+        `again_s` requeues the key after that many seconds. If `failed` is set, the key is requeued with exponential
+        backoff, or after `again_s` if that is longer.
+        """
         if failed:
-            times = self._failures[key] = self._failures.get(key, 0) + 1
-            again_s = max(min(FIRST_BACKOFF_S * 2 ** min(times, 20), LAST_BACKOFF_S), again_s or 0.0)
+            failures = self._failures[key] = self._failures.get(key, 0) + 1
+            again_s = max(min(FIRST_BACKOFF_S * 2 ** min(failures, 20), LAST_BACKOFF_S), again_s or 0.0)
         else:
             self._failures.pop(key, None)
         if again_s is not None:
             self.add(key, again_s)
-        due, since = self._in_hand.pop(key)
+        due, since = self._in_progress.pop(key)
         if key in self._due:
             self._push(key, self._due[key])
         return WorkTiming(since - due, asyncio.get_running_loop().time() - since, again_s)
 
-    def _give_out(self, key: K, now: float) -> K:
+    def _hand_out(self, key: K, now: float) -> K:
         self._urgent.pop(key, None)
-        self._in_hand[key] = self._due.pop(key), now
-        self._rested[key] = max(self._rested.get(key, now), now) + 1 / RATE_LIMIT
+        self._in_progress[key] = self._due.pop(key), now
+        self._refilled_at[key] = max(self._refilled_at.get(key, now), now) + 1 / RATE_LIMIT
         return key
 
     def _push(self, key: K, at: float) -> None:

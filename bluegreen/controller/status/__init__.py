@@ -1,10 +1,11 @@
-"""The status of a Rollout object, as Argo's clients read it: its kubectl plugin, Argo CD, HPAs, and people's scripts.
+"""Builds the status of a Rollout object for Argo's clients: its kubectl plugin, Argo CD, HPAs and users' scripts.
 
-All of it follows from the record and one snapshot. Once it is stored, the same arguments with a later `now` give the
-same status: an idle rollout is never written. Empty fields are left out, as Argo leaves them out.
+The status is derived from the record and one snapshot. Once it is stored, the same arguments with a later `now` give
+the same status, so an idle rollout causes no writes. Empty fields are omitted, as in Argo.
 
-`phase` and `conditions` say how the release stands, `replica_counts` what runs, `client_requests` has the fields that
-clients write, `duration` times the attempt, `parser` reads a status back. `kstatus` has what depends on the kind.
+`phase` and `conditions` describe the state of the release, and `replica_counts` describes what is running.
+`client_requests` handles the fields that clients write. `duration` times the attempt, and `parser` reads a status.
+`kstatus` handles the differences between the two Rollout kinds.
 """
 
 from __future__ import annotations
@@ -41,8 +42,8 @@ from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 __all__ = ["RECORD", "WARNINGS", "invalid", "restarts", "run_name", "status_in", "status_of"]
 
 WORKLOAD_GENERATION: Final = "rollout.argoproj.io/workload-generation"
-"""The annotation in which Argo notes the generation of the workload that `workloadRef` names."""
-_SHORT: Final = {PRE_ANALYSIS: "pre", POST_ANALYSIS: "post"}
+"""The annotation in which Argo stores the generation of the workload that `workloadRef` refers to."""
+_RUN_SUFFIXES: Final = {PRE_ANALYSIS: "pre", POST_ANALYSIS: "post"}
 
 
 def status_of(
@@ -55,34 +56,34 @@ def status_of(
     wrong: str = "",
     warnings: str | None = "",
 ) -> dict[str, Any]:
-    """The whole status of the Rollout object `declared`, as Argo's clients read it, but for the record's condition.
+    """Return the complete status of the Rollout object `declared`, except for the condition that holds the record.
 
-    `snapshot` None: nothing was seen (counts stay as they are in `declared`). `wrong`: why what is declared cannot be
-    used, while a fallback takes its place. `warnings`: what the rules warn of; None: not known, so that those of
-    `declared` stay. What `declared` has and this has not is to be removed.
+    If `snapshot` is None, the replica counts of `declared` are kept. `wrong` says why the spec is invalid, if `rollout`
+    is a fallback. `warnings` are the lint warnings; None keeps those of `declared`. The result replaces the old status,
+    so the caller must remove any field that it does not have.
     """
     before = status_in(declared)
     requests = RequestFields.of(record)
     counts = ReplicaCounts.of(declared, rollout, record, snapshot)
     phase = phase_status(rollout, record, requests, counts, restarts=restarts(rollout, declared))
-    failed = replica_failure(snapshot)
-    wrong = wrong or _unreachable_parts(snapshot)
-    gone = (
+    failure = replica_failure(snapshot)
+    wrong = wrong or _permanent_errors(snapshot)
+    removed_types = (
         [INVALID_SPEC, RECORD, STANDBY]
-        + ([] if failed is None else [REPLICA_FAILURE])
+        + ([] if failure is None else [REPLICA_FAILURE])
         + ([] if warnings is None else [WARNINGS])
     )
     conditions = conditions_of(rollout, record, counts, phase)
-    timed: Mapping[str, Any] = before.get("duration") or {}
-    told = [Condition(WARNINGS, "True", "Lint", warnings)] if warnings else []
-    wanted = (*conditions, *(failed or ()), *([_invalid_spec(wrong)] if wrong else []), *told)
+    old_duration: Mapping[str, Any] = before.get("duration") or {}
+    warning_conditions = [Condition(WARNINGS, "True", "Lint", warnings)] if warnings else []
+    desired = (*conditions, *(failure or ()), *([_invalid_spec(wrong)] if wrong else []), *warning_conditions)
     status = {
         "phase": str(phase.phase),
         "message": phase.message,
-        "conditions": merge_conditions(declared, wanted, now, without=gone),
+        "conditions": merge_conditions(declared, desired, now, without=removed_types),
         "currentPodHash": record.current,
         "stableRS": record.stable,
-        "blueGreen": _filled(
+        "blueGreen": _without_empty(
             activeSelector=counts.active,
             previewSelector=counts.preview,
             scaleUpPreviewCheckPoint=_scales_up(rollout, record),
@@ -97,26 +98,28 @@ def status_of(
         "selector": counts.selector,
         "restartedAt": before.get("restartedAt"),
         "collisionCount": before.get("collisionCount"),
-        "duration": timed if wrong else duration_of(rollout, record, timed, now),
+        "duration": old_duration if wrong else duration_of(rollout, record, old_duration, now),
         **_request_fields(requests),
-        **_observed(declared, record, snapshot),
-        **(_refused(declared, wrong) if wrong else {}),
+        **_observed_generations(declared, record, snapshot),
+        **(_invalid_spec_fields(declared, wrong) if wrong else {}),
     }
-    return {name: one for name, one in status.items() if one or name in ("blueGreen", "canary")}
+    return {name: value for name, value in status.items() if value or name in ("blueGreen", "canary")}
 
 
 def invalid(declared: Object, message: str, now: datetime) -> dict[str, Any]:
-    """The status while the spec cannot be used: InvalidSpec, Degraded; all else stays as it was, requests of clients
-    included. The record's condition is not in it either."""
+    """Return the status for an invalid spec: phase Degraded and the condition InvalidSpec.
+
+    All other fields are kept, including client requests. The condition that holds the record is not included.
+    """
     conditions = merge_conditions(declared, [_invalid_spec(message)], now, without=[RECORD, STANDBY])
-    return {**(declared.get("status") or {}), **_refused(declared, message), "conditions": conditions}
+    return {**(declared.get("status") or {}), **_invalid_spec_fields(declared, message), "conditions": conditions}
 
 
 def _invalid_spec(message: str) -> Condition:
     return Condition(INVALID_SPEC, "True", INVALID_SPEC, message)
 
 
-def _refused(declared: Object, message: str) -> dict[str, Any]:
+def _invalid_spec_fields(declared: Object, message: str) -> dict[str, Any]:
     return {
         "phase": str(ArgoPhase.DEGRADED),
         "message": f"{INVALID_SPEC}: {message}",
@@ -124,21 +127,20 @@ def _refused(declared: Object, message: str) -> dict[str, Any]:
     }
 
 
-def _unreachable_parts(snapshot: Snapshot | None) -> str:
-    """Why workloads or layers cannot be observed until a person acts: a Service is missing, or what `workloadRef`
-    names."""
-    seen = (snapshot.workloads, *(one.seen for one in snapshot.layers)) if snapshot else ()
-    return "; ".join(one.error for one in seen if isinstance(one, Unobserved) and one.permanent)
+def _permanent_errors(snapshot: Snapshot | None) -> str:
+    """Return the observation errors that need an operator, such as a missing Service or `workloadRef` workload."""
+    parts = (snapshot.workloads, *(part.seen for part in snapshot.layers)) if snapshot else ()
+    return "; ".join(part.error for part in parts if isinstance(part, Unobserved) and part.permanent)
 
 
 def restarts(rollout: Rollout, declared: Object) -> bool:
-    """Whether `spec.restartAt` requests a restart that `status.restartedAt` does not call done."""
+    """Return True if `spec.restartAt` requests a restart that `status.restartedAt` does not show as completed."""
     at = rollout.restart_at
     return at is not None and status_in(declared).get("restartedAt") != format_time(at)
 
 
-def _filled(**fields: Any) -> dict[str, Any]:
-    return {name: one for name, one in fields.items() if one}
+def _without_empty(**fields: Any) -> dict[str, Any]:
+    return {name: value for name, value in fields.items() if value}
 
 
 def _request_fields(requests: RequestFields) -> dict[str, Any]:
@@ -153,29 +155,36 @@ def _request_fields(requests: RequestFields) -> dict[str, Any]:
 
 
 def run_name(rollout: str, run: AnalysisRun) -> str:
-    """The name of the run's AnalysisRun object: Argo's, with the attempt in the place of the revision's number."""
+    """Return the name of the run's AnalysisRun object. It follows Argo's, with the attempt as the revision number."""
     number = f".{run.number}" if run.number else ""
-    return f"{rollout}-{run.revision}-{run.attempt}-{_SHORT.get(run.name, run.name.lower())}{number}"
+    return f"{rollout}-{run.revision}-{run.attempt}-{_RUN_SUFFIXES.get(run.name, run.name.lower())}{number}"
 
 
 def _analysis_runs(rollout: str, record: Record) -> dict[str, Any]:
-    """`prePromotionAnalysisRunStatus` and `postPromotionAnalysisRunStatus`, as far as there are runs."""
-    runs = {one.gate: one.run for one in record.gates if one.run and one.gate in _SHORT}
+    """Return `prePromotionAnalysisRunStatus` and `postPromotionAnalysisRunStatus`, for the runs that exist."""
+    runs = {memory.gate: memory.run for memory in record.gates if memory.run and memory.gate in _RUN_SUFFIXES}
     return {
-        f"{gate}RunStatus": {"name": run_name(rollout, run), "status": str(run.phase), **_filled(message=run.message)}
+        f"{gate}RunStatus": {
+            "name": run_name(rollout, run),
+            "status": str(run.phase),
+            **_without_empty(message=run.message),
+        }
         for gate, run in runs.items()
     }
 
 
-def _observed(declared: Object, record: Record, snapshot: Snapshot | None) -> dict[str, Any]:
-    """The generations that this status is about. They follow only once the record is about the declared template:
-    whoever waits for the new release to end would take the end of the last one for it."""
+def _observed_generations(declared: Object, record: Record, snapshot: Snapshot | None) -> dict[str, Any]:
+    """Return the observed generation fields of the status.
+
+    They only advance once the record is for the declared template. Otherwise a client that waits for the new release
+    would mistake the end of the previous release for it.
+    """
     before = status_in(declared)
-    seen = snapshot.workloads if snapshot else None
-    if not isinstance(seen, Observed) or seen.value.template != record.phase.revision:
+    workloads = snapshot.workloads if snapshot else None
+    if not isinstance(workloads, Observed) or workloads.value.template != record.phase.revision:
         return {name: before.get(name) for name in ("observedGeneration", "workloadObservedGeneration")}
-    notes: Mapping[str, str] = declared["metadata"].get("annotations") or {}
-    workload = notes.get(WORKLOAD_GENERATION) if (declared.get("spec") or {}).get("workloadRef") else None
+    annotations: Mapping[str, str] = declared["metadata"].get("annotations") or {}
+    workload = annotations.get(WORKLOAD_GENERATION) if (declared.get("spec") or {}).get("workloadRef") else None
     return {"observedGeneration": _generation(declared), "workloadObservedGeneration": workload}
 
 
@@ -184,11 +193,11 @@ def _generation(declared: Object) -> str:
 
 
 def _scales_up(rollout: Rollout, record: Record) -> bool:
-    """The preview has passed its gates at `previewReplicaCount`, and is being scaled up."""
+    """Return True if the preview has passed its gates at `previewReplicaCount` and is being scaled up."""
     if rollout.strategy.preview_replica_count is None or record.current == record.stable:
         return False
     if isinstance(record.phase, Promoting):
         return True
-    yes = {one.gate for one in record.gates if one.answer == "yes"}
+    passed = {memory.gate for memory in record.gates if memory.answer == "yes"}
     gates = {gate.name for gate in gates_of(rollout, Stage.PRE_PROMOTION)}
-    return bool(gates) and gates <= yes and not isinstance(record.phase, Degraded)
+    return bool(gates) and gates <= passed and not isinstance(record.phase, Degraded)

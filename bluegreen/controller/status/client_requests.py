@@ -1,7 +1,8 @@
-"""What clients request through a Rollout's status, as Argo's do: its kubectl plugin, Argo CD, scripts.
+"""Applies the requests that Argo's clients (its kubectl plugin, Argo CD, scripts) write into a Rollout's status.
 
-They change one of the few fields that `RequestFields` has. The record alone says what these fields contain, so whatever
-differs in the object is a new request. The next status no longer differs: each request is carried out once.
+A client changes one of the fields in `RequestFields`. The record alone determines the normal values of these fields, so
+any difference in the object is a new request. The next status write removes the difference, so each request is carried
+out once.
 """
 
 from __future__ import annotations
@@ -28,14 +29,14 @@ _PAUSES: Final = {
     PauseReason.CLOCK: BLUE_GREEN,
     PauseReason.INCONCLUSIVE: INCONCLUSIVE,
 }
-"""Argo's word for each pause that a person may end. With the others a client could do nothing."""
+"""Argo's reason for each pause that an operator can end. Other pauses are not shown, as a client cannot end them."""
 
 _Command: TypeAlias = Callable[[Record, RevisionId, str, datetime], Record]
 
 
 @frozen
 class PauseCondition:
-    """A pause that a client ends by clearing `pauseConditions`. `gate` is what waits for it."""
+    """A pause that a client ends by clearing `pauseConditions`. `gate` is the name of the gate that is waiting."""
 
     reason: str
     since: datetime
@@ -44,7 +45,7 @@ class PauseCondition:
 
 @frozen
 class RequestFields:
-    """What the fields contain while nothing new is requested."""
+    """The values of the status fields that clients write, while no new request is pending."""
 
     pause: PauseCondition | None
     aborted_at: datetime | None
@@ -52,49 +53,48 @@ class RequestFields:
 
     @staticmethod
     def of(record: Record) -> RequestFields:
-        """The fields for this record. What was requested already is not offered any more."""
+        """Return the field values for this record. A pause or abort that a client has already ended is left out."""
         return RequestFields(_pause(record), _aborted_at(record), _promotes_fully(record))
 
 
 def apply_client_requests(declared: Object, record: Record, now: datetime) -> Record:
-    """The record after all that clients request through the object's status, each request once; the very same record
-    when there is none.
+    """Apply each client request in the object's status once. Return the same record object if there are none.
 
-    `declared` is the version of the object that the record was read from. A request that is stale, or that makes no
-    sense in this phase, is dropped, and a line of the history says so.
+    `declared` is the version of the object that the record was read from. A request that is stale, or not valid in the
+    current phase, is ignored, and a history entry says so.
     """
     status = status_in(declared)
     revision = RevisionId(status.get("currentPodHash", ""))
     for field, command in _requests(status, record):
         by = _client(declared, field)
         try:
-            done = command(record, revision, by, now)
-            why = "it changes nothing"
+            updated = command(record, revision, by, now)
+            why = "the request has no effect"
         except CommandError as error:
-            done = record
+            updated = record
             why = str(error)
         record = (
-            done
-            if done is not record
+            updated
+            if updated is not record
             else commands.noted(record, stored_text.IGNORED, now, by=by, why=f"{field}: {why}")
         )
     return record
 
 
 def _requests(status: Mapping[str, Any], record: Record) -> Iterator[tuple[str, _Command]]:
-    """The fields that differ from the record's, each with the command that it stands for. An abort voids all others."""
-    ours = RequestFields.of(record)
+    """Yield each field that differs from the record, with the command that it requests. An abort overrides the rest."""
+    expected = RequestFields.of(record)
     abort = status.get("abort")
-    if abort and ours.aborted_at is None:
+    if abort and expected.aborted_at is None:
         yield "abort", commands.abort
         return
-    removed = ours.aborted_at and status.get("abortedAt") and not abort  # as Argo CD does
-    if removed or (abort is False and isinstance(record.phase, Degraded)):  # ours is never false, but absent
+    removed = expected.aborted_at and status.get("abortedAt") and not abort  # Argo CD retries by removing `abort`
+    if removed or (abort is False and isinstance(record.phase, Degraded)):  # the controller never writes false
         yield "abort", commands.retry
-    if status.get("promoteFull") and not ours.promote_full:
+    if status.get("promoteFull") and not expected.promote_full:
         yield "promoteFull", commands.promote_full
-    if ours.pause and status.get("controllerPause") and not status.get("pauseConditions"):
-        yield "pauseConditions", _resume(ours.pause)
+    if expected.pause and status.get("controllerPause") and not status.get("pauseConditions"):
+        yield "pauseConditions", _resume(expected.pause)
 
 
 def _resume(pause: PauseCondition) -> _Command:
@@ -104,13 +104,13 @@ def _resume(pause: PauseCondition) -> _Command:
 
 
 def _client(declared: Object, field: str) -> str:
-    """The program that wrote this field of the status last. A field that was removed has no manager any more."""
+    """Return the name of the client that last wrote this status field. A removed field has no field manager."""
     managers = [
-        one
-        for one in declared["metadata"].get("managedFields") or ()
-        if f"f:{field}" in ((one.get("fieldsV1") or {}).get("f:status") or {})
+        entry
+        for entry in declared["metadata"].get("managedFields") or ()
+        if f"f:{field}" in ((entry.get("fieldsV1") or {}).get("f:status") or {})
     ]
-    newest = max(managers, key=lambda one: str(one.get("time", "")), default=None)
+    newest = max(managers, key=lambda entry: str(entry.get("time", "")), default=None)
     return f"client {newest['manager']}" if newest and newest.get("manager") else "a client"
 
 
@@ -121,7 +121,7 @@ def _pause(record: Record) -> PauseCondition | None:
     reason = _PAUSES.get(phase.reason)
     since = phase.since
     if isinstance(phase, Promoting):  # the promotion began before the pause did
-        since = next((one.asked_at for one in record.gates if one.gate == phase.gate), since)
+        since = next((memory.asked_at for memory in record.gates if memory.gate == phase.gate), since)
     return PauseCondition(reason, since, phase.gate) if reason else None
 
 
@@ -135,8 +135,8 @@ def _aborted_at(record: Record) -> datetime | None:
 def _promotes_fully(record: Record) -> bool:
     if record.request:
         return record.request.what == stored_text.PROMOTE_FULL
-    over = isinstance(record.phase, Degraded) and record.phase.reason not in RECOVERING
+    ended = isinstance(record.phase, Degraded) and record.phase.reason not in RECOVERING
     waiver = record.waived()
     return (
-        waiver is not None and waiver.why == stored_text.PROMOTE_FULL and record.current != record.stable and not over
+        waiver is not None and waiver.why == stored_text.PROMOTE_FULL and record.current != record.stable and not ended
     )

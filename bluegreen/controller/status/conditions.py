@@ -1,4 +1,4 @@
-"""`status.conditions`: those of Argo's types with its reasons. Conditions of other types stay as they are."""
+"""Builds `status.conditions` with Argo's types and reasons. Conditions of other types are left unchanged."""
 
 from __future__ import annotations
 
@@ -23,15 +23,15 @@ RECORD: Final = "bluegreen.dev/Record"
 """The type of the condition that holds the record in its message."""
 
 WARNINGS: Final = "bluegreen.dev/Warnings"
-"""The type of the condition that says what the rules of `bluegreen.lint` warn of."""
+"""The type of the condition that lists the warnings from `bluegreen.lint`."""
 
 STANDBY: Final = "bluegreen.dev/Standby"
-"""The type of the condition that says that this controller leaves the rollout to another one."""
+"""The type of the condition that says that this controller is leaving the rollout to another controller."""
 
 
 @frozen
 class Condition:
-    """One condition, without its times."""
+    """A status condition without its timestamps."""
 
     type: str
     status: str
@@ -40,7 +40,7 @@ class Condition:
 
 
 def conditions_of(rollout: Rollout, record: Record, counts: ReplicaCounts, phase: PhaseStatus) -> tuple[Condition, ...]:
-    """The conditions that every valid rollout has."""
+    """Return the conditions that every valid rollout has."""
     available = bool(counts.active or not rollout.replicas) and counts.available >= rollout.replicas
     completed = record.stable is not None and record.stable == record.current
     paused = phase.phase is ArgoPhase.PAUSED
@@ -54,8 +54,8 @@ def conditions_of(rollout: Rollout, record: Record, counts: ReplicaCounts, phase
     )
 
 
-def _condition(kind: str, holds: bool, reason: str, what: str, verb: str = "Rollout is") -> Condition:
-    return Condition(kind, str(holds), reason, f"{verb} {'' if holds else 'not '}{what}")
+def _condition(kind: str, holds: bool, reason: str, state: str, verb: str = "Rollout is") -> Condition:
+    return Condition(kind, str(holds), reason, f"{verb} {'' if holds else 'not '}{state}")
 
 
 def _progressing(phase: PhaseStatus) -> Condition:
@@ -64,31 +64,38 @@ def _progressing(phase: PhaseStatus) -> Condition:
 
 
 def replica_failure(snapshot: Snapshot | None) -> tuple[Condition, ...] | None:
-    """The condition that says why no pods can be created, a quota for instance; None when the workloads are unknown."""
+    """Return the ReplicaFailure condition if pods cannot be created, for example because of a quota.
+
+    Returns an empty tuple if there is no failure, and None if the workloads were not observed.
+    """
     if snapshot is None or not isinstance(snapshot.workloads, Observed):
         return None
-    revisions = sorted(snapshot.workloads.value.revisions, key=lambda one: -one.ordinal)
-    refused = [reason for one in revisions for reason in one.reasons if reason.startswith(REFUSED)]
+    revisions = sorted(snapshot.workloads.value.revisions, key=lambda revision: -revision.ordinal)
+    refused = [reason for revision in revisions for reason in revision.reasons if reason.startswith(REFUSED)]
     return (Condition(REPLICA_FAILURE, "True", "FailedCreate", refused[0]),) if refused else ()
 
 
 def merge_conditions(
-    declared: Object, wanted: Iterable[Condition], now: datetime, *, without: Iterable[str]
+    declared: Object, desired: Iterable[Condition], now: datetime, *, without: Iterable[str]
 ) -> list[Any]:
-    """The conditions of `declared` with the wanted ones in their places, and `without` those of these types.
+    """Return the conditions of `declared`, updated in place with `desired`, and without the types in `without`.
 
-    One that has not changed keeps its times, unless they are in the future: `argo_takeover` tells by these times which
-    controller wrote last.
+    An unchanged condition keeps its timestamps, unless they are in the future. `argo.takeover` uses these timestamps to
+    find out which controller wrote last.
     """
-    new = {one.type: one for one in wanted}
-    gone = {*without, *new}
+    new = {condition.type: condition for condition in desired}
+    replaced_types = {*without, *new}
     at = format_time(now)
-    kept = (one for one in conditions_in(declared) if one["type"] in new or one["type"] not in gone)
-    found = [_timed(new.pop(one["type"], None), one, at) for one in kept]
-    return found + [_timed(one, {}, at) for one in new.values()]
+    kept = (
+        condition
+        for condition in conditions_in(declared)
+        if condition["type"] in new or condition["type"] not in replaced_types
+    )
+    merged = [_with_timestamps(new.pop(condition["type"], None), condition, at) for condition in kept]
+    return merged + [_with_timestamps(condition, {}, at) for condition in new.values()]
 
 
-def _timed(new: Condition | None, before: Mapping[str, Any], at: str) -> Mapping[str, Any]:
+def _with_timestamps(new: Condition | None, before: Mapping[str, Any], at: str) -> Mapping[str, Any]:
     if new is None:
         return before
     body = {"type": new.type, "status": new.status, "reason": new.reason, "message": new.message}

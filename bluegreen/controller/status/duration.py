@@ -1,6 +1,7 @@
-"""`status.duration`: when an attempt began and ended, how it ended, and how long it waited for people meanwhile.
+"""Builds `status.duration`: when an attempt started and ended, its result, and the time it spent in manual pauses.
 
-Argo Rollouts has it since 1.11. All but the pauses follows from the record's history; those add up in the status.
+Argo Rollouts has this field since 1.11. The pause time is accumulated in the status. Everything else is derived from
+the record's history.
 """
 
 from __future__ import annotations
@@ -17,34 +18,34 @@ from bluegreen.views.attempts import attempts, pause_of
 
 
 def duration_of(rollout: Rollout, record: Record, before: Mapping[str, Any], now: datetime) -> Mapping[str, Any]:
-    """The field for the newest attempt; `before` is what it was. A pause that a clock ends is not a person's."""
-    goes_on = "rolloutStartedAt" in before and "finishedAt" not in before
-    known = any(one.what == stored_text.STARTED for one in record.history)
-    began = parse_time(before["rolloutStartedAt"], now) if goes_on and not known else None
+    """Return `status.duration` for the latest attempt. `before` is its old value. A timed pause is not manual."""
+    unfinished = "rolloutStartedAt" in before and "finishedAt" not in before
+    start_in_history = any(entry.what == stored_text.STARTED for entry in record.history)
+    began = parse_time(before["rolloutStartedAt"], now) if unfinished and not start_in_history else None
     newest = next(reversed(list(attempts(record.history, began))), None)
     if newest is None:
         return before
     since = format_time(newest.began)
     ended = newest.ended
-    same = before if before.get("rolloutStartedAt") == since else {}
-    paused_at = same.get("manualPauseStartedAt")
-    paused_s = same.get("totalManualPauseDurationSeconds")
-    if ended is None and _waits_for_person(rollout, record):
+    same_attempt = before if before.get("rolloutStartedAt") == since else {}
+    paused_at = same_attempt.get("manualPauseStartedAt")
+    paused_s = same_attempt.get("totalManualPauseDurationSeconds")
+    if ended is None and _is_manually_paused(rollout, record):
         paused_at = paused_at or format_time(now)
     elif paused_at:
         until = ended.at if ended else now
         paused_s = (paused_s or 0) + max(0, int((until - parse_time(paused_at, until)).total_seconds()))
         paused_at = None
-    found = {
+    fields = {
         "rolloutStartedAt": since,
         "manualPauseStartedAt": paused_at,
         "totalManualPauseDurationSeconds": paused_s,
         "finishedAt": ended and format_time(ended.at),
         "completionStatus": newest.result or None,
     }
-    return {name: value for name, value in found.items() if value is not None}
+    return {name: value for name, value in fields.items() if value is not None}
 
 
-def _waits_for_person(rollout: Rollout, record: Record) -> bool:
+def _is_manually_paused(rollout: Rollout, record: Record) -> bool:
     pause = pause_of(record.phase)
     return rollout.paused or (pause is not None and pause[0] is not PauseReason.CLOCK)

@@ -1,8 +1,8 @@
-"""What Flux, Helm and other tools that wait with kstatus read in a status, and the types of its generations.
+"""Adapts the status for Flux, Helm and other tools that wait with kstatus, and converts the types of its generations.
 
-kstatus compares `observedGeneration` with the object's generation, as numbers. Then Reconciling means that a release
-goes on, Stalled that it failed, and neither of them that it is done. Argo's kind has texts for numbers, in the versions
-up to 1.9.
+kstatus compares `observedGeneration` with the object's generation, as integers. If they match, the condition
+Reconciling means that a release is in progress, and Stalled that it has failed. Without either, it is complete. Up to
+Argo Rollouts 1.9, Argo's CRD stores the generations as strings.
 """
 
 from __future__ import annotations
@@ -21,27 +21,33 @@ STALLED: Final = "Stalled"
 
 
 def status_for_kind(kind: Kind, declared: Object, status: Mapping[str, Any], now: datetime) -> dict[str, Any]:
-    """The status as this kind has it. Argo's has generations of the type that is stored already, or else texts."""
-    own = kind == OWN_ROLLOUT
+    """Return the status in the form that this kind requires.
+
+    bluegreen's kind gets integer generations and the kstatus conditions. Argo's kind keeps the type of the stored
+    generations, and gets strings by default.
+    """
+    is_own_kind = kind == OWN_ROLLOUT
     before = declared.get("status") or {}
-    numbers = {name for name in GENERATIONS if own or isinstance(before.get(name), int)}
+    numbers = {name for name in GENERATIONS if is_own_kind or isinstance(before.get(name), int)}
     typed = {name: (_number if name in numbers else str)(status[name]) for name in GENERATIONS if name in status}
-    if not own:
+    if not is_own_kind:
         return {**status, **typed}
     conditions = merge_conditions({"status": status}, _conditions(status), now, without=(RECONCILING, STALLED))
     return {**status, **typed, "conditions": conditions}
 
 
 def other_types(status: Mapping[str, Any], refusal: str) -> dict[str, Any]:
-    """The generations that the API server refused, by the schema of the kind that is installed, as the other type."""
+    """Return the generation fields that the API server rejected in `refusal`, converted between string and integer."""
     refused = {name: status[name] for name in GENERATIONS if name in status and f"status.{name}:" in refusal}
-    return {name: str(one) if isinstance(one, int) else _number(one) for name, one in refused.items()}
+    return {name: str(value) if isinstance(value, int) else _number(value) for name, value in refused.items()}
 
 
 def _conditions(status: Mapping[str, Any]) -> tuple[Condition, ...]:
     phase = status["phase"]
     message = status.get("message", "")
-    is_live = any(one["type"] == "Completed" and one.get("status") == "True" for one in status["conditions"])
+    is_live = any(
+        condition["type"] == "Completed" and condition.get("status") == "True" for condition in status["conditions"]
+    )
     if phase == ArgoPhase.DEGRADED:
         return (Condition(STALLED, "True", phase, message),)
     if phase == ArgoPhase.PROGRESSING or (phase == ArgoPhase.PAUSED and not is_live):
@@ -52,5 +58,5 @@ def _conditions(status: Mapping[str, Any]) -> tuple[Condition, ...]:
 def _number(generation: str | int) -> int:
     try:
         return int(generation)
-    except ValueError:  # anybody may have written it
+    except ValueError:  # any client can write this field
         return 0

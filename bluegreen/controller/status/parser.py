@@ -1,6 +1,6 @@
-"""Reads the status of an object as far as it has Argo's fields and types, and the times in it.
+"""Reads the fields of a status that match Argo's names and types, and parses and formats its timestamps.
 
-Anybody who may write a status may write anything: not every CustomResourceDefinition says what belongs there.
+Anyone with write access to the status can write anything there, because not every CRD has a schema for it.
 """
 
 from __future__ import annotations
@@ -12,11 +12,11 @@ from typing import Any, Final
 from bluegreen.backends.kubernetes.client.kinds import Object
 
 _MAPPING: Final = (dict, Mapping)
-"""Nearly all are dicts, and `isinstance` finds that much sooner than that they are a Mapping."""
-_TEXT: Final = "phase message currentPodHash stableRS selector abortedAt restartedAt"
+"""The types of a mapping. `dict` comes first because `isinstance` checks it much faster, and nearly all are dicts."""
+_STRING_FIELDS: Final = "phase message currentPodHash stableRS selector abortedAt restartedAt"
 _RUN: Final = dict.fromkeys(("name", "status", "message"), str)
 _STATUS: Final[Mapping[str, Any]] = {
-    **dict.fromkeys(_TEXT.split(), str),
+    **dict.fromkeys(_STRING_FIELDS.split(), str),
     **dict.fromkeys(("observedGeneration", "workloadObservedGeneration"), (str, int)),
     **dict.fromkeys(("abort", "promoteFull", "controllerPause"), bool),
     **dict.fromkeys(("replicas", "updatedReplicas", "readyReplicas", "availableReplicas", "HPAReplicas"), int),
@@ -36,46 +36,51 @@ _STATUS: Final[Mapping[str, Any]] = {
 
 
 def status_in(one: Object) -> dict[str, Any]:
-    """The fields of an object's status that Argo has and that are of their types; empty when it has no status.
+    """Return the status fields that Argo defines and that have the right type. Other fields are dropped.
 
-    `conditions` has every condition with a type, with whatever else it has: they may be anybody's.
+    `conditions` is always present. It has every condition that has a type, unchanged, because other controllers may
+    own some of them.
     """
-    found: dict[str, Any] = _matching(one.get("status"), _STATUS) or {}
-    found["conditions"] = conditions_in(one)
-    return found
+    status: dict[str, Any] = _matching(one.get("status"), _STATUS) or {}
+    status["conditions"] = conditions_in(one)
+    return status
 
 
-def conditions_in(one: Object) -> list[Any]:
-    """The conditions of an object's status that have a type."""
-    status = one.get("status")
-    given = status.get("conditions") if isinstance(status, _MAPPING) else None
-    found = given if isinstance(given, list) else ()
-    return [each for each in found if isinstance(each, _MAPPING) and isinstance(each.get("type"), str)]
+def conditions_in(body: Object) -> list[Any]:
+    """Return the conditions in an object's status, except those without a type."""
+    status = body.get("status")
+    raw = status.get("conditions") if isinstance(status, _MAPPING) else None
+    conditions = raw if isinstance(raw, list) else ()
+    return [
+        condition
+        for condition in conditions
+        if isinstance(condition, _MAPPING) and isinstance(condition.get("type"), str)
+    ]
 
 
 def _matching(value: Any, shape: Any) -> Any:
-    """The value without what does not match the shape; None when nothing is left of it."""
+    """Return the parts of the value that match the shape, or None if nothing matches."""
     if value is None:
         return None
     if isinstance(shape, dict):
         matching = {}
-        for name, one in value.items() if isinstance(value, _MAPPING) else ():
+        for name, item in value.items() if isinstance(value, _MAPPING) else ():
             inner = shape.get(name)
-            if inner is type(one) or (inner and (one := _matching(one, inner)) is not None):
-                matching[name] = one
+            if inner is type(item) or (inner and (item := _matching(item, inner)) is not None):
+                matching[name] = item
         return matching or None
-    if isinstance(shape, list):  # an entry that cannot be read still counts as one
-        return [_matching(one, shape[0]) or {} for one in (value if isinstance(value, list) else [value])]
+    if isinstance(shape, list):  # an unreadable entry still counts as an entry
+        return [_matching(item, shape[0]) or {} for item in (value if isinstance(value, list) else [value])]
     return value if type(value) in (shape if isinstance(shape, tuple) else (shape,)) else None
 
 
 def format_time(moment: datetime) -> str:
-    """`2026-01-31T09:30:00Z`: to the second, as Argo's clients compare them."""
+    """Format a time in UTC and whole seconds, as Argo's clients compare it, for example `2026-01-31T09:30:00Z`."""
     return moment.astimezone(UTC).isoformat()[:19] + "Z"
 
 
 def parse_time(text: object, now: datetime) -> datetime:
-    """The time that Kubernetes has written; `now` where there is none, or one in the future."""
+    """Parse a Kubernetes timestamp. Return `now` if it is missing, invalid or in the future."""
     try:
         return min(datetime.fromisoformat(str(text)).astimezone(UTC), now)
     except (ValueError, OverflowError):

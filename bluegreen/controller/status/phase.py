@@ -1,4 +1,4 @@
-"""`status.phase` and `status.message`: what Argo's kubectl plugin and Argo CD show."""
+"""Builds `status.phase` and `status.message`, which Argo's kubectl plugin and Argo CD display."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from bluegreen.core.record import Degraded, Healthy, Paused, Progressing, Promot
 from bluegreen.core.spec import Rollout
 
 ABORTED: Final = "RolloutAborted"
-"""Argo's reason for a Degraded rollout whose attempt is over, whatever ended it."""
+"""Argo's reason for a Degraded rollout whose attempt has ended, whatever the cause."""
 TIMED_OUT: Final = "ProgressDeadlineExceeded"
 FROZEN: Final = "RolloutFrozen"
 PAUSED: Final = "RolloutPaused"
@@ -32,7 +32,7 @@ class ArgoPhase(StrEnum):
 
 @frozen
 class PhaseStatus:
-    """A phase in Argo's words. `reason` is that of the Progressing condition, `detail` the record's own sentence."""
+    """A phase in Argo's terms. `reason` is for the Progressing condition, and `detail` is the record's message."""
 
     phase: ArgoPhase
     message: str
@@ -43,8 +43,11 @@ class PhaseStatus:
 def phase_status(
     rollout: Rollout, record: Record, requests: RequestFields, counts: ReplicaCounts, *, restarts: bool
 ) -> PhaseStatus:
-    """The phase of the rollout; `Promoting` is Progressing here. Argo's message comes first, then our own detail. The
-    messages of a pause are Argo's alone, since scripts compare them."""
+    """Return the phase and message for the rollout's status. The Promoting phase is reported as Progressing.
+
+    The message starts with Argo's wording, followed by the record's own message. A paused rollout only gets Argo's
+    wording, because scripts compare it.
+    """
     phase = record.phase
     detail = record.phase.message
     if isinstance(phase, Degraded) and not record.request:
@@ -52,19 +55,19 @@ def phase_status(
     if rollout.paused:
         return PhaseStatus(ArgoPhase.PAUSED, "manually paused", PAUSED, detail)
     if isinstance(phase, Degraded) and record.request:
-        message = f"{record.request.what} was asked for: the next attempt is about to start"
+        message = f"{record.request.what} was requested: the next attempt is about to start"
         return PhaseStatus(ArgoPhase.PROGRESSING, message, RETRIED, message)
     if requests.pause:
         return PhaseStatus(ArgoPhase.PAUSED, requests.pause.reason, PAUSED, detail)
-    if isinstance(phase, Progressing) and not rollout.replicas:  # scaled to zero: nobody is to wait for it
+    if isinstance(phase, Progressing) and not rollout.replicas:  # scaled to zero: clients should not wait for it
         return PhaseStatus(ArgoPhase.HEALTHY, detail, AVAILABLE, detail)
-    waits = (
+    waiting_for = (
         "rollout is restarting"
         if restarts
         else _missing_replicas(rollout, counts) or _waiting_for(rollout, record, counts)
     )
-    message = ": ".join(filter(None, (waits, detail)))
-    if not waits:
+    message = ": ".join(filter(None, (waiting_for, detail)))
+    if not waiting_for:
         return PhaseStatus(ArgoPhase.HEALTHY, message, AVAILABLE, detail)
     reason = "ReplicaSetNotAvailable" if isinstance(phase, Healthy) else "ReplicaSetUpdated"
     return PhaseStatus(ArgoPhase.PROGRESSING, message, reason, detail)
@@ -85,7 +88,7 @@ def _missing_replicas(rollout: Rollout, counts: ReplicaCounts) -> str:
 
 def _waiting_for(rollout: Rollout, record: Record, counts: ReplicaCounts) -> str:
     match record.phase:
-        case Healthy():  # unless somebody has switched its traffic
+        case Healthy():  # nothing is pending, unless the traffic was switched from outside
             return "" if counts.active == record.current else "active service cutover pending"
         case Progressing() | Paused() | Degraded():
             return "active service cutover pending"

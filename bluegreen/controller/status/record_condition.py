@@ -1,4 +1,4 @@
-"""The condition of a Rollout's status that has the record: its text, and which changes of a record need a write."""
+"""Reads and writes the status condition that holds the record, and decides which record changes need a write."""
 
 from __future__ import annotations
 
@@ -17,84 +17,89 @@ from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.spec import RevisionId
 
 BYTES_MAX: Final = 16 * 1024
-"""The limit for the record's JSON, if it can be kept by dropping old measurements."""
+"""The size limit for the record's JSON, in bytes. Old measurements are dropped to meet it, but nothing else is."""
 SHORT_S: Final = 60
-"""For a revision that is retained no longer than this, the scale-down delay may start again after a restart."""
+"""A scale-down delay of up to this many seconds may start over after a controller restart, which saves a write."""
 
 
-def record_in(one: Object) -> Record | None:
-    """The record in an object's status; None when there is none. Raises what `load_record` does."""
-    text = record_text(one)
+def record_in(body: Object) -> Record | None:
+    """Return the record in an object's status, or None if there is none. Raises the same errors as `load_record`."""
+    text = record_text(body)
     return load_record(text) if text else None
 
 
-def has_record(one: Object) -> bool:
-    """Whether this controller has stored a record in the object's status."""
-    return bool(record_text(one))
+def has_record(body: Object) -> bool:
+    """Return True if the object's status holds a record."""
+    return bool(record_text(body))
 
 
-def record_text(one: Object) -> str:
-    """The record in an object's status as it is written there; empty when there is none."""
-    return next((str(each.get("message", "")) for each in conditions_in(one) if each["type"] == RECORD), "")
+def record_text(body: Object) -> str:
+    """Return the JSON of the record in an object's status, or an empty string if there is none."""
+    return next(
+        (str(condition.get("message", "")) for condition in conditions_in(body) if condition["type"] == RECORD), ""
+    )
 
 
 def condition_of(text: str, now: datetime) -> dict[str, Any]:
-    """The condition that has this text of a record."""
+    """Return the status condition that holds this record JSON."""
     moment = format_time(now)
     times = {"lastTransitionTime": moment, "lastUpdateTime": moment}
     return {"type": RECORD, "status": "True", "reason": "Saved", "message": text, **times}
 
 
 def as_stored(record: Record) -> tuple[str, Record]:
-    """The record's JSON without what can be spared, and the record that this is. Runs that are over have an AnalysisRun
-    object each; if the text is still too long, the measurements of the current run go too, since each was judged when
-    it came."""
-    runs = tuple(_trim(one, 0) for one in record.runs)
+    """Return the JSON to store for the record, and the trimmed record that this JSON represents.
+
+    The measurements of finished runs are dropped, because each run has an AnalysisRun object. If the JSON is still too
+    long, the current run's measurements are dropped too. Each of them was already evaluated when it was taken.
+    """
+    runs = tuple(_trim(run, 0) for run in record.runs)
     gates = tuple(
-        evolve(one, run=_trim(one.run, 0)) if one.run and one.run.phase.is_terminal else one for one in record.gates
+        evolve(gate, run=_trim(gate.run, 0)) if gate.run and gate.run.phase.is_terminal else gate
+        for gate in record.gates
     )
-    text = dump_record(small := evolve(record, runs=runs, gates=gates))
-    for left in (3, 0):
+    text = dump_record(trimmed := evolve(record, runs=runs, gates=gates))
+    for count in (3, 0):
         if len(text.encode()) <= BYTES_MAX:
             break
-        fewer = tuple(evolve(one, run=_trim(one.run, left)) if one.run else one for one in gates)
-        text = dump_record(small := evolve(small, gates=fewer))
-    return text, small
+        trimmed_gates = tuple(evolve(gate, run=_trim(gate.run, count)) if gate.run else gate for gate in gates)
+        text = dump_record(trimmed := evolve(trimmed, gates=trimmed_gates))
+    return text, trimmed
 
 
-def _trim(run: AnalysisRun, left: int) -> AnalysisRun:
-    """The run with so many of the newest measurements of each metric."""
-    metrics = (evolve(one, measurements=one.measurements[-left:] if left else ()) for one in run.metrics)
+def _trim(run: AnalysisRun, count: int) -> AnalysisRun:
+    """Return the run with only the latest `count` measurements of each metric."""
+    metrics = (evolve(metric, measurements=metric.measurements[-count:] if count else ()) for metric in run.metrics)
     return evolve(run, metrics=tuple(metrics))
 
 
 def needs_write(before: Record, after: Record) -> bool:
-    """Whether the second record, if it is lost, could not be had again from the first and a look at the cluster.
+    """Return True if `after` must be written, because it could not be rebuilt from `before` by observing the cluster.
 
-    It can where only these differ: how far a layer has followed, replica counts, and writes that were seen to have
-    ended. A decision that moves traffic or scales down adds an outstanding write, and that always needs a write. So do
-    the clocks of retained revisions, but for short ones; that a revision is gone is seen again.
+    No write is needed if the records only differ in router propagation, replica counts, or pending writes that have
+    completed. A decision that moves traffic or scales down adds a pending write, which always needs a write. So does
+    the timer of a retained revision, unless its delay is short. A removed revision needs none: it is observed again.
     """
-    left = {one.revision for one in after.retained}
+    still_retained = {entry.revision for entry in after.retained}
     return not (
         set(after.outstanding) <= set(before.outstanding)
         and set(after.may_show) <= set(before.may_show)
-        and _lasting_part(before, left) == _lasting_part(after, left)
+        and _durable_part(before, still_retained) == _durable_part(after, still_retained)
     )
 
 
-def _lasting_part(record: Record, left: Collection[RevisionId]) -> Record:
-    """What could not be had again, without the retained revisions that are not among those that are `left`."""
-    retained = tuple(_without_short_delay(one) for one in record.retained if one.revision in left)
-    previous = record.previous if record.previous in left else None
+def _durable_part(record: Record, still_retained: Collection[RevisionId]) -> Record:
+    """Return the part of the record that cannot be observed again. Only revisions in `still_retained` are kept."""
+    retained = tuple(_without_short_delay(entry) for entry in record.retained if entry.revision in still_retained)
+    previous = record.previous if record.previous in still_retained else None
     phase = _without_progress(record.phase)
-    small = evolve(record, phase=phase, outstanding=(), may_show=(), layers=(), retained=retained, previous=previous)
-    return evolve(small, saved_at=None)
+    durable = evolve(record, phase=phase, outstanding=(), may_show=(), layers=(), retained=retained, previous=previous)
+    return evolve(durable, saved_at=None)
 
 
 def _without_progress(phase: Phase) -> Phase:
     return evolve(phase, message="", best=0, progressed_at=None) if isinstance(phase, Progressing) else phase
 
 
-def _without_short_delay(one: Retained) -> Retained:
-    return evolve(one, since=None) if one.delay_s is not None and one.delay_s <= SHORT_S else one
+def _without_short_delay(retained: Retained) -> Retained:
+    return evolve(retained, since=None) if retained.delay_s is not None and retained.delay_s <= SHORT_S else retained

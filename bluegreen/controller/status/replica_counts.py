@@ -1,4 +1,4 @@
-"""The replica counts and selectors of a status, as HPAs and Argo's clients read them."""
+"""Builds the replica counts and selectors of a status, which HPAs and Argo's clients read."""
 
 from __future__ import annotations
 
@@ -16,9 +16,12 @@ from bluegreen.core.spec import Rollout
 
 @frozen
 class ReplicaCounts:
-    """`ready` and `available` count the revision with live traffic, as in Argo, and so does `live`, by which an HPA
-    divides the load; where no single revision has the traffic, they count all. `current` is how many of the revision
-    that is being released are available. `active` and `preview` are pod hashes, empty where there is none."""
+    """The replica counts and selectors in a Rollout's status.
+
+    `ready`, `available` and `live` count the revision with live traffic, as in Argo. If no single revision has the
+    traffic, they count all revisions. An HPA divides the load by `live`. `current` is the number of available replicas
+    of the revision that is being released. `active` and `preview` are pod template hashes, or empty strings.
+    """
 
     active: str
     preview: str
@@ -32,15 +35,17 @@ class ReplicaCounts:
 
     @staticmethod
     def of(declared: Object, rollout: Rollout, record: Record, snapshot: Snapshot | None) -> ReplicaCounts:
-        """The counts of this snapshot; what was not observed stays as `declared` has it."""
+        """Return the counts in this snapshot. Values that were not observed are taken from the status of `declared`."""
         counts = _previous(status_in(declared))
         if snapshot is None:
             return counts
-        if (layer := _layer(rollout, snapshot)) is not None:
-            active, preview = (str(one) if isinstance(one, str) else "" for one in (layer.active, layer.preview))
+        if (router := _primary_router(rollout, snapshot)) is not None:
+            active, preview = (
+                str(target) if isinstance(target, str) else "" for target in (router.active, router.preview)
+            )
             counts = evolve(counts, active=active, preview=preview)
         if isinstance(snapshot.workloads, Observed):
-            counts = _counted(counts, record, snapshot.workloads.value)
+            counts = _with_replicas(counts, record, snapshot.workloads.value)
             counts = evolve(counts, selector=_selector(declared, rollout, counts.active) or counts.selector)
         return counts
 
@@ -60,37 +65,41 @@ def _previous(status: Mapping[str, Any]) -> ReplicaCounts:
     )
 
 
-def _layer(rollout: Rollout, snapshot: Snapshot) -> RouterState | None:
-    """The layer that Argo has, the active Service; the first layer where there is none."""
-    services = [one.name for one in rollout.policy.routers if one.kind == "service"]
-    seen = {one.name: one.seen for one in snapshot.layers}
-    name = next((one for one in services if one in seen), next(iter(seen), ""))
-    found = seen.get(name)
-    return found.value if isinstance(found, Observed) else None
+def _primary_router(rollout: Rollout, snapshot: Snapshot) -> RouterState | None:
+    """Return the state of the Service router, which is the one that Argo has, or else of the first router."""
+    services = [router.name for router in rollout.policy.routers if router.kind == "service"]
+    states = {router.name: router.seen for router in snapshot.layers}
+    name = next((service for service in services if service in states), next(iter(states), ""))
+    state = states.get(name)
+    return state.value if isinstance(state, Observed) else None
 
 
-def _counted(counts: ReplicaCounts, record: Record, seen: WorkloadsState) -> ReplicaCounts:
-    there = {str(one.id): one for one in seen.revisions}
-    live = [there[counts.active]] if counts.active in there else list(there.values())
-    current = there.get(record.current or "")
+def _with_replicas(counts: ReplicaCounts, record: Record, workloads: WorkloadsState) -> ReplicaCounts:
+    revisions = {str(revision.id): revision for revision in workloads.revisions}
+    live = [revisions[counts.active]] if counts.active in revisions else list(revisions.values())
+    current = revisions.get(record.current or "")
     return evolve(
         counts,
-        replicas=sum(one.replicas for one in there.values()),
+        replicas=sum(revision.replicas for revision in revisions.values()),
         updated=current.replicas if current else 0,
-        live=sum(one.replicas for one in live),
-        ready=sum(max(one.ready, one.available) for one in live),
-        available=sum(one.available for one in live),
+        live=sum(revision.replicas for revision in live),
+        ready=sum(max(revision.ready, revision.available) for revision in live),
+        available=sum(revision.available for revision in live),
         current=current.available if current else 0,
     )
 
 
 def _selector(declared: Object, rollout: Rollout, active: str) -> str:
-    """The selector of the pods with live traffic, whose metrics an HPA reads. Empty when the spec cannot be read, and
-    an earlier one is still in use."""
-    wanted = declared["spec"].get("selector") or {"matchLabels": (rollout.template.get("metadata") or {}).get("labels")}
+    """Return the label selector for the pods with live traffic, whose metrics an HPA reads.
+
+    Returns an empty string if the spec's selector is invalid. The previous selector then stays in use.
+    """
+    selector = declared["spec"].get("selector") or {
+        "matchLabels": (rollout.template.get("metadata") or {}).get("labels")
+    }
     try:
-        terms = [(key, f"{key}={value}") for key, value in (wanted.get("matchLabels") or {}).items()]
-        terms += [(one["key"], _term(one)) for one in wanted.get("matchExpressions") or ()]
+        terms = [(key, f"{key}={value}") for key, value in (selector.get("matchLabels") or {}).items()]
+        terms += [(expression["key"], _term(expression)) for expression in selector.get("matchExpressions") or ()]
         terms += [(HASH_LABEL, f"{HASH_LABEL}={active}")] if active else []
         return ",".join(term for _, term in sorted(terms))
     except (AttributeError, KeyError, TypeError):

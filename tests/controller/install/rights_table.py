@@ -12,10 +12,10 @@ from bluegreen.controller.install.rbac import CONTROLLER, FEATURES, USUAL
 
 def rights_table() -> str:
     """Return a Markdown table of all RBAC permissions of the controller, with the reason for each."""
-    rows = ["| for | it may | what for |", "|---|---|---|"]
+    rows = ["| feature | permissions | purpose |", "|---|---|---|"]
     for feature, rights in CONTROLLER.items():
-        optional = "" if feature in USUAL else ", if asked for"
-        heading = f"`{feature}`: {FEATURES[feature]}{optional}" if feature else "everything"
+        optional = "" if feature in USUAL else " (off by default)"
+        heading = f"`{feature}`: {FEATURES[feature]}{optional}" if feature else "always"
         for kind, right in rights.items():
             verbs, _, reason = right.partition(": ")
             plural, slash, subresource = kind.plural.partition("/")

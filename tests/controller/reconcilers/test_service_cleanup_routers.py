@@ -6,7 +6,7 @@ import pytest
 
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL
 from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
-from bluegreen.controller.reconcilers.service_cleanup import names
+from bluegreen.controller.reconcilers.service_cleanup import uses_service
 
 ROUTERS = {
     "a Service for each revision": {"gatewayApi": {"rootService": "shop-all"}},
@@ -22,9 +22,9 @@ def a_rollout(router: Any, **metadata: Any) -> Any:
 @pytest.mark.parametrize("router", ROUTERS.values(), ids=ROUTERS)
 def test_a_layer_s_services_are_needed_until_their_rollout_goes(router: Any) -> None:
     service = {"metadata": {"name": "shop-all-6d4f", "labels": {HASH_LABEL: "6d4f"}}}
-    assert names(a_rollout(router), service, ())
-    assert not names(a_rollout(router, deletionTimestamp="2026-01-01T12:00:00Z"), service, ())
+    assert uses_service(a_rollout(router), service, ())
+    assert not uses_service(a_rollout(router, deletionTimestamp="2026-01-01T12:00:00Z"), service, ())
     managed = {"metadata": {**service["metadata"], "annotations": {MANAGED_BY: "shop"}}}
-    assert not names({"metadata": {"name": "shop"}}, managed, ()), "its policy has no such layer any more"
+    assert not uses_service({"metadata": {"name": "shop"}}, managed, ()), "its policy has no such layer any more"
     other = {"metadata": {"name": "shop-all-7c9b", "labels": {HASH_LABEL: "6d4f"}}}
-    assert not names(a_rollout(router), other, ())
+    assert not uses_service(a_rollout(router), other, ())

@@ -111,13 +111,13 @@ async def decide_from_cache(
     assert rollout is not None, "a Rollout object always has a spec"
     workloads = ReplicaSets(cache, caches, rollout, drives=False)
     state = await workloads.observe(rollout)
-    layers = [
+    routers = [
         LayerSeen(router.name, Observed(await router.observe(), now, live=trusted))
         for router in routers_of(rollout, cache, caches)
     ]
     snapshot = Snapshot(
         Observed(state, now, live=trusted),
-        tuple(layers),
+        tuple(routers),
         since,
         outcomes=tasks.outcomes() if tasks else (),
         running=tasks.running() if tasks else frozenset(),

@@ -1,4 +1,4 @@
-"""Logs what the controller would do next for a Rollout object, and does nothing: for a try beside a running Argo."""
+"""Logs what the controller would do next for a Rollout, without doing it. Use it to try bluegreen next to Argo."""
 
 from __future__ import annotations
 
@@ -22,68 +22,66 @@ from bluegreen.engine.act import action_text
 from bluegreen.errors import SpecError
 
 DECISIONS_MAX: Final = 10
-"""So many decisions are made one after the other on the same snapshot, until one has something to do."""
+"""The maximum number of consecutive decisions on the same snapshot, while looking for one that has actions."""
 log = logging.getLogger("bluegreen")
 
 
 class DryRun:
-    """Takes the place of a `Reconciler`. It starts each time from the object's status, since nothing that it has
-    decided was ever done."""
+    """Replaces `Reconciler` in a dry run. Every reconcile starts from the object's status, since nothing is saved."""
 
     def __init__(self, key: ObjectKey, shared: Dependencies) -> None:
         self._key = key
         self._shared = shared
         self._cache = CachedClient(shared.informers)
         self._records = StatusRecords(self._cache, key.kind, key.namespace, key.name, self._read_spec, shared.clock.now)
-        own = (key.namespace, key.name)
         home = shared.connection.api.namespace
-        self._defaults = AttemptDefaults(shared.informers, shared.specs, *own, home)
+        self._defaults = AttemptDefaults(shared.informers, shared.specs, key.namespace, key.name, home)
         self._logged: tuple[str, ...] = ()
 
     @property
     def marks(self) -> set[Mark]:
-        """What the last look at the cache depended on."""
+        """The cache entries that the last reconcile depended on."""
         return self._cache.marks
 
     async def reconcile(self) -> float | None:
-        """Logs what would be done now, if that is new. Seconds until time alone may change it."""
+        """Log the planned actions if they have changed. Return the seconds until the next timer is due, or None."""
         self._cache.marks.clear()
         try:
             decision = await self._decide()
         except SpecError as error:
-            self._log((f"refuse it: {error}",))
+            self._log((f"reject the spec: {error}",))
             return None
         if decision is None:
-            self._log(("look at its layers outside the cluster, which a dry run does not",))
+            self._log(("query routers outside the cluster, which a dry run skips",))
             return None
-        self._log(tuple(action_text(one) for one in decision.actions if not isinstance(one, Cancel)))
+        self._log(tuple(action_text(action) for action in decision.actions if not isinstance(action, Cancel)))
         now = self._shared.clock.now()
         return max((decision.wake_at - now).total_seconds(), 1.0) if decision.wake_at else None
 
     async def close(self) -> None:
-        """Does nothing: nothing is open."""
+        """Do nothing, because a dry run holds no resources."""
 
-    async def _read_spec(self, one: Object) -> Rollout:
-        return (await self._defaults.read(self._cache, one, record_in(one))).rollouts[0]
+    async def _read_spec(self, body: Object) -> Rollout:
+        return (await self._defaults.read(self._cache, body, record_in(body))).rollouts[0]
 
     async def _decide(self) -> Decision | None:
-        """The next decision that has something to do; None when the cache does not have all that it depends on."""
+        """Return the next decision that has actions, or None if the rollout depends on state outside the cache."""
         stored = await self._records.load()
         clock = self._shared.clock
-        assert stored.rollout is not None, "a Rollout object declares one"
+        assert stored.rollout is not None, "a Rollout object always has a spec"
         if not is_cached(stored.rollout):
             return None
-        left = DECISIONS_MAX
+        remaining = DECISIONS_MAX
         while True:
             caches = self._shared.connection.caches
-            seen = await decide_from_cache(self._cache, caches, stored, clock.now(), clock.started_at)
-            left -= 1
-            if seen.settled or seen.decision.actions or not left:
-                return seen.decision
-            stored = evolve(stored, record=seen.decision.record, unsaved=False)
+            from_cache = await decide_from_cache(self._cache, caches, stored, clock.now(), clock.started_at)
+            remaining -= 1
+            if from_cache.settled or from_cache.decision.actions or not remaining:
+                return from_cache.decision
+            stored = evolve(stored, record=from_cache.decision.record, unsaved=False)
 
-    def _log(self, would: tuple[str, ...]) -> None:
-        if would == self._logged:
+    def _log(self, actions: tuple[str, ...]) -> None:
+        if actions == self._logged:
             return
-        self._logged = would
-        log.info("%s: would %s", self._key, "; ".join(would) or "do nothing")
+        self._logged = actions
+        log.info("%s: would %s", self._key, "; ".join(actions) or "do nothing")

@@ -1,6 +1,6 @@
-"""Opens the engine of one Rollout object with all that it needs, and keeps it open in the background.
+"""Opens the engine of one Rollout object with its dependencies, and keeps it open in a background task.
 
-Reconciles run in different tasks, while what the engine has opened (measurements, connections) belongs to a single one.
+Each reconcile runs in a different task, but the engine's resources (measurements, connections) must belong to one task.
 """
 
 from __future__ import annotations
@@ -27,17 +27,17 @@ T = TypeVar("T")
 
 
 class BackgroundContext(Generic[T]):
-    """Holds an async context manager open in a task of its own, for use by any other task."""
+    """Keeps an async context manager open in its own task, so that any other task can use its value."""
 
     def __init__(self) -> None:
         self.value: T | None = None
-        """What the context manager gave; None while it is not open."""
+        """The context manager's value, or None while it is not open."""
         self._closing: asyncio.Event | None = None
-        """Only while it is open: one takes 800 bytes, and thousands are closed."""
+        """Only set while open. An Event takes 800 bytes, and thousands of contexts are closed at any time."""
         self._task: asyncio.Task[None] | None = None
 
     async def open(self, context: AbstractAsyncContextManager[T], name: str) -> T:
-        """Enters the context manager in a task of this name. Returns what it gives, and raises what it raises."""
+        """Enter the context manager in a new task called `name`. Return its value, or raise its error."""
         opened: asyncio.Future[T] = asyncio.get_running_loop().create_future()
         closing = self._closing = asyncio.Event()
 
@@ -56,8 +56,10 @@ class BackgroundContext(Generic[T]):
         return self.value
 
     async def close(self) -> None:
-        """Leaves the context manager, if it is open. Cancelling this call does not cancel that: the next call waits for
-        it."""
+        """Exit the context manager if it is open.
+
+        Cancelling this call does not cancel the exit. The next call waits for it to finish.
+        """
         self.value = None
         if self._closing is not None:
             self._closing.set()
@@ -65,7 +67,7 @@ class BackgroundContext(Generic[T]):
         if self._task is not None:
             await asyncio.wait([self._task])
             if not self._task.cancelled():
-                self._task.exception()  # retrieved, since nobody else can handle it any more
+                self._task.exception()  # mark the exception as retrieved: no caller is left to handle it
             self._task = None
 
 
@@ -79,20 +81,20 @@ async def open_engine(
     observers: Iterable[Observer],
     find_run: FindRun,
 ) -> AsyncGenerator[Engine]:
-    """An engine to take steps with. Its measurements and hooks run between the steps too."""
-    kind = next(one for one in ROLLOUTS if one.version == owner["apiVersion"])
+    """Yield an engine whose steps the caller runs. Its measurements and hooks keep running between the steps."""
+    kind = next(candidate for candidate in ROLLOUTS if candidate.version == owner["apiVersion"])
     journal = JobAnnotations(connection.api, kind, rollout.namespace, rollout.name)
     jobs = Jobs(connection.api, connection.caches, rollout, journal)
-    own = restricted_providers(connection, rollout, find_run)
+    restricted = restricted_providers(connection, rollout, find_run)
     strategy = rollout.strategy
-    measures = strategy.pre_promotion_analysis or strategy.post_promotion_analysis
-    services = await kubernetes.addresses(connection, rollout) if measures else {}
+    has_analysis = strategy.pre_promotion_analysis or strategy.post_promotion_analysis
+    services = await kubernetes.addresses(connection, rollout) if has_analysis else {}
     async with (
-        hooks.with_webhooks("job", jobs) as steps,
-        kubernetes.backend_for(rollout, connection, drive=False) as looking,
-        metrics.connect(rollout, looking.workloads, services=services, own=own) as providers,
+        hooks.with_webhooks("job", jobs) as hook_runners,
+        kubernetes.backend_for(rollout, connection, drive=False) as read_only,
+        metrics.connect(rollout, read_only.workloads, services=services, own=restricted) as providers,
         kubernetes.backend_for(
-            rollout, connection, metrics=providers, hooks=steps, records=records, owner=owner
+            rollout, connection, metrics=providers, hooks=hook_runners, records=records, owner=owner
         ) as backend,
     ):
         engine = Engine(rollout, backend, observers=observers, clock=clock)
@@ -101,15 +103,17 @@ async def open_engine(
 
 
 def restricted_providers(connection: Connection, rollout: Rollout, find_run: FindRun) -> Mapping[str, MetricProvider]:
-    """The metric providers, by name, that replace installed ones, since those would give whoever may write an
-    AnalysisTemplate the rights of the controller."""
+    """Return the metric providers that override installed ones in the controller, by name.
+
+    The installed providers would give the controller's permissions to anyone who can write an AnalysisTemplate.
+    """
     return {"job": JobMetric(connection.api, connection.caches, rollout, find_run), "command": CommandsRefused()}
 
 
 class CommandsRefused:
-    """Replaces the provider `command`, whose programs would run with the rights of the controller."""
+    """Replaces the `command` metric provider, whose commands would run with the controller's permissions."""
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON:
-        """Raises `PermanentBackendError`."""
-        remedy = "write job: {spec: ...}, which runs in the rollout's namespace"
-        raise PermanentBackendError("the controller runs no programs", remedy=remedy)
+        """Raise `PermanentBackendError`, always."""
+        remedy = "use job: {spec: ...} instead, which runs in the rollout's namespace"
+        raise PermanentBackendError("the controller does not run command metrics", remedy=remedy)

@@ -1,5 +1,8 @@
-"""Which changes tell a reconciler nothing new: its own writes as the watch brings them back, and pods that come and go
-without being available. They are put off and never dropped, so that one reconcile does for many of them."""
+"""Recognizes watch events that tell a reconciler nothing new.
+
+These are the reconciler's own writes, and pods that appear or disappear without being available. Such events are
+delayed, never dropped, so that one reconcile handles many of them.
+"""
 
 from __future__ import annotations
 
@@ -14,34 +17,35 @@ from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision
 from bluegreen.core.snapshot import Observed, Snapshot
 from bluegreen.core.spec import RevisionId
 
-PUT_OFF_S: Final = 2.0
+EXPECTED_DELAY_S: Final = 2.0
+"""Seconds by which the reconcile for an expected change is delayed."""
 
 
 @frozen
 class Expectations:
-    """What the last reconcile of a Rollout object has dealt with. Empty: every change is news."""
+    """The state that the last reconcile of a Rollout has already handled. If it is empty, no change is expected."""
 
     version: str = ""
-    """Of the object itself."""
+    """The resourceVersion of the Rollout object."""
     revisions: tuple[int, ...] = ()
-    """Of each ReplicaSet the hash of its token and of how many of its replicas are available: thousands are kept."""
+    """A hash of each ReplicaSet's version and available replicas. Hashes save memory, since thousands are kept."""
 
     @staticmethod
     def of(version: str, snapshot: Snapshot) -> Expectations:
-        """After a decision on this snapshot."""
-        seen = snapshot.workloads.value.revisions if isinstance(snapshot.workloads, Observed) else ()
-        return Expectations(version, tuple(hash((one.version, one.available)) for one in seen))
+        """Return the expectations after a decision on this snapshot."""
+        revisions = snapshot.workloads.value.revisions if isinstance(snapshot.workloads, Observed) else ()
+        return Expectations(version, tuple(hash((revision.version, revision.available)) for revision in revisions))
 
-    def has_revision(self, informer: Informer, one: CachedObject, rollout: str) -> bool:
-        """Whether a changed object is a ReplicaSet of this rollout that is still there, and as it was seen."""
-        if informer.kind is not REPLICA_SET or not self.revisions or one.label != rollout:
+    def has_revision(self, informer: Informer, cached: CachedObject, rollout: str) -> bool:
+        """Return True if the changed object is an existing ReplicaSet of this rollout, in the expected state."""
+        if informer.kind is not REPLICA_SET or not self.revisions or cached.label != rollout:
             return False
-        if (body := informer.get(one.namespace, one.name)) is None:
+        if (body := informer.get(cached.namespace, cached.name)) is None:
             return False
-        found = ReplicaSetRevision(RevisionId(""), 1, "", body)
-        if found.deleting or found.status.get("conditions"):
+        revision = ReplicaSetRevision(RevisionId(""), 1, "", body)
+        if revision.deleting or revision.status.get("conditions"):
             return False
-        return hash((found.token, found.count("availableReplicas"))) in self.revisions
+        return hash((revision.token, revision.count("availableReplicas"))) in self.revisions
 
 
 NONE: Final = Expectations()

@@ -13,29 +13,33 @@ from bluegreen.core.snapshot import Observed, Snapshot
 from bluegreen.core.spec import RevisionId
 
 AGAIN_S: Final = 2.0
-"""How often it is checked whether the other revisions' pods have gone."""
+"""Seconds between checks for whether the pods of the other revisions are gone."""
 
 
 async def hand_over(api: Api, store: StatusStore, declared: Object, snapshot: Snapshot) -> float | None:
-    """Removes our label from the Services and our record from the status, once a single revision has pods. Seconds
-    until the next try; None when it is done."""
+    """Remove the revision label from the Services and the record from the status, once only one revision has pods.
+
+    Returns the seconds until the next try, or None when the handover is complete.
+    """
     workloads = snapshot.workloads
-    if not isinstance(workloads, Observed) or sum(one.replicas > 0 for one in workloads.value.revisions) > 1:
+    if not isinstance(workloads, Observed) or sum(revision.replicas > 0 for revision in workloads.value.revisions) > 1:
         return AGAIN_S
     namespace = declared["metadata"]["namespace"]
     name = declared["metadata"]["name"]
-    if await _have_pods(api, namespace, [one.id for one in workloads.value.revisions if not one.replicas]):
+    if await _have_pods(
+        api, namespace, [revision.id for revision in workloads.value.revisions if not revision.replicas]
+    ):
         return AGAIN_S
-    for one in await managed_services(api, namespace, name):
-        await api.patch(SERVICE, namespace, one["metadata"]["name"], released(one))
+    for service in await managed_services(api, namespace, name):
+        await api.patch(SERVICE, namespace, service["metadata"]["name"], released(service))
     await store.remove_record(declared)
     return None
 
 
 async def _have_pods(api: Api, namespace: str, revisions: list[RevisionId]) -> bool:
-    """Whether pods of these revisions may yet get traffic: they go later than their ReplicaSets are scaled down."""
+    """Return True if these revisions have pods that could still get traffic. Pods outlive their scale-down briefly."""
     if not revisions:
         return False
-    found, _ = await api.list(POD, namespace, labels=f"{HASH_LABEL} in ({','.join(revisions)})")
-    staying = (one for one in found if "deletionTimestamp" not in one["metadata"])
-    return any(one.get("status", {}).get("phase") not in ("Failed", "Succeeded") for one in staying)
+    pods, _ = await api.list(POD, namespace, labels=f"{HASH_LABEL} in ({','.join(revisions)})")
+    remaining = (pod for pod in pods if "deletionTimestamp" not in pod["metadata"])
+    return any(pod.get("status", {}).get("phase") not in ("Failed", "Succeeded") for pod in remaining)

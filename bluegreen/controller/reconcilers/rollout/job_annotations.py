@@ -1,7 +1,7 @@
-"""Remembers in annotations of a Rollout object which Jobs its hooks have begun.
+"""Records which Jobs a Rollout's hooks have started, in annotations on the Rollout object.
 
-A ConfigMap, in which a driver without a controller has them, would take the right to create and patch all ConfigMaps
-of the cluster. These go with the Rollout, so that another one of its name begins anew.
+Without the controller this list is kept in a ConfigMap. The controller would need permission to create and patch every
+ConfigMap in the cluster for that. Annotations are deleted with the Rollout, so a new one with its name starts afresh.
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, Kind, annotat
 from bluegreen.backends.kubernetes.jobs.hooks import with_start
 
 PREFIX: Final = "jobs.bluegreen.dev/"
-"""What follows is the name of a Job, which has 58 characters at most."""
-MOST: Final = 20
-"""So many are remembered, the newest: people see them, too."""
+"""The prefix of the annotation keys. It is followed by the name of a Job, which has at most 58 characters."""
+JOBS_MAX: Final = 20
+"""The number of most recent Jobs that are remembered. It is small because users see the annotations too."""
 
 
 class JobAnnotations:
-    """Keeps the `Journal` of one Rollout object."""
+    """Implements the `Journal` of started Jobs for one Rollout object."""
 
     def __init__(self, api: Api, kind: Kind, namespace: str, name: str) -> None:
         self._api = api
@@ -31,15 +31,14 @@ class JobAnnotations:
         self._name = name
 
     async def read(self) -> dict[str, str]:
-        """Those of earlier versions, which are in a ConfigMap, are among them."""
-        found = dict[str, str]()
+        """Return the start time of each Job by name, including those that older versions stored in a ConfigMap."""
+        started = dict[str, str]()
         with suppress(NotFound):
-            found |= (await self._api.get(CONFIG_MAP, self._namespace, f"bluegreen.jobs-{self._name}")).get(
-                "data"
-            ) or {}
-        notes = annotations_of(await self._api.get(self._kind, self._namespace, self._name))
-        return found | {key.removeprefix(PREFIX): at for key, at in notes.items() if key.startswith(PREFIX)}
+            config_map = await self._api.get(CONFIG_MAP, self._namespace, f"bluegreen.jobs-{self._name}")
+            started |= config_map.get("data") or {}
+        annotations = annotations_of(await self._api.get(self._kind, self._namespace, self._name))
+        return started | {key.removeprefix(PREFIX): at for key, at in annotations.items() if key.startswith(PREFIX)}
 
     async def add(self, name: str, known: Mapping[str, str]) -> None:
-        notes = {PREFIX + key: at for key, at in with_start(name, known, MOST).items()}
-        await self._api.patch(self._kind, self._namespace, self._name, {"metadata": {"annotations": notes}})
+        annotations = {PREFIX + key: at for key, at in with_start(name, known, JOBS_MAX).items()}
+        await self._api.patch(self._kind, self._namespace, self._name, {"metadata": {"annotations": annotations}})

@@ -34,7 +34,7 @@ class CacheResult(Enum):
 
 
 class Move(Enum):
-    """What a reconcile does next."""
+    """The next thing that a reconcile does."""
 
     WAIT = auto()
     """Do nothing until the cache has caught up."""

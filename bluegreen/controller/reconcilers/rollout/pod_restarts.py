@@ -1,9 +1,9 @@
-"""Rolling restart without a release: evicts pods older than `spec.restartAt`, which their ReplicaSets then replace.
+"""Restarts pods without a release: evicts pods older than `spec.restartAt`, and their ReplicaSets replace them.
 
-The stable revision comes first, then those that are retained, and of each the oldest pods. No more than
-`maxUnavailable` are missing at a time, and PodDisruptionBudgets are respected. The revision that is being released
-waits until it is stable, since a restart would disturb its analysis and its promotion. A request holds until it is done
-or taken back; a new template does not cancel it, since it was about the pods that have the traffic.
+The stable revision is restarted first, then the retained revisions, oldest pods first. At most `maxUnavailable` pods
+are missing at a time, and PodDisruptionBudgets are respected. A revision that is being released waits until it is
+stable, because a restart would disturb its analysis and promotion. A restart request stays in effect until it is
+completed or withdrawn. A new template does not cancel it, because it was meant for the pods that have the traffic.
 """
 
 from __future__ import annotations
@@ -27,15 +27,15 @@ from bluegreen.engine.clock import Clock
 from bluegreen.errors import Conflict
 
 ROUNDING_S: Final = 1.0
-"""Pods are dated in whole seconds: one that is created within the second of `restartAt` would pass for an older one."""
+"""Seconds to wait after `restartAt`. Pod timestamps are whole seconds, so a pod from that second would look older."""
 AGAIN_S: Final = 2.0
-"""How often to look while pods are being replaced."""
+"""Seconds between checks while pods are being replaced."""
 PROTECTED_S: Final = 10.0
-"""The same after a PodDisruptionBudget has refused an eviction."""
+"""Seconds until the next try after a PodDisruptionBudget has refused an eviction."""
 ENDPOINTS_DELAY: Final = timedelta(seconds=2)
-"""It takes a moment until a pod that is ready gets requests."""
+"""The time allowed for a ready pod to start receiving requests."""
 BUDGET_DELAY: Final = timedelta(seconds=10)
-"""It takes a while until a PodDisruptionBudget counts a new pod."""
+"""The time allowed for a PodDisruptionBudget to count a new pod."""
 
 
 class PodRestarts:
@@ -49,10 +49,10 @@ class PodRestarts:
         """True while the only replica is being restarted. A second replica must start before the old pod is evicted."""
 
     async def reconcile(self, declared: Object, rollout: Rollout) -> float | None:
-        """Evicts as many of the old pods as may go now. When there is none left, writes `status.restartedAt`.
+        """Evict as many old pods as is safe now. Write `status.restartedAt` when no old pod is left.
 
-        Returns in how many seconds to requeue; None: only when something changes. Raises `BackendError`, and
-        `RecordConflict` when there is a newer version of the object.
+        Returns the seconds until the next reconcile, or None to wait for a change. Raises `BackendError` if an API
+        request fails, or `RecordConflict` if the Rollout object has changed.
         """
         due = rollout.restart_at
         now = self._clock.now()
@@ -63,94 +63,98 @@ class PodRestarts:
             return early_s
         status = status_in(declared)
         stable = status.get("stableRS")
-        released = status.get("currentPodHash")
-        at_once = _at_once(rollout)
+        current = status.get("currentPodHash")
+        max_unavailable = _max_unavailable(rollout)
         missing = 0
-        waits = False
-        for one in await self._revisions(declared, stable):
-            revision = revision_of(one)
-            pods = await self._pods(one)
+        waiting_for_release = False
+        for replica_set in await self._revisions(declared, stable):
+            revision = revision_of(replica_set)
+            pods = await self._pods(replica_set)
             old = sorted((pod for pod in pods if _created(pod) < due), key=_created)
-            if revision == released != stable:
-                waits = bool(old)
+            if revision == current != stable:
+                waiting_for_release = bool(old)
                 continue
-            available = [pod for pod in pods if _available(pod, one, now)]
-            wanted = one["spec"].get("replicas", 1)
-            if old and revision == stable and wanted == 1:
+            available = [pod for pod in pods if _is_available(pod, replica_set, now)]
+            desired = replica_set["spec"].get("replicas", 1)
+            if old and revision == stable and desired == 1:
                 self.needs_surge = True
                 return AGAIN_S
-            missing += max(0, wanted - len(available))
+            missing += max(0, desired - len(available))
             if old:
-                to_spare = min(at_once - missing, len(available) - (revision == stable))
-                coming = wanted - len(old) - sum(pod not in old for pod in available)
-                again_s = await self._evict(_to_evict(old, available, to_spare, at_once - coming), available, now)
-                return min((again_s, *(_available_in_s(pod, one, now) for pod in pods if pod not in available)))
-        if not waits:
+                spare = min(max_unavailable - missing, len(available) - (revision == stable))
+                starting = desired - len(old) - sum(pod not in old for pod in available)
+                again_s = await self._evict(
+                    _to_evict(old, available, spare, max_unavailable - starting), available, now
+                )
+                return min((again_s, *(_available_in_s(pod, replica_set, now) for pod in pods if pod not in available)))
+        if not waiting_for_release:
             await self._finish(declared, due)
         return None
 
     async def _revisions(self, declared: Object, stable: str | None) -> list[Object]:
-        """The ReplicaSets with replicas: the stable one, then the others by age."""
+        """List the ReplicaSets that have replicas: the stable one first, then the others from oldest to newest."""
         metadata = declared["metadata"]
-        found, _ = await self._api.list(
+        replica_sets, _ = await self._api.list(
             REPLICA_SET, metadata["namespace"], labels=f"{ROLLOUT_LABEL}={metadata['name']}"
         )
-        running = [one for one in found if one["spec"].get("replicas", 1)]
-        return sorted(running, key=lambda one: (revision_of(one) != stable, _created(one)))
+        running = [replica_set for replica_set in replica_sets if replica_set["spec"].get("replicas", 1)]
+        return sorted(running, key=lambda replica_set: (revision_of(replica_set) != stable, _created(replica_set)))
 
-    async def _pods(self, one: Object) -> list[Object]:
-        """The pods of a ReplicaSet, without those that are terminating."""
-        found, _ = await self._api.list(POD, one["metadata"]["namespace"], labels=f"{HASH_LABEL}={revision_of(one)}")
-        return owned_by(one["metadata"]["uid"], found)
+    async def _pods(self, replica_set: Object) -> list[Object]:
+        """List the pods of a ReplicaSet, except terminating pods."""
+        pods, _ = await self._api.list(
+            POD, replica_set["metadata"]["namespace"], labels=f"{HASH_LABEL}={revision_of(replica_set)}"
+        )
+        return owned_by(replica_set["metadata"]["uid"], pods)
 
-    async def _evict(self, going: Sequence[Object], available: Sequence[Object], now: datetime) -> float:
-        """Evicts pods until a budget refuses one. Returns in how many seconds to requeue."""
-        for pod in going:
+    async def _evict(self, victims: Sequence[Object], available: Sequence[Object], now: datetime) -> float:
+        """Evict pods until a PodDisruptionBudget refuses. Return the seconds until the next reconcile."""
+        for pod in victims:
             try:
-                with suppress(NotFound, Conflict):  # it is gone already
+                with suppress(NotFound, Conflict):  # the pod is already gone
                     await self._api.evict(pod["metadata"]["namespace"], pod["metadata"]["name"], pod["metadata"]["uid"])
             except DisruptionBudgetExceeded:
-                return AGAIN_S if any(now - _ready_at(one) < BUDGET_DELAY for one in available) else PROTECTED_S
+                return AGAIN_S if any(now - _ready_at(other) < BUDGET_DELAY for other in available) else PROTECTED_S
         return AGAIN_S
 
     async def _finish(self, declared: Object, due: datetime) -> None:
         self.needs_surge = False
         if self._store.is_ahead_of(declared):
-            return  # it was written in this very reconcile, and that change requeues it
+            return  # this reconcile has already written the status, and that change requeues the object
         restarted = {"conditions": conditions_in(declared), "restartedAt": format_time(due)}
         await self._store.write_status(declared, {**(declared.get("status") or {}), **restarted})
 
 
-def _at_once(rollout: Rollout) -> int:
-    """How many pods may be missing at a time: `maxUnavailable`, and at least one."""
-    asked = str(rollout.strategy.max_unavailable)
-    number = int(asked.removesuffix("%"))
-    return max(rollout.replicas * number // 100 if asked.endswith("%") else number, 1)
+def _max_unavailable(rollout: Rollout) -> int:
+    """Return how many pods may be missing at a time: `maxUnavailable`, but at least one."""
+    setting = str(rollout.strategy.max_unavailable)
+    number = int(setting.removesuffix("%"))
+    return max(rollout.replicas * number // 100 if setting.endswith("%") else number, 1)
 
 
-def _to_evict(old: Sequence[Object], available: Sequence[Object], to_spare: int, at_once: int) -> list[Object]:
-    """The pods to evict now: of those that are available no more than `to_spare`.
+def _to_evict(old: Sequence[Object], available: Sequence[Object], spare: int, max_unavailable: int) -> list[Object]:
+    """Return the old pods to evict now. At most `spare` of them are available pods.
 
-    One that is not available is missing already. But no more than `at_once` are evicted in any case: when all fail
-    their probes for a moment, a restart must not make an outage of it.
+    An unavailable pod already counts as missing. Even so, at most `max_unavailable` pods are evicted in total. If all
+    pods briefly fail their probes, a restart must not turn that into an outage.
     """
-    going = list[Object]()
+    victims = list[Object]()
     for pod in old:
         if pod in available:
-            to_spare -= 1
-            if to_spare < 0:
+            spare -= 1
+            if spare < 0:
                 continue
-        going.append(pod)
-    return going[: max(at_once, 0)]
+        victims.append(pod)
+    return victims[: max(max_unavailable, 0)]
 
 
-def _available(pod: Object, one: Object, now: datetime) -> bool:
-    return _available_in_s(pod, one, now) <= 0
+def _is_available(pod: Object, replica_set: Object, now: datetime) -> bool:
+    return _available_in_s(pod, replica_set, now) <= 0
 
 
-def _available_in_s(pod: Object, one: Object, now: datetime) -> float:
-    """In how many seconds a pod that stays ready is available; one that is not ready, never."""
-    wait = max(timedelta(seconds=one["spec"].get("minReadySeconds", 0)), ENDPOINTS_DELAY)
+def _available_in_s(pod: Object, replica_set: Object, now: datetime) -> float:
+    """Return the seconds until a ready pod counts as available, or infinity if the pod is not ready."""
+    wait = max(timedelta(seconds=replica_set["spec"].get("minReadySeconds", 0)), ENDPOINTS_DELAY)
     return (_ready_at(pod) + wait - now).total_seconds() if ready_since(pod) else inf
 
 
@@ -158,5 +162,5 @@ def _ready_at(pod: Object) -> datetime:
     return datetime.fromisoformat(ready_since(pod))
 
 
-def _created(one: Object) -> datetime:
-    return datetime.fromisoformat(one["metadata"]["creationTimestamp"])
+def _created(body: Object) -> datetime:
+    return datetime.fromisoformat(body["metadata"]["creationTimestamp"])

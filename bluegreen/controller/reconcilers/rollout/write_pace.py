@@ -1,6 +1,6 @@
-"""When to write what no client waits for: counts of replicas in a status, and annotations.
+"""Throttles the writes that no client waits for: replica counts in the status, and annotations.
 
-Each such write costs the API server as much as one that moves a release on.
+Each of these writes costs the API server as much as a write that advances a release.
 """
 
 from __future__ import annotations
@@ -11,20 +11,22 @@ from typing import Any, Final
 from bluegreen.engine.clock import Clock
 
 COUNTS_S: Final = 2.0
-"""While pods come and go, the status is written this often, and not for each of them."""
+"""The minimum seconds between status writes while pods start and stop, instead of one write for each pod."""
 YIELD_S: Final = 10.0
-"""While other objects wait for a worker, such writes are put off for up to so long after a release's last step."""
+"""The maximum seconds that such a write is postponed after a release's last step, while the workers are busy."""
 
 
 def is_awaited(before: Mapping[str, Any], after: Mapping[str, Any]) -> bool:
-    """Whether a status has something that clients wait for, and is written at once: a new phase, that a new spec was
-    seen, and new selectors and `replicas` once nothing is progressing."""
-    at_rest = () if after.get("phase") == "Progressing" else ("blueGreen", "replicas")
-    return any(before.get(name) != after.get(name) for name in ("phase", "observedGeneration", *at_rest))
+    """Return True if the status has a change that clients wait for, so that it must be written at once.
+
+    That is a new phase or observed generation. Outside the Progressing phase, new selectors and `replicas` count too.
+    """
+    settled_fields = () if after.get("phase") == "Progressing" else ("blueGreen", "replicas")
+    return any(before.get(name) != after.get(name) for name in ("phase", "observedGeneration", *settled_fields))
 
 
 class WritePace:
-    """That of one Rollout object. `busy` says whether other objects wait for a worker."""
+    """Throttles low-priority writes for one Rollout object. `busy` returns True if objects wait for a worker."""
 
     __slots__ = ("_busy", "_clock", "_written_s", "_yields_since_s")
 
@@ -36,26 +38,26 @@ class WritePace:
 
     @property
     def again_s(self) -> float:
-        """How soon to ask again about a write that was left for later."""
+        """Seconds until a postponed write should be tried again."""
         if self._yields_since_s is None:
             return COUNTS_S
         return min(YIELD_S / 2, self._yields_since_s + YIELD_S - self._clock.uptime_s())
 
     def wrote_status(self) -> None:
-        """The status is written now."""
+        """Note that the status is being written now."""
         self._written_s = self._clock.uptime_s()
 
     def stepped(self) -> None:
-        """The release has moved on, and written its status with that."""
+        """Note that the release has advanced by a step, which also wrote the status."""
         self.wrote_status()
         self._yields_since_s = None
 
     def holds_counts(self) -> bool:
-        """Whether a status that nobody waits for is to be written later."""
+        """Return True if a status write that no client waits for should be postponed."""
         return self._clock.uptime_s() < self._written_s + COUNTS_S or self.yields()
 
     def yields(self) -> bool:
-        """Whether a write that nobody waits for is to be left for later, since others have more to do."""
+        """Return True if a low-priority write should be postponed because other objects are waiting for a worker."""
         if not self._busy():
             self._yields_since_s = None
             return False

@@ -8,7 +8,7 @@ from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, JOB, ROLLOUT, annotations_of
 from bluegreen.backends.kubernetes.jobs import Jobs
-from bluegreen.controller.reconcilers.rollout.job_annotations import MOST, PREFIX, JobAnnotations
+from bluegreen.controller.reconcilers.rollout.job_annotations import JOBS_MAX, PREFIX, JobAnnotations
 from tests.backends.kubernetes.jobs.support import rollout_in
 from tests.backends.kubernetes.jobs.test_jobs import KEY, hook, outcome
 
@@ -35,6 +35,6 @@ async def test_the_newest_are_remembered_with_those_of_earlier_versions(api: Api
     await api.create(CONFIG_MAP, namespace, old)
     await api.create(ROLLOUT, namespace, {"metadata": {"name": "shop"}, "spec": {}})
     journal = JobAnnotations(api, ROLLOUT, namespace, "shop")
-    for number in range(MOST + 2):
+    for number in range(JOBS_MAX + 2):
         await journal.add(f"job-{number}", await journal.read())
-    assert set(await journal.read()) == {"before", *(f"job-{number}" for number in range(2, MOST + 2))}
+    assert set(await journal.read()) == {"before", *(f"job-{number}" for number in range(2, JOBS_MAX + 2))}
