@@ -94,7 +94,7 @@ class Telling:
         store = self.stores[kind]
         store.listed([store.kept(one) for one in objects], "")
 
-    def minded(self, *kinds: Kind) -> Iterable[CachedObject]:
+    def managed_objects(self, *kinds: Kind) -> Iterable[CachedObject]:
         """What there is."""
         return [one for kind in kinds for one in self.stores[kind].everywhere()]
 

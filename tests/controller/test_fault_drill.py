@@ -53,7 +53,7 @@ class Controllers:
         command: list[str | Path] = [program, "controller", kubeconfig, f"--instance-id={NAMESPACE}", port]
         self._cluster.processes.start(name, command, clock)
         self._running.append(name)
-        ready = re.compile(r"\) (leads|stands by while (?!nobody))")
+        ready = re.compile(r"\) (is the leader|is on standby \(leader: (?!none\)))")
         await asyncio.to_thread(self._cluster.processes.wait_for, name, lambda: bool(ready.search(self.said(name))))
 
     def kill_leader(self) -> None:
@@ -71,8 +71,8 @@ class Controllers:
         os.kill(process, signal.SIGCONT)
 
     def _leader(self) -> str:
-        words = re.compile(r"\) (leads|stands by|does not)")
-        return next(one for one in self._running if words.findall(self.said(one))[-1] == "leads")
+        words = re.compile(r"\) (is the leader|is on standby|is not the leader)")
+        return next(one for one in self._running if words.findall(self.said(one))[-1] == "is the leader")
 
     def said(self, name: str) -> str:
         """All that one of them has logged."""

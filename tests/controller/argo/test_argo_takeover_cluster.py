@@ -136,7 +136,7 @@ def taken(
         shops = asyncio.run(prepared(cluster, instance))
         second.start()
         late = monotonic() + WITHIN_S
-        while "does not lead: Argo Rollouts' own controller is at work" not in ours.said():
+        while "is not the leader: the Argo Rollouts controller is running" not in ours.said():
             assert monotonic() < late, f"ours does not say that it heeds Argo's: {ours.said()}"
             sleep(0.1)
         first.stop()

@@ -156,7 +156,7 @@ def test_what_somebody_writes_into_the_condition_gives_a_rollout_no_hooks(said: 
     condition = {"type": DEFAULTS, "message": said if isinstance(said, str) else json.dumps(said)}
     found = remembered_defaults({"status": {"conditions": [condition]}}, evolve(Record.new(NOW), attempt=1))
     assert found.policies == ()
-    assert "damaged" in found.unreadable
+    assert "is corrupt" in found.unreadable
 
 
 FORBIDDEN = Refusal(403, 'rolloutpolicies is forbidden: User "controller" cannot list resource')

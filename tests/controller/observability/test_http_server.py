@@ -79,7 +79,7 @@ async def test_it_answers_on_both_kinds_of_addresses() -> None:
 
 async def test_a_port_that_is_taken_is_named_with_the_way_out() -> None:
     async with Controller().served() as port:
-        with pytest.raises(PermanentBackendError, match=rf"port {port} .*in use.*--metrics-port"):
+        with pytest.raises(PermanentBackendError, match=rf"port {port}: .*in use.*--metrics-port"):
             async with serve(port, ready=lambda: True, alive=lambda: True, metrics=Controller().page):
                 pass
 

@@ -147,7 +147,7 @@ async def test_a_rollout_that_fails_for_hours_says_so_now_and_then() -> None:
     assert 2 < len(lines(written)) <= 6 * 6 + 5
 
 
-def fails(error: Exception, what: str = "look, decide and save") -> Failed:
+def fails(error: Exception, what: str = "reconcile") -> Failed:
     """Something that has failed, and will not be tried again at once."""
     return Failed(what, error, 30.0)
 
@@ -162,9 +162,9 @@ async def test_when_all_rollouts_fail_at_once_the_log_is_short() -> None:
             told.heard(fails(BackendError("the server is away")), f"shop-{number}")
         await asyncio.sleep(30)
     found = lines(written)
-    assert "WARNING default/shop-0: look, decide and save: the server is away" in found
+    assert "WARNING default/shop-0: reconcile: the server is away" in found
     assert len(found) <= 10 * 21
-    assert "rollout_reconcile_error counts them" in "".join(found)
+    assert "see the metric rollout_reconcile_error" in "".join(found)
 
 
 async def test_a_fault_of_the_program_says_where_it_is_and_nothing_of_what_is_behind(log: io.StringIO) -> None:
@@ -177,9 +177,7 @@ async def test_a_fault_of_the_program_says_where_it_is_and_nothing_of_what_is_be
     except KeyError as fault:
         told.heard(fails(fault))
     (line,) = lines(log)
-    assert re.fullmatch(r"WARNING default/shop: look, decide and save: KeyError: 'uid' \(at test_log.py:\d+\)", line), (
-        line
-    )
+    assert re.fullmatch(r"WARNING default/shop: reconcile: KeyError: 'uid' \(at test_log.py:\d+\)", line), line
 
 
 async def test_nothing_in_a_line_is_obeyed_by_a_terminal(log: io.StringIO) -> None:

@@ -32,7 +32,7 @@ def test_an_ordinary_release_is_told_as_argos_controller_tells_it() -> None:
     assert told("an ordinary release") == [
         ("RolloutUpdated", "Rollout updated to revision 2 (06222923cb)"),
         ("NewReplicaSetCreated", "Created ReplicaSet shop-06222923cb"),
-        ("RolloutNotCompleted", "Rollout is not completed: revision 2 (06222923cb) is on its way"),
+        ("RolloutNotCompleted", "Rollout is not completed: revision 2 (06222923cb) is in progress"),
         ("ScalingReplicaSet", "Scaled up ReplicaSet shop-06222923cb from 0 to 2"),
         ("SwitchService", "Switched edge from 927169f2c9 to 06222923cb"),
         ("RolloutCompleted", "Rollout completed update to revision 2 (06222923cb): live on edge"),
@@ -50,7 +50,7 @@ def test_an_abort_says_who_and_why_and_where_traffic_goes() -> None:
     assert told("given up and tried again")[6:9] == [
         ("RolloutAborted", "Rollout aborted update to revision 2 (06222923cb): too slow (by ann)"),
         ("SwitchService", "Switched edge from 06222923cb to 927169f2c9"),
-        ("RolloutRetry", "Rollout tries revision 2 (06222923cb) again (by bob)"),
+        ("RolloutRetry", "Rollout is retrying revision 2 (06222923cb) (by bob)"),
     ]
 
 

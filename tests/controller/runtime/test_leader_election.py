@@ -303,5 +303,5 @@ async def test_an_argo_that_minds_other_rollouts_is_no_rival() -> None:
 
 
 def test_a_lease_that_would_not_last_is_refused() -> None:
-    with pytest.raises(ValueError, match="it has to last 1 to 60 s"):
+    with pytest.raises(ValueError, match="must be between 1 and 60 s"):
         LeaderElector(Line(Server(), random.Random()).api, NAMESPACE, lasts_s=0.5)
