@@ -195,11 +195,16 @@ async def test_what_was_given_up_stays_so_until_it_is_retried(shop: Callable[[st
 
 
 async def first_write(shop: Shop, kind: Kind, name: str, holds: Callable[[Object], bool]) -> tuple[datetime, str]:
-    """Return the time and the field manager of the first write after which `holds` was true of an object's spec."""
+    """Return the time and the field manager of the first write that made `holds` true of an existing object's spec."""
     history = shop.api.watch(kind, shop.namespace, shop.since, fields=f"metadata.name={name}")
+    was_false = False  # Argo's controller creates a ReplicaSet with 0 replicas, which is not a scale-down
     async with asyncio.timeout(WITHIN_S), aclosing(history):
-        async for _, body in history:
-            if "spec" in body and holds(body["spec"]):  # a bookmark has no spec
+        async for event_type, body in history:
+            if event_type == "BOOKMARK":
+                continue
+            if not holds(body["spec"]):
+                was_false = True
+            elif was_false:
                 writers = [entry for entry in body["metadata"]["managedFields"] if "f:spec" in entry["fieldsV1"]]
                 return max((datetime.fromisoformat(entry["time"]), entry["manager"]) for entry in writers)
     raise AssertionError(f"the watch of {kind.name} {name} has ended")
