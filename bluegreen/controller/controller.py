@@ -45,7 +45,7 @@ from bluegreen.controller.reconcilers.route_cleanup import RouteCleanup
 from bluegreen.controller.reconcilers.service_cleanup import ServiceCleanup, owner_in
 from bluegreen.controller.runtime.workqueue import WorkQueue, WorkTiming
 from bluegreen.controller.status.record_condition import has_record
-from bluegreen.engine.clock import Clock
+from bluegreen.engine.clock import Clock, with_uptime
 from bluegreen.engine.events import Failed
 from bluegreen.errors import BackendError
 
@@ -142,7 +142,7 @@ class Controller:
         self._changed_during_reconcile: dict[ObjectKey, CachedObject] = {}
         self._logged_canaries = set[str]()
         """The canary rollouts that have already been logged as ignored."""
-        self._clock = clock or Clock()
+        self._clock = with_uptime(clock or Clock())
         self._informers = Informers(opened.api, namespace, self._on_change)
         self.argo = ArgoPresence(opened.api, self._argo_rollouts, self._clock)
 

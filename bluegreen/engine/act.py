@@ -31,7 +31,7 @@ from bluegreen.engine.unexpected_errors import UnexpectedErrors
 from bluegreen.errors import BackendError, Conflict, error_text, is_permanent, is_unexpected
 from bluegreen.ports import Backend, Router
 
-FRESH_S = 5.0
+ACTION_MAX_AGE_S = 5.0
 """Seconds after the save within which an action must start. Later actions are dropped."""
 ACT_TIMEOUT_S = 10.0
 """Timeout for one action, in seconds. A running action delays the next decision, including an abort."""
@@ -97,7 +97,7 @@ class Actor:
         what = action_text(action)
         backoff = self._backoffs.get(what)
         age_s = self._clock.uptime_s() - saved_at_s
-        if age_s > FRESH_S:
+        if age_s > ACTION_MAX_AGE_S:
             self._emit(Dropped(action, age_s, "its decision is too old"))
             return True
         if backoff and self._clock.uptime_s() < backoff.retry_at_s:

@@ -114,7 +114,7 @@ class Driver:
         self.failure: Exception | None = None
         self.last_error = ""
         self.tasks = Tasks(backend, clock, self._task_finished)
-        self.looker = WorldReader(rollout, backend, clock, self.tasks)
+        self.reader = WorldReader(rollout, backend, clock, self.tasks)
         self._actor = Actor(backend, clock, self.tasks, self.emit)
         self._observers = tuple(observers)
         self._unexpected = UnexpectedErrors()
@@ -141,7 +141,7 @@ class Driver:
         """
         self.begun += 1
         number = self.begun
-        observation = draft.look if draft else await self.looker.look(self._actor.troubles())
+        observation = draft.look if draft else await self.reader.observe(self._actor.troubles())
         now = self.clock.now()
         before = observation.stored.record
         self.emit(SnapshotTaken(before, observation.snapshot, now, observation.rollout))
@@ -173,7 +173,7 @@ class Driver:
         return step
 
     async def _confirm(self, draft: Draft) -> bool:
-        return draft.is_confirmed_by(await self.looker.look_with(draft.look.stored, self._actor.troubles()))
+        return draft.is_confirmed_by(await self.reader.observe_with(draft.look.stored, self._actor.troubles()))
 
     async def _save(self, observation: Observation, decision: Decision) -> None:
         try:

@@ -143,7 +143,7 @@ class Engine:
                 self._failed_at = phase.since if failed and phase else None
                 break
             stored = await self.backend.records.load()
-        self._driver.looker.rollout = self.rollout = rollout
+        self._driver.reader.rollout = self.rollout = rollout
         if self._is_running:
             await self._driver.included(lambda step: step.template is not None)
         return revision

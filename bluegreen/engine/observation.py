@@ -52,15 +52,15 @@ class WorldReader:
         self._unobserved: dict[str, Unobserved] = {}
         self._unexpected = UnexpectedErrors()
 
-    async def look(self, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
+    async def observe(self, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
         """Load the record, and then read the workloads and routers.
 
         This order ensures that the snapshot is never older than the record, so a pending write is never mistaken for a
         finished one. Errors from loading the record propagate. Any other part that cannot be read is `Unobserved`.
         """
-        return await self.look_with(await self._backend.records.load(), troubles)
+        return await self.observe_with(await self._backend.records.load(), troubles)
 
-    async def look_with(self, stored: Stored, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
+    async def observe_with(self, stored: Stored, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
         """Read the workloads and routers for a record that is already loaded."""
         rollout = stored.rollout or self.rollout
         outcomes = self._tasks.outcomes()

@@ -33,7 +33,7 @@ class ApigeeEdge(Edge):
         self.servers = f"{api}/v1/{environment}/targetservers/"
         self.token = token
 
-    async def look(self, request: web.Request) -> web.Response:
+    async def read(self, request: web.Request) -> web.Response:
         """Report the current state. Read it from Apigee first, because an operator may have changed it."""
         await self.signed(request)
         async with self.writing:
@@ -42,7 +42,7 @@ class ApigeeEdge(Edge):
         active = revisions.pop() if len(revisions) == 1 else "several revisions"
         if active != (self.slots["active"] or ""):
             await super().move("active", active or None)
-        return await super().look(request)
+        return await super().read(request)
 
     async def fill(self, prepared: dict[str, list[str]]) -> None:
         """Store the replica addresses, and send those of the active revision to Apigee immediately."""

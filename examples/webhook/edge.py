@@ -11,23 +11,23 @@ from aiohttp import web
 
 
 class Edge:
-    """A gateway with two slots. `fill` and `move` are where yours is told."""
+    """A gateway with two slots. Override `fill` and `move` to configure your own."""
 
     def __init__(self, secret: str) -> None:
         self.secret = secret.encode()
         self.slots: dict[str, str | None] = {"active": None, "preview": None}
         self.prepared: dict[str, list[str]] = {}
         self.version = secrets.token_hex(8)
-        self.writing = asyncio.Lock()  # one write at a time, from the look at the version to its end
+        self.writing = asyncio.Lock()  # makes the version check and the write atomic
 
     async def fill(self, prepared: dict[str, list[str]]) -> None:
         self.prepared = prepared
 
     async def move(self, slot: str, revision: str | None) -> None:
         self.slots[slot] = revision
-        self.version = secrets.token_hex(8)  # new with every write, even of the same revision
+        self.version = secrets.token_hex(8)  # changes with every write, even of the same revision
 
-    async def look(self, request: web.Request) -> web.Response:
+    async def read(self, request: web.Request) -> web.Response:
         await self.signed(request)
         return web.json_response({**self.slots, "version": self.version, "prepared": self.prepared})
 
@@ -38,7 +38,7 @@ class Edge:
                 shown = {name: where for name, where in self.prepared.items() if name in self.slots.values()}
                 await self.fill({**shown, **wanted["prepare"]})
             elif wanted["version"] != self.version:
-                return web.json_response({"error": "somebody else was faster"}, status=409)
+                return web.json_response({"error": "the version has changed"}, status=409)
             elif wanted["revision"] not in (None, *self.prepared):
                 return web.json_response({"error": "that revision is not prepared"}, status=404)
             else:
@@ -48,15 +48,15 @@ class Edge:
     async def signed(self, request: web.Request) -> bytes:
         at = request.headers.get("X-Bluegreen-Timestamp", "")
         body = await request.read()
-        right = hmac.new(self.secret, f"{at}.".encode() + body, hashlib.sha256).hexdigest()
-        found = request.headers.get("X-Bluegreen-Signature", "")
-        if not hmac.compare_digest(right.encode(), found.encode()) or abs(time.time() - int(at)) > 300:
+        expected = hmac.new(self.secret, f"{at}.".encode() + body, hashlib.sha256).hexdigest()
+        given = request.headers.get("X-Bluegreen-Signature", "")
+        if not hmac.compare_digest(expected.encode(), given.encode()) or abs(time.time() - int(at)) > 300:
             raise web.HTTPUnauthorized
         return body
 
     def app(self) -> web.Application:
         app = web.Application()
-        app.add_routes([web.get("/shop", self.look), web.post("/shop", self.write)])
+        app.add_routes([web.get("/shop", self.read), web.post("/shop", self.write)])
         return app
 
 

@@ -46,7 +46,7 @@ async def test_a_workload_that_is_not_there_is_an_invalid_spec_until_it_is(world
     shop = await world.declare(None, workloadRef=reference)
     status = (await shop.becomes("Degraded"))["status"]
     assert [one["type"] for one in status["conditions"] if one["type"] == "InvalidSpec"]
-    assert "which has the template of shop, is not there" in status["message"]
+    assert "the workloadRef of shop, does not exist" in status["message"]
     spec = {"replicas": 0, "selector": {"matchLabels": {"app": "shop"}}, "template": template("v1")}
     await world.make(DEPLOYMENT, "shop", spec=spec)
     status = (await shop.becomes("Healthy"))["status"]

@@ -16,7 +16,7 @@ from bluegreen.core.snapshot import Shown, Slot
 from bluegreen.core.spec import RevisionId
 from bluegreen.engine.observation import Observation
 from bluegreen.ports import Stored
-from bluegreen.testing.simulator.engine_process import SimulatedLooker
+from bluegreen.testing.simulator.engine_process import SimulatedReader
 from bluegreen.testing.simulator.fault_proxy import PortProxy
 from tests.support.plants import plant
 
@@ -125,20 +125,20 @@ def records_are_saved_whatever_their_version() -> Generator[None]:
 @contextmanager
 def the_record_is_read_last() -> Generator[None]:
     """A look loads the record only after it has read the world."""
-    looking = SimulatedLooker.look
+    looking = SimulatedReader.observe
 
-    async def look(looker: SimulatedLooker, troubles: Any = ()) -> Observation:
-        real = looker._backend
+    async def look(reader: SimulatedReader, troubles: Any = ()) -> Observation:
+        real = reader._backend
         assert isinstance(real.records, PortProxy)
         assert isinstance(real.records.port, MemoryRecords)
-        looker._backend = evolve(real, records=_Glimpse(real.records.port._world))
+        reader._backend = evolve(real, records=_Glimpse(real.records.port._world))
         try:
-            seen = await looking(looker, troubles)
+            seen = await looking(reader, troubles)
         finally:
-            looker._backend = real
+            reader._backend = real
         return evolve(seen, stored=await real.records.load())
 
-    with patch.object(SimulatedLooker, "look", look):
+    with patch.object(SimulatedReader, "observe", look):
         yield
 
 

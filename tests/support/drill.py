@@ -35,7 +35,11 @@ class Drill(Harness):
 def no_time_limits() -> Generator[None]:
     """Actions may be begun, and may take, as late and as long as they like: no safety rests on these limits."""
     act = "bluegreen.engine.act"
-    with patch(f"{act}.FRESH_S", 1e9), patch(f"{act}.ACT_TIMEOUT_S", 1e9), patch(f"{act}.PREPARE_TIMEOUT_S", 1e9):
+    with (
+        patch(f"{act}.ACTION_MAX_AGE_S", 1e9),
+        patch(f"{act}.ACT_TIMEOUT_S", 1e9),
+        patch(f"{act}.PREPARE_TIMEOUT_S", 1e9),
+    ):
         yield
 
 

@@ -81,9 +81,9 @@ def _to_an_engine(drill: Drill, fault: Fault) -> Any:
         case "kill after an event" if process:
             process.kills_after_events.append((part, 1 + int(fault.number)))
         case "stale looks" if process:
-            process.looker.stale_looks, process.looker.age = 3, int(fault.number)
+            process.reader.stale_looks, process.reader.age = 3, int(fault.number)
         case "repeat outcomes" if process:
-            process.looker.repeats = 1 + int(fault.number)
+            process.reader.repeats = 1 + int(fault.number)
         case _:
             return None
     return asyncio.sleep(0)

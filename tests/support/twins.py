@@ -175,7 +175,7 @@ async def _a_cache(drill: Drill) -> None:
     await asyncio.sleep(0.5)
     c.proxy.stalls.append(("records load", FOREVER_S))
     await stalled(drill, "C")
-    c.looker.stale_looks, c.looker.age = 3, 1
+    c.reader.stale_looks, c.reader.age = 3, 1
 
 
 async def _a_look_that_begins_with_the_world(drill: Drill) -> None:
@@ -213,10 +213,10 @@ async def a_retirement_on_a_stale_look() -> Trace:
     await asyncio.sleep(0.01)
     assert drill.world.live()["edge"] == V2
     c = drill.processes["C"]
-    c.looker.stale_looks = 200
+    c.reader.stale_looks = 200
     await wake(drill, "C")
     await asyncio.sleep(5)
-    c.looker.stale_looks = 0
+    c.reader.stale_looks = 0
     return await drill.run_without_faults(120)
 
 

@@ -10,7 +10,7 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, NotFound
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, MANAGER, new_write
 from bluegreen.backends.kubernetes.workloads.revisions import MANAGED_BY
-from bluegreen.backends.last_look import LastLook
+from bluegreen.backends.last_observed import LastObserved
 from bluegreen.codec import dump_record, dump_rollout, load_record, load_rollout
 from bluegreen.core.gates import Gate
 from bluegreen.core.record import Record
@@ -42,14 +42,14 @@ class ConfigMapRecords:
         self._namespace = namespace
         self._name = record_name(rollout)
         self._gates = tuple(gates)
-        self._seen = LastLook(("", ""))
+        self._seen = LastObserved(("", ""))
         """The version that was last loaded, and the resourceVersion of the list that returned it."""
 
     async def load(self) -> Stored:
         # Use a list, because a list has a resourceVersion even when it is empty.
         configmaps, seen = await self._api.list(CONFIG_MAP, self._namespace, fields=f"metadata.name={self._name}")
         version = configmaps[0]["metadata"]["resourceVersion"] if configmaps else _NO_VERSION
-        self._seen.look((version, seen))
+        self._seen.observe((version, seen))
         if not configmaps:
             return Stored(version)
         texts = configmaps[0].get("data") or {}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import secrets
 from collections.abc import Sequence
 
-from bluegreen.backends.last_look import LastLook
+from bluegreen.backends.last_observed import LastObserved
 from bluegreen.backends.local.state import database
 from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.codec import dump_record, dump_rollout, load_record, load_rollout
@@ -32,7 +32,7 @@ class LocalRecords:
         except BluegreenError:
             self._connection.close()
             raise
-        self._seen = LastLook("")
+        self._seen = LastObserved("")
 
     async def load(self) -> Stored:
         self._watch.mark()
@@ -40,7 +40,7 @@ class LocalRecords:
         if row is None or not all(isinstance(row[name], str | None) for name in ("record", "rollout")):
             raise RecordDamaged("the rollout's stored state is missing or is not text; nothing was changed")
         version = str(row["version"])
-        self._seen.look(version)
+        self._seen.observe(version)
         record = load_record(row["record"]) if row["record"] is not None else None
         rollout = load_rollout(row["rollout"], self._gates) if row["rollout"] is not None else None
         return Stored(version, record, rollout)

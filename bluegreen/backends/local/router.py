@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Collection, Mapping
 
-from bluegreen.backends.last_look import LastLook
+from bluegreen.backends.last_observed import LastObserved
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.proxy.routes import SlotRoute
 from bluegreen.core.snapshot import Foreign, Nothing, RouterState, Shown, Slot, Target
@@ -37,7 +37,7 @@ class LocalRouter:
         self._revisions = revisions
         self._has_preview = has_preview
         self._drives = drives
-        self._seen = LastLook[RouterState | None](None)
+        self._seen = LastObserved[RouterState | None](None)
 
     async def observe(self) -> RouterState:
         state: RouterState | None = None
@@ -45,7 +45,7 @@ class LocalRouter:
             state = await self._read_state()
             return state
         finally:
-            self._seen.look(state)
+            self._seen.observe(state)
 
     async def prepare(self, targets: Collection[Target]) -> None:
         """Do nothing: the local proxy can route to any revision without preparation."""

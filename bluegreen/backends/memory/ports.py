@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from bluegreen.backends.last_look import LastLook
+from bluegreen.backends.last_observed import LastObserved
 from bluegreen.backends.memory.objects import MemoryRevision, revision_of
 from bluegreen.backends.memory.world import World
 from bluegreen.core.record import Record
@@ -19,13 +19,13 @@ class MemoryWorkloads:
 
     def __init__(self, world: World) -> None:
         self._world = world
-        self._seen = LastLook(-1)
+        self._seen = LastObserved(-1)
         self._cached_revision: tuple[Mapping[str, JSON], RevisionId] | None = None
 
     async def observe(self, rollout: Rollout) -> WorkloadsState:
         """Return the current state of all revisions."""
         await self._world.call("workloads observe")
-        self._seen.look(self._world.changes["workloads"])
+        self._seen.observe(self._world.changes["workloads"])
         self._world.min_ready_seconds = rollout.min_ready_seconds
         states = tuple(self._world.state(revision) for revision in self._world.revisions.values())
         if self._cached_revision is None or self._cached_revision[0] is not rollout.template:
@@ -79,13 +79,13 @@ class MemoryRouter:
 
     def __init__(self, world: World, name: str) -> None:
         self._world = world
-        self._seen = LastLook(-1)
+        self._seen = LastObserved(-1)
         self.name = name
 
     async def observe(self) -> RouterState:
         """Return the current state of the router."""
         await self._world.call(f"layer {self.name} observe")
-        self._seen.look(self._world.changes[self.name])
+        self._seen.observe(self._world.changes[self.name])
         layer = self._world.layers[self.name]
         now = self._world.time()
         return RouterState(
@@ -132,12 +132,12 @@ class MemoryRecords:
 
     def __init__(self, world: World) -> None:
         self._world = world
-        self._seen = LastLook(-1)
+        self._seen = LastObserved(-1)
 
     async def load(self) -> Stored:
         """Return the last saved record and rollout."""
         await self._world.call("records load")
-        self._seen.look(self._world.changes["records"])
+        self._seen.observe(self._world.changes["records"])
         return self._world.stored
 
     async def save(self, record: Record | None, rollout: Rollout | None, *, if_version: str) -> str:

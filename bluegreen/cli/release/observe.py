@@ -65,7 +65,7 @@ class RolloutReader:
 
     async def read(self) -> RolloutState:
         """Observe the rollout once. Errors from loading the record propagate."""
-        observation = await self._world.look()
+        observation = await self._world.observe()
         driver = await self._handle.driver()
         return RolloutState(observation, self._clock.now(), driver)
 

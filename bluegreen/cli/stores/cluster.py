@@ -280,16 +280,6 @@ class ControlledRollout(ClusterRollout):
 
     async def _records(self) -> Records:
         # The controller is slow to import, and most commands do not need it.
-        from bluegreen.controller.declaration.policy_defaults import remembered_defaults
-        from bluegreen.controller.declaration.spec_reader import SpecReader
-        from bluegreen.controller.reconcilers.rollout.status_records import StatusRecords
-        from bluegreen.controller.status.record_condition import record_in
+        from bluegreen.controller.reconcilers.rollout.status_records import read_only_records
 
-        api = (await self._cluster.connection()).api
-
-        async def read_spec(one: Object) -> Rollout:
-            record = record_in(one)
-            defaults = remembered_defaults(one, record).policies if record else ()
-            return (await SpecReader().read(api, one, defaults)).rollouts[0]
-
-        return StatusRecords(api, self._kind, self.namespace, self.plain, read_spec, lambda: datetime.now(UTC))
+        return read_only_records((await self._cluster.connection()).api, self._kind, self.namespace, self.plain)

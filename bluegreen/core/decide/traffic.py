@@ -14,7 +14,7 @@ from bluegreen.core.record import LayerMemory, elapsed
 from bluegreen.core.snapshot import NOTHING, Everything, Nothing, Observed, RevisionState, RouterState, Shown, Slot
 from bluegreen.core.spec import RevisionId
 
-BACK_AT_ONCE = 0.75
+IMMEDIATE_ROLLBACK_FRACTION = 0.75
 """Fraction of the desired replicas that the stable revision needs available for an immediate rollback."""
 BACK_AFTER_S = 30
 """Seconds after which a rollback proceeds with as little as one available replica."""
@@ -276,7 +276,7 @@ def _may_go_back(plan: Plan, name: str, state: RouterState, target: RevisionId) 
         return False
     available = plan.available(target)
     desired = max(plan.rollout.replicas, 1)
-    if available >= BACK_AT_ONCE * desired or not serving:
+    if available >= IMMEDIATE_ROLLBACK_FRACTION * desired or not serving:
         return available > 0
     return available > 0 and plan.passed(memory.off_since or plan.now, BACK_AFTER_S)
 

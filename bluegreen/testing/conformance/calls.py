@@ -223,7 +223,7 @@ async def _cancel_and_wait(task: asyncio.Task[None], calls: Calls) -> None:
         raise ConformanceError(f"changed() was still running {calls.limit_s:g} s after it was cancelled")
 
 
-async def fails_in_words(measuring: Awaitable[object], what: str, secret: str) -> BackendError:
+async def must_fail_cleanly(measuring: Awaitable[object], what: str, secret: str) -> BackendError:
     """Await a measurement that must fail, and return its error.
 
     Raises `ConformanceError` unless the error is a `BackendError` with a descriptive message. Also raises it if

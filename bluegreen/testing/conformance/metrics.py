@@ -20,7 +20,7 @@ from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError, Problem
 from bluegreen.plugins import check_of
 from bluegreen.ports import MetricProvider, NoData, Reading
-from bluegreen.testing.conformance.calls import Calls, ConformanceError, fails_in_words, must, must_be_storable
+from bluegreen.testing.conformance.calls import Calls, ConformanceError, must, must_be_storable, must_fail_cleanly
 from bluegreen.testing.conformance.cancellation import (
     AWAITS_MAX,
     CANCEL_DELAYS_S,
@@ -150,16 +150,16 @@ async def _closing_leaves_nothing(case: MetricsCase) -> None:
 async def _errors_are_descriptive(case: MetricsCase) -> None:
     async with _OpenProvider(case) as provider:
         for description, query in case.failing.items():
-            await fails_in_words(provider.measure(query), description, case.secret)
+            await must_fail_cleanly(provider.measure(query), description, case.secret)
         for query in broken_queries(case.query):
             if provider.problems(query):
-                await fails_in_words(provider.measure(query), f"query {query!r:.200}, which check() rejects", "")
+                await must_fail_cleanly(provider.measure(query), f"query {query!r:.200}, which check() rejects", "")
 
 
 async def _errors_are_transient_or_permanent(case: MetricsCase) -> None:
     async with _OpenProvider(case) as provider:
         for description in sorted(case.permanent | case.passing):
-            error = await fails_in_words(provider.measure(case.failing[description]), description, case.secret)
+            error = await must_fail_cleanly(provider.measure(case.failing[description]), description, case.secret)
             permanent = isinstance(error, PermanentBackendError)
             message = f"{description}: expected a permanent error, got the transient {error!r}"
             must(permanent or description not in case.permanent, message)

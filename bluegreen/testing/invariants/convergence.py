@@ -20,7 +20,7 @@ from bluegreen.testing.invariants.trace_queries import (
     scale_down_pending,
     traffic_writes,
 )
-from bluegreen.testing.invariants.traffic import BACK_AT_ONCE
+from bluegreen.testing.invariants.traffic import IMMEDIATE_ROLLBACK_FRACTION
 from bluegreen.testing.trace import Moment, Truth, Turn
 
 
@@ -65,7 +65,11 @@ def _routers_not_rolled_back(turn: Turn, stable: RevisionId) -> Iterator[tuple[s
     """Yield the routers that the turn left on another target, although invariant 1 allows an immediate rollback."""
     record = turn.decision.record
     desired = max(turn.look.rollout.replicas, 1)
-    if not none_cached(turn) or scale_down_pending(record, stable) or available(turn, stable) < BACK_AT_ONCE * desired:
+    if (
+        not none_cached(turn)
+        or scale_down_pending(record, stable)
+        or available(turn, stable) < IMMEDIATE_ROLLBACK_FRACTION * desired
+    ):
         return
     moved = {write.layer for write in traffic_writes(turn) if write.revision == stable}
     for name, state in turn.layers.items():

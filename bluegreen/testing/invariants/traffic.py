@@ -21,7 +21,7 @@ from bluegreen.testing.invariants.trace_queries import (
 )
 from bluegreen.testing.trace import Turn
 
-BACK_AT_ONCE = 0.75
+IMMEDIATE_ROLLBACK_FRACTION = 0.75
 """The fraction of desired replicas that the stable revision needs for an immediate rollback."""
 BACK_AFTER_S = 30
 """Seconds after which a rollback may proceed with as little as one available replica."""
@@ -57,7 +57,7 @@ def _availability_problem(facts: Facts, turn: Turn, state: RouterState, action: 
         return observed
     if revision != turn.decision.record.stable:
         return "" if count >= desired >= 1 else f"as a promotion, {observed}"
-    if count >= BACK_AT_ONCE * max(desired, 1) or not available_behind(turn, state.active, revision):
+    if count >= IMMEDIATE_ROLLBACK_FRACTION * max(desired, 1) or not available_behind(turn, state.active, revision):
         return ""
     waited_s = _rollback_wait_s(facts, turn, action.layer, revision)
     if waited_s >= BACK_AFTER_S - SKEW_S:

@@ -38,7 +38,7 @@ def lose_reply(run: ScriptRuntime, call: str, about: str) -> None:
 
 def read_from_cache(run: ScriptRuntime, count: int = 3) -> None:
     """Make engine A's next `count` observations return the previous observation's state, as a cache would."""
-    run.process("A").looker.stale_looks = count
+    run.process("A").reader.stale_looks = count
 
 
 def stall(run: ScriptRuntime, who: str, call: str, about: str = "", duration: float | None = None) -> None:

@@ -59,8 +59,8 @@ class EngineProcess:
         self.proxy.current_action = lambda: self._action
         self.proxy.on_late_action = lambda action: observer(Acted(action))
         self.engine = Engine(rollout, backend, observers=[observer, self._on_event], clock=clock)
-        self.looker = SimulatedLooker(rollout, backend, clock, self.engine.tasks)
-        self.engine._driver.looker = self.looker
+        self.reader = SimulatedReader(rollout, backend, clock, self.engine.tasks)
+        self.engine._driver.reader = self.reader
         self._task = asyncio.create_task(self._run(), name=who)
 
     @property
@@ -85,7 +85,7 @@ class EngineProcess:
         """Clear all faults of this process."""
         self.proxy.mend()
         self.kills_after_events.clear()
-        self.looker.stale_looks = self.looker.repeats = 0
+        self.reader.stale_looks = self.reader.repeats = 0
 
     def trust_watches(self) -> None:
         """Poll only rarely and rely on watches to report changes, which makes a long idle period cheap to simulate."""
@@ -108,7 +108,7 @@ class EngineProcess:
             self.kill()
 
 
-class SimulatedLooker(WorldReader):
+class SimulatedReader(WorldReader):
     """A `WorldReader` that can return stale observations and deliver outcomes again.
 
     The next `stale_looks` observations return the state from `age` observations ago, marked as cached. The next
@@ -124,9 +124,9 @@ class SimulatedLooker(WorldReader):
         self._observations: list[Observation] = []
         self._outcomes: list[Outcome] = []
 
-    async def look(self, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
+    async def observe(self, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
         """Observe the current record, together with the current state of the world or a stale one."""
-        observation = await super().look(troubles)
+        observation = await super().observe(troubles)
         if self.repeats > 0:
             self.repeats -= 1
             repeated = [outcome for outcome in self._outcomes if outcome not in observation.snapshot.outcomes]

@@ -105,11 +105,11 @@ class FaultInjector:
             case Lose():
                 process.proxy.lost_replies.append((fault.call, fault.times))
             case StaleLooks():
-                process.looker.stale_looks = fault.looks
-                process.looker.age = fault.age
+                process.reader.stale_looks = fault.looks
+                process.reader.age = fault.age
                 self._harness.trace.note(f"gets stale observations (count {fault.looks}, age {fault.age})", fault.who)
             case RepeatedOutcomes():
-                process.looker.repeats = fault.looks
+                process.reader.repeats = fault.looks
                 self._harness.trace.note(f"gets earlier outcomes again (count {fault.looks})", fault.who)
 
     async def _restart(self, process: EngineProcess, fault: Crash) -> None:

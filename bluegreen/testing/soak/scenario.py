@@ -17,7 +17,7 @@ from bluegreen.testing.simulator.simulation import long_enough_s
 from bluegreen.testing.trace import Trace
 
 HOUR_S: Final = 3600.0
-_LIMITS: Final = ("FRESH_S", "ACT_TIMEOUT_S", "PREPARE_TIMEOUT_S")
+_LIMITS: Final = ("ACTION_MAX_AGE_S", "ACT_TIMEOUT_S", "PREPARE_TIMEOUT_S")
 
 
 @frozen

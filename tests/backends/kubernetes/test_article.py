@@ -112,6 +112,6 @@ async def test_a_good_build_goes_live_and_one_that_breaks_under_its_customers_is
                 revision = await engine.apply(production.rollout(fragile))
                 await held(engine, PauseReason.PERSON)
                 await engine.promote(revision, by="ann")
-                assert "gate postPromotionAnalysis said no: success-rate" in (await fell(engine)).message
+                assert "gate postPromotionAnalysis failed: metric success-rate" in (await fell(engine)).message
                 await shop.eventually(lambda: customers.reaches(f"{good}\n"))
     assert {(one.status, one.body) for one in customers.failed} == {(500, f"{fragile}\n")}, "its own errors, no other"

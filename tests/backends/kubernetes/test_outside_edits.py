@@ -187,7 +187,7 @@ async def test_a_deleted_revision_that_nobody_can_make_again_promotes_no_other_b
 
         async def told() -> bool:
             paused = await release.engine.wait_for(Paused, timeout_s=SOON_S)
-            return f"{release.stable}, which service shows, has nothing available" in paused.message
+            return f"{release.stable} (active on router service) has nothing available" in paused.message
 
         await until(told, "the rollout waits for its person, and says that nobody serves")
         await release.engine.promote(release.other, by="ann")

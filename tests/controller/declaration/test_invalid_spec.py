@@ -92,7 +92,7 @@ def test_a_preview_service_that_never_comes_back_is_asked_for_seldom() -> None:
         play.team.lose_preview(NAME)
         play.team.release(NAME)
         await asyncio.sleep(10)
-        assert "the preview to show" in play.status("message")  # nobody could look at it: only --full goes on
+        assert "waiting for the preview route" in play.status("message")  # nobody could look at it: only --full goes on
         play.team.change(NAME, {"status": {"promoteFull": True}}, "status")
         await asyncio.sleep(50)
         assert play.status("phase") == "Healthy"

@@ -41,7 +41,7 @@ def test_nothing_more_is_allowed_than_the_features_need() -> None:
 def test_a_feature_that_there_is_not_is_refused() -> None:
     ran = CliRunner().invoke(program, ["install", "--without=istoi"])
     assert ran.exit_code == 2
-    assert "'istoi' is none of the features istio, job" in ran.output
+    assert "unknown feature 'istoi'; choose from: istio, job" in ran.output
 
 
 @pytest.mark.parametrize("name", [NAME, ARGO_SERVICE])

@@ -90,7 +90,7 @@ def test_as_json_it_is_an_object_a_line(log: io.StringIO) -> None:
         "revision": "06222923cb",
         "from": "Paused",
         "to": "Promoting",
-        "why": "layer edge is moving to 06222923cb",
+        "why": "switching router edge to revision 06222923cb",
         "by": "ann",
     }
 
@@ -130,7 +130,7 @@ async def test_an_abort_that_is_found_in_an_objects_status_is_a_line_too() -> No
     assert lines(written) == ["WARNING default/shop: Degraded, revision 06222923cb: aborted by client kubectl"]
 
 
-# ActionFailure.
+# Trouble.
 
 
 @pytest.mark.usefixtures("log")

@@ -41,7 +41,7 @@ def test_an_ordinary_release_is_told_as_argos_controller_tells_it() -> None:
 
 def test_a_pause_is_told_and_who_ended_it() -> None:
     assert told("somebody promotes")[4:6] == [
-        ("RolloutPaused", "Rollout is paused (BlueGreenPause): waits for a person to promote it"),
+        ("RolloutPaused", "Rollout is paused (BlueGreenPause): waiting for an operator to promote"),
         ("RolloutResumed", "Rollout is resumed: promoted by ann"),
     ]
 

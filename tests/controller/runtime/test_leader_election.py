@@ -97,7 +97,7 @@ def installed() -> Server:
 
 
 @frozen
-class ActionFailure:
+class Trouble:
     """Something that happens to a process, or to the cluster, and lasts for a while."""
 
     at_s: float
@@ -106,7 +106,7 @@ class ActionFailure:
     lasts_s: float
 
 
-async def befall(trouble: ActionFailure, server: Server, processes: list[Process]) -> None:
+async def befall(trouble: Trouble, server: Server, processes: list[Process]) -> None:
     """Lets it happen, and ends it."""
     await asyncio.sleep(trouble.at_s)
     one = processes[trouble.whom]
@@ -141,14 +141,14 @@ async def befall(trouble: ActionFailure, server: Server, processes: list[Process
 
 WHAT = ["kill", "stop", "start", "delete", "edit", "empty", "shorten", "away", "slow_s", "mute", "cut"]
 TROUBLES = st.lists(
-    st.builds(ActionFailure, st.floats(0, CHAOS_S), st.sampled_from(WHAT), st.integers(0, 2), st.floats(0.1, 9)),
+    st.builds(Trouble, st.floats(0, CHAOS_S), st.sampled_from(WHAT), st.integers(0, 2), st.floats(0.1, 9)),
     max_size=12,
 )
 
 
 @given(st.integers(0, 2**32), st.booleans(), TROUBLES)
 def test_whatever_happens_one_leads_at_most_and_one_does_when_it_is_over(
-    seed: int, fresh: bool, troubles: list[ActionFailure]
+    seed: int, fresh: bool, troubles: list[Trouble]
 ) -> None:
     async def main() -> None:
         server = Server() if fresh else installed()

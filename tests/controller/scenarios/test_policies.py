@@ -27,7 +27,7 @@ async def test_hooks_run_once_each_and_in_their_order(world: World) -> None:
         service.asked.clear()
         await shop.abort()
         await shop.shows("v1")
-        await shop.becomes("Degraded", "retry starts a new attempt")
+        await shop.becomes("Degraded", "Use retry to start a new attempt")
         # Traffic goes back without waiting for the hook, of which the message tells until it has ended.
         await shop.until(shop.kind, lambda found: "onabort" not in found["shop"]["status"]["message"], "it has ended")
         assert service.asked == ["/onabort"]

@@ -17,7 +17,7 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Missing
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object, annotations_of, new_write
 from bluegreen.backends.kubernetes.routers.revision_services import NO_REVISION, RevisionServices, switched_services
-from bluegreen.backends.last_look import LastLook
+from bluegreen.backends.last_observed import LastObserved
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import EVERYTHING, NOTHING, Foreign, Nothing, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import RevisionId
@@ -153,14 +153,14 @@ class IngressWeightsRouter:
         self._namespace = layer.rollout.namespace
         self._services = RevisionServices(api, self._namespace, self._options.root_service, layer.rollout.name)
         self._prepared_addresses: dict[RevisionId, tuple[str, ...]] = {}
-        self._seen = LastLook("0")
+        self._seen = LastObserved("0")
 
     async def observe(self) -> RouterState:
         resources = dict[Slot, Object]()
         for slot in self._options.fields:
             resources[slot], seen = await self._find(slot)
             if slot is Slot.ACTIVE:
-                self._seen.look(seen)
+                self._seen.observe(seen)
         shown = {slot: self._shown(slot, item) for slot, item in resources.items()}
         revisions = await self._services.revisions() - {NO_REVISION}
         active = shown[Slot.ACTIVE]

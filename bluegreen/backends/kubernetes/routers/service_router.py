@@ -27,7 +27,7 @@ from bluegreen.backends.kubernetes.routers.service_selector import (
     endpoint_problem,
     selected_revision,
 )
-from bluegreen.backends.last_look import LastLook
+from bluegreen.backends.last_observed import LastObserved
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import NOTHING, Foreign, Nothing, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import RevisionId
@@ -55,13 +55,13 @@ class ServiceRouter:
         """Each Service's resourceVersion, or for a missing Service the version at which it did not exist."""
         self._slices = ""
         """The version of the EndpointSlices if they lag behind the selector, and otherwise empty."""
-        self._seen = LastLook((self._versions, self._slices))
+        self._seen = LastObserved((self._versions, self._slices))
 
     async def observe(self) -> RouterState:
         try:
             return await self._read_state()
         finally:
-            self._seen.look((dict(self._versions), self._slices))
+            self._seen.observe((dict(self._versions), self._slices))
 
     async def _read_state(self) -> RouterState:
         service, preview = await self._read_both()

@@ -27,7 +27,7 @@ from bluegreen.backends.kubernetes.workloads.replicaset_metadata import ReplicaS
 from bluegreen.backends.kubernetes.workloads.replicaset_template import add_anti_affinity, create_replicaset
 from bluegreen.backends.kubernetes.workloads.revisions import DEADLINE, ORDINAL, ReplicaSetRevision, read_revisions
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS, ReferencedWorkload, scaled_down
-from bluegreen.backends.last_look import LastLook
+from bluegreen.backends.last_observed import LastObserved
 from bluegreen.core.snapshot import RevisionState, WorkloadsState
 from bluegreen.core.spec import JSON, RevisionId, Rollout
 from bluegreen.errors import BackendError, Conflict
@@ -90,7 +90,7 @@ class ReplicaSets:
         self._workload_ref = ReferencedWorkload(api)
         self._sync = ReplicaSetSync(api, caches, self._workload_ref, owner) if drives else None
         self._addressed = addressed
-        self._seen = LastLook("")
+        self._seen = LastObserved("")
         self._observed: _Listing | None = None
         """The last observation. A write can start from it, because the write fails if anything has changed since."""
         self._unavailable = False
@@ -99,7 +99,7 @@ class ReplicaSets:
         listing = await self._read(rollout)
         if self._sync is not None and await self._sync.sync(rollout, listing.replica_sets, listing.declared):
             listing = await self._read(rollout)
-        self._seen.look(listing.version)
+        self._seen.observe(listing.version)
         self._observed = listing
         self._unavailable = any(
             replica_set.count(AVAILABLE) < replica_set.replicas for replica_set in listing.replica_sets

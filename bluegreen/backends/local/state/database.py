@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final, Self
 
-from bluegreen.backends.last_look import LastLook
+from bluegreen.backends.last_observed import LastObserved
 from bluegreen.errors import BackendError, BluegreenError, RecordDamaged
 
 _BUSY: Final = (sqlite3.SQLITE_BUSY, sqlite3.SQLITE_LOCKED)
@@ -132,11 +132,11 @@ class DatabaseWatch:
 
     def __init__(self, path: Path) -> None:
         self._connection = connect(path, durable=False)
-        self._seen = LastLook(-1)
+        self._seen = LastObserved(-1)
 
     def mark(self) -> None:
         """Record the database's current version, so that the next `changed` call waits for a later write."""
-        self._seen.look(self._version())
+        self._seen.observe(self._version())
 
     async def changed(self, timeout_s: float | None = None) -> None:
         """Wait for a write made after the last `mark`, or until `timeout_s` seconds have passed."""

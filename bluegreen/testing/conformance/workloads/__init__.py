@@ -26,7 +26,7 @@ RULES: Final[dict[str, Callable[[WorkloadsHarness], Awaitable[None]]]] = {
     "retire never raises": lifecycle.retire_never_scales_up,
     "only a revision without replicas is forgotten, and twice is no error": lifecycle.forget_requires_zero_replicas,
     "ordinals grow, and never change": lifecycle.ordinals_grow,
-    "availability, addresses and templates are told": lifecycle.what_is_there_is_told,
+    "availability, addresses and templates are told": lifecycle.observe_reports_availability,
     "nothing is available before it was ready for minReadySeconds": lifecycle.availability_respects_min_ready,
     "every write changes the version, to one never used before": concurrency.versions_are_new,
     "a scale-down with an old version is refused, and changes nothing": concurrency.old_versions_are_refused,

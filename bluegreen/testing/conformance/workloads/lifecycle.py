@@ -107,7 +107,7 @@ async def ordinals_grow(harness: WorkloadsHarness) -> None:
     must((await harness.revision(harness.b)).ordinal == after[1], "creating a revision changed the ordinal of another")
 
 
-async def what_is_there_is_told(harness: WorkloadsHarness) -> None:
+async def observe_reports_availability(harness: WorkloadsHarness) -> None:
     """Check that `observe` reports each revision's availability, addresses and template."""
     created = await harness.ensure(harness.a, 2)
     must(

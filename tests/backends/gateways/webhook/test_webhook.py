@@ -16,7 +16,7 @@ from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import NOTHING, Foreign, RouterState, Slot, Target
 from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError, SpecError
-from bluegreen.testing.conformance.calls import fails_in_words
+from bluegreen.testing.conformance.calls import must_fail_cleanly
 from tests.backends.gateways.webhook.server import SECRET, SHOP, edge, served, webhook
 from tests.support.manual import documented
 
@@ -35,7 +35,7 @@ class Told:
     writes: list[JSON] = field(factory=list[JSON])
     headers: dict[str, str] = field(factory=dict[str, str])
 
-    async def look(self, _request: web.Request) -> web.Response:
+    async def read(self, _request: web.Request) -> web.Response:
         """The next state."""
         state = self.looks.pop(0) if len(self.looks) > 1 else self.looks[0]
         body = state if isinstance(state, bytes) else json.dumps(state).encode()
@@ -51,7 +51,7 @@ class Told:
 async def told() -> AsyncIterator[Told]:
     """A server, on loopback."""
     made, app = Told(), web.Application()
-    app.add_routes([web.get("/shop", made.look), web.post("/shop", made.write)])
+    app.add_routes([web.get("/shop", made.read), web.post("/shop", made.write)])
     async with served(app) as made.port:
         yield made
 
@@ -132,7 +132,7 @@ async def test_a_look_says_what_the_server_says(told: Told, router: Webhook) -> 
 )
 async def test_an_answer_that_is_none_is_an_error_in_words(told: Told, router: Webhook, answer: JSON | bytes) -> None:
     told.looks = [answer]
-    error = await fails_in_words(router.observe(), "observe", SECRET)
+    error = await must_fail_cleanly(router.observe(), "observe", SECRET)
     assert str(error).startswith(f"127.0.0.1:{told.port} ")
     assert not error.permanent
 
@@ -154,7 +154,7 @@ async def test_a_refused_write_says_who_refused_it_and_why(
     told: Told, router: Webhook, status: int, kind: type[BackendError]
 ) -> None:
     told.status, told.headers = status, {"Location": "/shop"}
-    error = await fails_in_words(router.point(Slot.ACTIVE, B, if_version="1"), "point", SECRET)
+    error = await must_fail_cleanly(router.point(Slot.ACTIVE, B, if_version="1"), "point", SECRET)
     assert type(error) is kind
     assert str(error).startswith(f"127.0.0.1:{told.port} returned HTTP {status}: the moon is full")
     assert told.writes == [
@@ -203,7 +203,7 @@ async def test_a_server_that_says_nothing_is_waited_for_in_vain(monkeypatch: pyt
     monkeypatch.setattr(module, "REQUEST_S", 0.05)
     with socket.create_server(("127.0.0.1", 0)) as silent:  # nobody accepts
         router = webhook(silent.getsockname()[1])
-        error = await fails_in_words(router.observe(), "observe", SECRET)
+        error = await must_fail_cleanly(router.observe(), "observe", SECRET)
         await router.close()
     assert str(error).endswith("did not respond within 0.05 s")
 

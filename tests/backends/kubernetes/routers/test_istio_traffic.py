@@ -148,7 +148,7 @@ async def test_while_istiod_is_down_a_layer_does_not_count_as_switched(
         finally:
             await mesh.start_istiod()
         assert (state.active, state.converged) == (B, False)
-        assert f"was answered by revision {A}, not by revision {B}" in state.note
+        assert f"was answered by revision {A}, expected revision {B}" in state.note
         await converged(router)
 
 

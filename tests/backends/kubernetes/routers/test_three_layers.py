@@ -159,7 +159,7 @@ async def test_what_an_nginx_outside_refuses_is_undone_at_the_gateway_and_the_se
         configuration.write_text("what a person has just broken")
         await engine.promote(second, by="ann")
         undone = await engine.wait_for(Degraded, timeout_s=LATEST_S)
-        assert "nginx refuses its configuration" in undone.message
+        assert "nginx's configuration is invalid" in undone.message
         configuration.write_text(whole)
         await everywhere(place, traffic, first)
 

@@ -12,7 +12,7 @@ from bluegreen.backends.kubernetes.client.kinds import POD, REPLICA_SET
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.core.spec import RevisionId
 from bluegreen.testing.conformance import workloads
-from bluegreen.testing.conformance.workloads.lifecycle import what_is_there_is_told
+from bluegreen.testing.conformance.workloads.lifecycle import observe_reports_availability
 from tests.backends.kubernetes.fault_proxy import changed_access
 from tests.backends.kubernetes.replicasets import pods, replica_sets, rollout_of
 from tests.backends.kubernetes.shop import WITHIN_S
@@ -59,5 +59,5 @@ def case(cluster: Cluster, api: Api, namespace: str, ready_after: str) -> worklo
 @pytest.mark.parametrize("rule", workloads.RULES)
 async def test_replica_sets_keep_the_rule(rule: str, cluster: Cluster, api: Api, namespace: str) -> None:
     # This rule has to catch a replica missing before the next one is ready, and a busy machine looks seldom.
-    ready_after = "5s" if workloads.RULES[rule] is what_is_there_is_told else "500ms"
+    ready_after = "5s" if workloads.RULES[rule] is observe_reports_availability else "500ms"
     await workloads.check(rule, case(cluster, api, namespace, ready_after))

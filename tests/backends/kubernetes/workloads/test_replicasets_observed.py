@@ -168,8 +168,8 @@ async def test_who_only_looks_changes_nothing_and_is_told_where_the_pods_answer(
     rollout = rollout_of(namespace)
     await made(ReplicaSets(api, caches, rollout), rollout, 1)
     before = await replica_sets(api, namespace)
-    looker = ReplicaSets(api, caches, rollout, drives=False, addressed=True)
-    told = (await looker.observe(rollout_of(namespace, min_ready_seconds=300))).revisions
+    reader = ReplicaSets(api, caches, rollout, drives=False, addressed=True)
+    told = (await reader.observe(rollout_of(namespace, min_ready_seconds=300))).revisions
     assert [one.addresses for one in told] == [(f"{(await pods(api, namespace))[0]['status']['podIP']}:8080",)]
     after = await replica_sets(api, namespace)
     notes = [[one["metadata"]["generation"] for one in found.values()] for found in (before, after)]

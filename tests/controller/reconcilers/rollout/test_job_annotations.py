@@ -25,7 +25,7 @@ async def test_a_job_that_is_gone_is_not_begun_again_and_no_config_map_is_made(
     name = (await outcome(jobs)).value["job"]
     await api.delete(JOB, namespace, name)
     await jobs.start(KEY, hook("true"))
-    assert "is gone, nobody knows how it ended" in (await outcome(jobs)).error
+    assert "was deleted before its result was read" in (await outcome(jobs)).error
     assert f"{PREFIX}{name}" in annotations_of(await api.get(ROLLOUT, namespace, "shop"))
     assert not [one for one in (await api.list(CONFIG_MAP, namespace))[0] if "jobs" in one["metadata"]["name"]]
 

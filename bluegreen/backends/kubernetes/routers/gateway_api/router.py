@@ -18,7 +18,7 @@ from bluegreen.backends.kubernetes.routers.gateway_api.features import can_mirro
 from bluegreen.backends.kubernetes.routers.gateway_api.options import read
 from bluegreen.backends.kubernetes.routers.gateway_api.rules import SlotRules, version_of
 from bluegreen.backends.kubernetes.routers.gateway_api.validation import problems
-from bluegreen.backends.last_look import LastLook
+from bluegreen.backends.last_observed import LastObserved
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import Nothing, RouterState, Slot, Target
 from bluegreen.core.spec import RevisionId
@@ -40,13 +40,13 @@ class GatewayApiRouter:
         self._rollout = layer.rollout
         self._backends = backends_of(api, layer.rollout, self._options)
         self._addresses: dict[RevisionId, tuple[str, ...]] = {}
-        self._seen = LastLook("0")
+        self._seen = LastObserved("0")
         self._last_rules: SlotRules | None = None
         self._settled_at = 0.0
 
     async def observe(self) -> RouterState:
         route, seen = await self._find()
-        self._seen.look(seen)
+        self._seen.observe(seen)
         rules = self._last_rules = await self._rules(route)
         active = rules.shown(Slot.ACTIVE)
         problem = acceptance_problem(rules.route)

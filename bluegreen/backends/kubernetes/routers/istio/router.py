@@ -20,7 +20,7 @@ from bluegreen.backends.kubernetes.routers.istio.options import read
 from bluegreen.backends.kubernetes.routers.istio.routes import SlotRoutes
 from bluegreen.backends.kubernetes.routers.istio.validation import problems
 from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
-from bluegreen.backends.last_look import LastLook
+from bluegreen.backends.last_observed import LastObserved
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import Nothing, RouterState, Slot, Target
 from bluegreen.core.spec import RevisionId
@@ -49,14 +49,14 @@ class IstioRouter:
             else ServiceDestinations(api, layer.rollout.namespace, root, layer.rollout.name)
         )
         self._addresses: dict[RevisionId, tuple[str, ...]] = {}
-        self._seen = LastLook("0")
+        self._seen = LastObserved("0")
         self._last_routes: SlotRoutes | None = None
         self._settled_at = 0.0
 
     async def observe(self) -> RouterState:
         # Take the version from the first read, so that any change after the later reads is newer than it.
         virtual_service, seen = await self._client.find(VIRTUAL_SERVICE, self._options.virtual_service)
-        self._seen.look(seen)
+        self._seen.observe(seen)
         slots = self._last_routes = await self._slot_routes(virtual_service)
         active = slots.shown(Slot.ACTIVE)
         reachable = slots.root.revisions

@@ -7,7 +7,7 @@ from typing import Generic, TypeVar
 T = TypeVar("T")
 
 
-class LastLook(Generic[T]):
+class LastObserved(Generic[T]):
     """The version or state last observed by the caller of `changed()`. That is the first observation after a wait.
 
     A program may observe through the same adapter that an engine waits on. Those observations are ignored, because the
@@ -19,7 +19,7 @@ class LastLook(Generic[T]):
         """The last observed value. A writer may set it to its own write, so that the write does not wake the waiter."""
         self._waited = True
 
-    def look(self, value: T) -> None:
+    def observe(self, value: T) -> None:
         """Record an observed value, if this is the first observation since `wait` was called."""
         if self._waited:
             self.value = value
