@@ -160,7 +160,7 @@ def test_the_provider_in_the_manual_reads_its_key_and_nobody_sees_it(stock_serve
 
     missing = measure()
     assert missing.returncode != 0
-    assert "there is no secret stock/token" in missing.stderr + missing.stdout
+    assert "secret stock/token not found" in missing.stderr + missing.stdout
     key.write_text(KEY)
     key.chmod(0o600)
     right = measure()

@@ -82,7 +82,7 @@ def test_a_release_waits_for_a_person_and_goes_on_when_they_say_so(
     assert (seen["phase"], images[seen["layers"][0]["active"]]) == ("Healthy", ["shop:v2"])
     assert run("logs").count("here is shop:v2") == 2
     run("delete", "--yes")
-    assert "no rollout is kept" in run("list")
+    assert "No rollouts in" in run("list")
 
 
 def test_it_needs_no_more_rights_than_it_prints(

@@ -85,7 +85,9 @@ async def test_what_does_not_fit_is_refused_before_anything_is_lost(
     mine = ConfigMapRecords(api, caches, "shop", namespace)
     version = await mine.save(None, rollout, if_version=(await mine.load()).version)
     notes = {"note": "ü" * 512 * 1024}
-    with pytest.raises(PermanentBackendError, match=rf"{namespace}/{NAME} holds 1024 KiB, .* nothing was saved"):
+    with pytest.raises(
+        PermanentBackendError, match=rf"{namespace}/{NAME} is limited to 1024 KiB, .* nothing was saved"
+    ):
         await mine.save(None, rollout_of(namespace, annotations=notes), if_version=version)
     assert (await mine.load()).rollout == rollout
 

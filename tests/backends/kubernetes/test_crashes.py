@@ -155,7 +155,7 @@ async def test_a_promotion_that_loses_istiod_is_undone_and_one_that_loses_haprox
             await engine.wait_for(Healthy, timeout_s=SOON_S)
             async with without_istiod(mesh):
                 new = await engine.apply(second)
-                with pytest.raises(RolloutDegraded, match="layer mesh was not seen to follow"):
+                with pytest.raises(RolloutDegraded, match="router mesh did not confirm the switch"):
                     await engine.wait_for(Healthy, timeout_s=DRILL_S)
                 await shop.eventually(lambda: front.shows(old), SOON_S)
 

@@ -65,4 +65,4 @@ async def test_a_rollout_with_a_controller_is_declared_and_followed(
     with StopSignal(timeout_s=30) as stop:
         code = await hand_over(rollout, [declared("shop:v4")], "shop", Screen(), stop, Until.HEALTHY)
     assert code is Exit.TIMED_OUT
-    assert "no controller has noticed it" in capsys.readouterr().out
+    assert "No controller has observed Rollout" in capsys.readouterr().out
