@@ -74,8 +74,8 @@ def _sleep_s(hook: Part) -> int:
 
 def no_readiness(context: Surroundings) -> Iterator[Hit]:
     """Find serving containers that count as ready without any probe."""
-    serving = _serving_containers(context)
-    # The local backend ignores readiness gates and startup probes.
+    # A local replica serves on $PORT even if it declares no ports. Its readiness gates and startup probe are ignored.
+    serving = _serving_containers(context) if context.cluster else context.containers()
     gated = context.cluster and context.pod.at("spec", "readinessGates").value
     names = ("readinessProbe", "startupProbe") if context.cluster else ("readinessProbe",)
     if serving and not context.rollout.min_ready_seconds and not gated:

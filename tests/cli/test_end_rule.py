@@ -241,7 +241,7 @@ def test_undo_says_where_it_goes_and_what_is_skipped(machine: Machine) -> None:
     said = play(main(), machine)
     assert said.code is Exit.OK
     assert "Rolling back to revision 1 " in said.text
-    assert "): it served before, and still runs" in said.text
+    assert "): it served before and is still running" in said.text
     assert "Gates and hooks are skipped for revision 1 " in said.text
 
 

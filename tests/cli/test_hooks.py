@@ -82,7 +82,8 @@ def test_a_driver_without_the_secret_says_so_and_minds_what_runs(cli: Cli, manif
     assert "shop needs the secret db/token" in said
     eventually(lambda: json.loads(cli("get", "-o", "json").stdout)["driver"] == serve.pid)
     cli("set", "image", "shop:v2", code=Exit.DEGRADED)
-    assert cli("status", "--timeout", "30", code=Exit.DEGRADED).stdout.count("nowhere to read them") == 1
+    status = cli("status", "--timeout", "30", code=Exit.DEGRADED).stdout
+    assert status.count("no source of secrets is configured") == 1
     assert manifest.live() == "shop:v1"
 
 
@@ -122,7 +123,7 @@ def test_an_analysis_is_shown_as_it_measures_and_a_person_says_what_follows(cli:
         "Analysis prePromotionAnalysis: Inconclusive",
         "Analysis prePromotionAnalysis.1: Inconclusive",
     ]
-    assert "came to no verdict" in cli("history").stdout or "page" in cli("history").stdout
+    assert "analysis inconclusive" in cli("history").stdout or "page" in cli("history").stdout
 
 
 @pytest.mark.search

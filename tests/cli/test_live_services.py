@@ -49,4 +49,4 @@ async def warned(written, live, allow=""):
 def test_only_what_the_manifest_does_not_show_is_warned_of(written, live, allow, count):
     said = asyncio.run(warned(written, live, allow))
     assert len(said) == count
-    assert all("Service shop keeps each session on one pod" in one and "[sticky]" in one for one in said)
+    assert all("Service shop uses sticky sessions" in one and "[sticky]" in one for one in said)

@@ -71,10 +71,10 @@ def test_a_manifest_is_checked_for_a_cluster_unless_it_says_otherwise() -> None:
     assert "volumes" not in done.output
     assert "note: rollout.yaml,active.yaml,preview.yaml: " not in done.stderr
     assert "checked for Kubernetes: the local backend cannot run shop as written" in done.stderr
-    refused = "spec.template.spec.volumes: cannot be honoured on one machine"
+    refused = "spec.template.spec.volumes: not supported by the local backend"
     said = typed("lint", *all_files, "--backend", "local", code=Exit.BAD_INPUT).stdout
     assert refused in said
-    assert "release it in a cluster: --backend kubernetes" in said
+    assert "deploy to a cluster with --backend kubernetes" in said
     assert "remove it" not in said
     Path("local.yaml").write_text(f"{POLICY}\n  local: {{command: [python3, shop.py]}}\n")
     assert refused in typed("lint", *all_files, "-f", "local.yaml", code=Exit.BAD_INPUT).stdout
@@ -85,7 +85,7 @@ def test_the_services_of_one_machine_may_be_in_other_files_too() -> None:
     Path("local.yaml").write_text(f"{ROLLOUT}\n---\n{local}")
     assert "Service shop is not in these files" in typed("lint", "-f", "local.yaml").stderr
     said = typed("run", "-f", "local.yaml", "--state-dir", "state", code=Exit.BAD_INPUT).output
-    assert "nothing says on which port Service shop listens" in said
+    assert "no listen port is configured for Service shop" in said
 
 
 def test_a_namespace_needs_no_backend_where_nothing_is_asked() -> None:

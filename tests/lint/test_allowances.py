@@ -81,7 +81,7 @@ def test_a_warning_is_allowed_with_a_reason_on_its_object_or_on_the_rollout(lint
         ("no-prestop: a: b; c\n preview-open: VPN\n", ""),
     ):
         done = lint(*texts, "--strict")
-        assert (done.stdout, done.stderr, done.exit_code) == ("shop.yaml: shop: nothing is wrong\n", "", 0)
+        assert (done.stdout, done.stderr, done.exit_code) == ("shop.yaml: shop: no problems found\n", "", 0)
 
 
 def test_what_is_allowed_elsewhere_or_without_a_reason_is_not(lint):
@@ -107,7 +107,7 @@ spec:
         ("virtualService: {nam: edge}", "nam: unknown field"),
         (
             "virtualService: {name: edge}, rootService: shop-all",
-            "policy.yaml:7:5: spec.http[0]: it leads to Service shop",
+            "policy.yaml:7:5: spec.http[0]: it routes to Service shop",
         ),
     ):
         routers = f"routers: [{{service: {{}}}}, {{istio: {{{options}}}, name: mesh}}]"
@@ -123,7 +123,10 @@ def test_objects_of_no_known_shape_are_no_matter_even_alone(tmp_path, monkeypatc
         "{apiVersion: v9, kind: Ingress, metadata: 7}\n---\n{apiVersion: a/v1, kind: Route}"
     )
     done = CliRunner().invoke(program, ["lint", "-f", "odd.yaml"])
-    assert (done.stdout, done.exit_code) == ("odd.yaml: nothing was checked: no part of a rollout is in it\n", 0)
+    assert (done.stdout, done.exit_code) == (
+        "odd.yaml: nothing was checked: no Rollout or related object was found\n",
+        0,
+    )
 
 
 def test_an_allowance_for_nothing_is_told(lint):

@@ -107,4 +107,7 @@ def test_an_init_container_migrates_in_each_replica():
 
 def test_one_machine_is_told_only_what_holds_there():
     text = "{name: shop, image: shop, ports: [{containerPort: 8080}], command: [./manage.py, migrate]}"
-    assert found(rollout(text), cluster=False) == [("migrates-at-start", "spec.template.spec.containers.0")]
+    assert found(rollout(text), cluster=False) == [
+        ("no-readiness", "spec.template.spec.containers.0"),
+        ("migrates-at-start", "spec.template.spec.containers.0"),
+    ]

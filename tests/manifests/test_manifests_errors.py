@@ -335,7 +335,7 @@ BOUNDS = {
     "very many metrics that are not there": "no such metric in this rollout's analyses",
     "very many arguments that are not there": 'unknown argument "aaaa"',
     "placeholders": 'unknown argument "a"',
-    "braces that begin nothing": "begins a placeholder",
+    "braces that begin nothing": "starts a placeholder that is never closed",
     "patterns that take long": "matches no metric of this analysis",
     "a pattern without end": "invalid regular expression: it has 500000 characters",
     "very many patterns": "more than 100 rules",

@@ -52,14 +52,14 @@ def renamed(name: str) -> Rollout:
 
 def test_a_rollout_in_a_cluster_has_a_name_that_a_label_can_have() -> None:
     (problem,) = (one for one in kubernetes.check(renamed(LONG))[0] if one.path == ("metadata", "name"))
-    assert problem.message == "a name of 64 letters: 63 are the most for a rollout in a cluster"
+    assert problem.message == "the name has 64 characters, and the limit on Kubernetes is 63"
     assert not [one for one in kubernetes.check(renamed(LONG[1:]))[0] if one.path == ("metadata", "name")]
 
 
 def test_a_rollout_on_one_machine_has_a_name_that_a_folder_can_have() -> None:
     """The folder is called `default.NAME`, and a file's name has 255 bytes at most."""
     (problem,) = (one for one in local.check(renamed("a" * 248))[0] if one.path == ("metadata", "name"))
-    assert problem.message == "a name of 248 letters: 247 are the most on one machine in this namespace"
+    assert problem.message == "the name has 248 characters; the local backend allows 247 in this namespace"
     assert not [one for one in local.check(renamed("a" * 247))[0] if one.path == ("metadata", "name")]
 
 

@@ -16,7 +16,7 @@ def test_one_number_may_be_a_port_by_udp_and_by_tcp() -> None:
     rollout = load(MINIMAL.replace("  - port: 8080", BOTH))
     assert rollout.services[0].ports == (ServicePort(8080, 8080, "quic", "UDP"), ServicePort(8080, 8080, "web"))
     assert kubernetes.check(rollout)[0] == []
-    assert "Service shop has 2 ports, and a replica has one port here" in [
+    assert "Service shop has 2 ports, but the local backend supports only one" in [
         one.message for one in local.check(rollout)[0]
     ]
     with pytest.raises(ManifestError, match="duplicate UDP port 8080"):
@@ -25,7 +25,7 @@ def test_one_number_may_be_a_port_by_udp_and_by_tcp() -> None:
 
 def test_one_machine_has_no_service_by_udp() -> None:
     found = local.check(load(MINIMAL.replace("  - port: 8080", BOTH.splitlines()[0])))[0]
-    assert ("a replica serves by TCP here", "release it in a cluster: --backend kubernetes") in [
+    assert ("the local backend supports only TCP", "deploy to a cluster with --backend kubernetes") in [
         (one.message, one.remedy) for one in found
     ]
 

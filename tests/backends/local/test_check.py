@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 from attrs import evolve
 
-from bluegreen.backends.local import check
+from bluegreen.backends.local import check, check_around
 from bluegreen.backends.local.preflight import first_free_port, plan, split_address
 from bluegreen.backends.local.runtime.pod import Exec, HttpGet, LocalPod, Probe, Sleep, TcpSocket, read_pod
 from bluegreen.core.spec import (
@@ -124,6 +124,23 @@ def test_what_only_tunes_a_cluster_is_a_warning() -> None:
 )  # fmt: skip
 def test_each_problem_says_its_place_and_the_remedy(changes: dict[str, Any], expected: list[str]) -> None:
     assert errors(rollout(**changes)) == expected
+
+
+@pytest.mark.parametrize(
+    ("changes", "warned"),
+    [
+        ({}, True),
+        ({"box": {"ports": [{"containerPort": 80}]}}, True),
+        ({"box": {"startupProbe": {"tcpSocket": {"port": 80}}}}, True),
+        ({"pod": {"readinessGates": [{"conditionType": "example.com/ready"}]}}, True),
+        ({"box": {"readinessProbe": {"tcpSocket": {"port": 80}}}}, False),
+        ({"min_ready_seconds": 10}, False),
+    ],
+)
+def test_a_replica_without_a_readiness_probe_gets_a_warning(changes: dict[str, Any], warned: bool) -> None:
+    problems, warnings = check_around(rollout(**changes), [])
+    assert problems == []
+    assert [warning.problem.rule for warning in warnings] == (["no-readiness"] if warned else [])
 
 
 def test_low_ports_are_fine_for_who_has_the_right() -> None:

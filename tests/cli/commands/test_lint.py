@@ -69,7 +69,7 @@ def test_a_good_manifest_passes_and_its_oddities_are_said_aside(manifest: Manife
     done = typed("lint", "--backend", "local", "-f", manifest.write(container={"resources": {"limits": {"cpu": 1}}}))
     assert (done.stdout, done.exit_code) == (f"{manifest.path}: shop: no errors, 1 warning\n", 0)
     assert "warning: " in done.stderr
-    assert "resources: it tunes a cluster and is ignored on one machine" in done.stderr
+    assert "resources: this field applies only in a cluster, and the local backend ignores it" in done.stderr
 
 
 def test_problems_can_be_had_as_data() -> None:

@@ -26,6 +26,15 @@ def test_a_first_release_says_where_it_works_and_ends_when_nothing_is_due(cli: C
     assert said.splitlines()[0] == f"Using backend local, state directory {cli.state_dir}"
     assert "Healthy" in said.splitlines()[-1]
     assert "\x1b" not in said, "a pipe gets plain lines"
+    assert "[no-readiness]" not in said
+    assert manifest.live() == "shop:v1"
+
+
+def test_run_warns_of_a_missing_readiness_probe_and_still_releases(cli: Cli, manifest: Manifest) -> None:
+    output = cli("run", "-f", manifest.write(container={"readinessProbe": None})).stdout
+    (warning,) = [line for line in output.splitlines() if line.startswith("warning: ")]
+    assert "spec.template.spec.containers[0]: there is no readinessProbe" in warning
+    assert warning.endswith("[no-readiness]")
     assert manifest.live() == "shop:v1"
 
 
@@ -64,7 +73,7 @@ def test_an_abort_takes_traffic_back_and_a_retry_begins_again(cli: Cli, manifest
     assert cli("status", code=Exit.DEGRADED).stdout.startswith("shop: Degraded (Aborted)")
     assert "errors at the checkout" in cli("history").stdout
     refused = cli("promote", code=Exit.BAD_INPUT)
-    assert "retry starts a new attempt" in refused.stderr
+    assert "use retry to start a new attempt" in refused.stderr
     assert "Traceback" not in refused.stderr
     read_until(cli.start("retry"), "shop: Healthy")
     assert manifest.live() == "shop:v2"

@@ -45,14 +45,14 @@ def test_a_program_gets_it_as_data() -> None:
 
 def test_every_scenario_is_listed_with_what_it_is() -> None:
     done = typed("-f", MINIMAL, "--scenario", "list")
-    assert "bad-after-TIME           metrics get bad when it has had live traffic for so long" in done.stdout
+    assert "bad-after-TIME           metrics turn bad after TIME of live traffic" in done.stdout
 
 
 def test_a_mistyped_scenario_is_a_bad_input() -> None:
     done = typed("-f", MINIMAL, "--scenario", "never-redy")
     assert done.exit_code == Exit.BAD_INPUT
-    assert (
-        done.stderr == "error: there is no scenario 'never-redy'; did you mean never-ready? (TIME is 90s, 2m or 1h)\n"
+    assert done.stderr == (
+        "error: unknown scenario 'never-redy'; did you mean never-ready? (TIME is a duration such as 90s, 2m or 1h)\n"
     )
 
 
@@ -61,8 +61,8 @@ def test_it_begins_when_it_is_told_to() -> None:
     assert done.stdout.splitlines()[1].startswith("Thu 23:30:")
     wrong = typed("-f", MINIMAL, "--begins", "christmas")
     assert wrong.exit_code == Exit.BAD_INPUT
-    assert (
-        wrong.stderr == "error: --begins: christmas is no date and time that can be simulated; write 2026-12-24T23:30\n"
+    assert wrong.stderr == (
+        "error: --begins: christmas is not a date and time that can be simulated; use a value like 2026-12-24T23:30\n"
     )
 
 
