@@ -234,7 +234,7 @@ def test_the_slower_parser_reads_the_same(monkeypatch: pytest.MonkeyPatch) -> No
 
 
 def test_our_own_rollout_may_carry_its_policy() -> None:
-    text = MINIMAL.read_text().split("\n---\n# What Argo")[0].replace("argoproj.io", "bluegreen.dev")
+    text = MINIMAL.read_text().split("\n---\n# Settings that Argo")[0].replace("argoproj.io", "bluegreen.dev")
     rollout = manifests.load(text.replace("  replicas: 2\n", "  policy: {onFailure: freeze, settleSeconds: 1}\n"))
     assert rollout.policy == RolloutPolicy(on_failure=OnFailure.FREEZE, settle_seconds=1)
 

@@ -25,13 +25,13 @@ WAIT = "set autoPromotionEnabled: false to wait for approval, or autoPromotionSe
         ("  replicas: 2", "  replicas: 2\u00a0", (7, 14), SPACE, DELETE),
         ("image: shop:v1", "image: shop:v1\u200b", (16, 23), NOTHING, DELETE),
         (
-            "# The least",
-            "```yaml\n# The least",
+            "# A minimal",
+            "```yaml\n# A minimal",
             (1, 1),
             "a Markdown code fence is not valid in a manifest",
             "delete the opening and closing fences",
         ),
-        ("# The least", "// The least", (1, 1), "YAML comments cannot start with //", "use # instead"),
+        ("# A minimal", "// A minimal", (1, 1), "YAML comments cannot start with //", "use # instead"),
         ("kind: Rollout", f"kind: {WIDE}", (3, 7), "no such kind in argoproj.io/v1alpha1", "did you mean Rollout?"),
         (
             "activeService: shop",

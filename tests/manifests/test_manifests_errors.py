@@ -113,8 +113,8 @@ def test_warnings_and_notes_come_with_the_problems() -> None:
         "        dbPassword: hunter2: x",
         '        apiToken: "hunter2',
         "        command: app --password=hunter2",
-        "        secretKeyRef: hunter2",
-        "        secretKeyRef: {name: db, value: hunter2}",
+        "        env: [{name: A, valueFrom: {secretKeyRef: hunter2}}]",
+        "        env: [{name: A, valueFrom: {secretKeyRef: {name: db, value: hunter2}}}]",
         "        env: [{name: SECRET, value: 0123_hunter2}, {name: PIN, value: 0_1_2_3}]",
     ],
 )
