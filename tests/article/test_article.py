@@ -146,9 +146,9 @@ async def fell(engine: Engine) -> Degraded:
 
 
 def migrations(record: Record) -> list[str]:
-    """What the present attempt's migration said."""
+    """How many steps the present attempt's migration reported."""
     gates = [memory.why for memory in record.gates if memory.gate == "beforePreview/migrate"]
-    return [found[0] for why in gates if (found := re.search(r"[0-9] steps", why))]
+    return [found[1] for why in gates if (found := re.search(r"Steps applied for revision \w+: (\d+)", why))]
 
 
 def answered(customers: Load, image: str) -> int:
@@ -178,12 +178,12 @@ async def test_good_builds_are_promoted_and_bad_ones_are_stopped_or_taken_back(t
             runs = [memory.run for memory in (await recorded(engine)).gates if memory.run]
             assert [run.phase for run in runs] == [AnalysisPhase.SUCCESSFUL] * 2
             assert answered(customers, good) > 0
-            assert migrations(await recorded(engine)) == ["2 steps"]
+            assert migrations(await recorded(engine)) == ["2"]
 
             # One request in 25 fails: it never gets a customer.
             await engine.apply(where.rollout("with-load", faulty))
             degraded = await fell(engine)
-            assert migrations(await recorded(engine)) == ["0 steps"], "it was made, and finds so"
+            assert migrations(await recorded(engine)) == ["0"], "it was made, and finds so"
             assert re.search(r"success-rate: 0\.9\d+ < 0\.99 \(.*result\[0\] >= 0\.99\), 2 failures", degraded.message)
             assert answered(customers, faulty) == 0
             assert customers.failed == []

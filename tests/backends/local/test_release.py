@@ -83,7 +83,7 @@ async def test_delete_stops_everything_and_leaves_no_trace(state_dir: Path, make
     rollout = make_rollout("v1")
     async with local.connect(rollout, state_dir=state_dir) as backend:
         await start(backend, rollout)
-        with pytest.raises(local.DriverBusy, match=r"driven by process \d+"):
+        with pytest.raises(local.DriverBusy, match=r"already managed by process \d+"):
             await local.delete(state_dir, "shop")
     where = local.place(state_dir, "shop")
     assert local.list_rollouts(state_dir) == [where]

@@ -46,7 +46,7 @@ def test_a_second_driver_is_refused_and_told_who_the_first_is(tmp_path: Path) ->
         assert holder.stdout is not None
         assert holder.stdout.readline() == b"held\n"
         assert DriverLock(where).holder() == holder.pid
-        with pytest.raises(DriverBusy, match=f"driven by process {holder.pid}") as refused:
+        with pytest.raises(DriverBusy, match=f"already managed by process {holder.pid}") as refused:
             DriverLock(where).acquire()
         assert refused.value.driver == holder.pid
         holder.send_signal(signal.SIGKILL)
