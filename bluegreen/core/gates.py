@@ -24,6 +24,7 @@ from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import Hook, HookPoint, OnDeadline, OnHookFailure, RevisionId, Rollout
 from bluegreen.core.spec.check import PROMOTION
+from bluegreen.core.stored_text import HOOK_SUCCEEDED
 
 __all__ = [
     "PROMOTION",
@@ -254,7 +255,7 @@ class HookGate:
             return CannotSay(f"running hook {self.name}", (self._task(release, 0, now),))
         last = outcomes[-1]
         if not last.error:
-            return Yes("hook succeeded")
+            return Yes(HOOK_SUCCEEDED)
         if not last.retry:
             return Yes(f"hook failed, but the release continues: {last.error}") if self.harmless else No(last.error)
         task = self._task(release, len(outcomes), now)

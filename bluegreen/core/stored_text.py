@@ -37,6 +37,8 @@ PROMOTE_FULL: Final = "promote-full"
 FAST_TRACK: Final = "fast track"
 """A prefix. The revision served traffic before, so all gates and hooks are skipped."""
 
+HOOK_SUCCEEDED: Final = "hook succeeded"
+"""The `Entry.why` of a hook's gate that passed because the hook finished without an error."""
 NO_ANSWER: Final = "no answer"
 """The prefix of `GateMemory.why` when the gate missed its deadline."""
 NOTHING_AVAILABLE: Final = "has nothing available"

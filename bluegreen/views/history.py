@@ -14,7 +14,7 @@ from bluegreen.views.hooks import hook_name, hooks_in
 from bluegreen.views.text import with_revision_numbers
 
 _HOOK_RESULT = re.compile(r'[^:]*: \{"(exitCode|job)": ')
-"""Matches a stored reason that quotes the JSON result of a successful command hook or Job hook."""
+"""Matches the reason that earlier versions stored for a successful command or Job hook, which quotes its result."""
 
 
 def history_rows(record: Record) -> list[dict[str, Any]]:
@@ -75,4 +75,4 @@ def _hook_succeeded(record: Record, gate: str, reason: str, at: datetime) -> boo
     hook = hooks_in(record).get(gate)
     if hook is not None and any(memory.gate == gate and memory.asked_at <= at for memory in record.gates):
         return hook.succeeded
-    return _HOOK_RESULT.match(reason) is not None
+    return reason == stored_text.HOOK_SUCCEEDED or _HOOK_RESULT.match(reason) is not None

@@ -17,6 +17,7 @@ from bluegreen.backends import local
 from bluegreen.core.record import PauseReason, Record
 from bluegreen.core.runs import AnalysisPhase
 from bluegreen.manifests import load_path
+from bluegreen.views.hooks import hooks_in
 from examples.article.discovery import discover
 from examples.article.mirror import main as mirror
 from tests.metrics.servers.running import Server, free_port, needed
@@ -147,8 +148,9 @@ async def fell(engine: Engine) -> Degraded:
 
 def migrations(record: Record) -> list[str]:
     """How many steps the present attempt's migration reported."""
-    gates = [memory.why for memory in record.gates if memory.gate == "beforePreview/migrate"]
-    return [found[1] for why in gates if (found := re.search(r"Steps applied for revision \w+: (\d+)", why))]
+    outcome = hooks_in(record)["beforePreview/migrate"].outcome
+    assert outcome is not None
+    return re.findall(r"Steps applied for revision \w+: (\d+)", str(outcome.value))
 
 
 def answered(customers: Load, image: str) -> int:
@@ -184,7 +186,8 @@ async def test_good_builds_are_promoted_and_bad_ones_are_stopped_or_taken_back(t
             await engine.apply(where.rollout("with-load", faulty))
             degraded = await fell(engine)
             assert migrations(await recorded(engine)) == ["0"], "it was made, and finds so"
-            assert re.search(r"success-rate: 0\.9\d+ < 0\.99 \(.*result\[0\] >= 0\.99\), 2 failures", degraded.message)
+            reason = r"metric success-rate expected `.*result\[0\] >= 0\.99`, got [^;]*0\.9\d+[^;]* \(2 failures"
+            assert re.search(reason, degraded.message)
             assert answered(customers, faulty) == 0
             assert customers.failed == []
 
@@ -193,7 +196,7 @@ async def test_good_builds_are_promoted_and_bad_ones_are_stopped_or_taken_back(t
             await held(engine, PauseReason.PERSON)
             await engine.promote(revision, by="ann")
             degraded = await fell(engine)
-            assert "gate postPromotionAnalysis said no: success-rate" in degraded.message
+            assert "gate postPromotionAnalysis failed: metric success-rate" in degraded.message
             await asyncio.sleep(1)
             assert {one.strip() for one in await customers.after(times=200)} == {good}
             assert answered(customers, fragile) > 0

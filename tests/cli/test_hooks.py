@@ -65,7 +65,7 @@ def test_a_hook_runs_with_its_secret_which_is_written_nowhere(
     logs = cli("logs", "--hook")
     assert logs.stdout == "I have ***\n"
     outputs.append(logs.stderr)
-    assert "***" in outputs[3]
+    assert [gate["why"] for gate in json.loads(outputs[3])["gates"]] == ["hook succeeded"]
     assert not [one for one in outputs if SECRET in one]
     for log in cli.state_dir.rglob("output.log"):
         assert log.read_text() == f"I have {SECRET}\n", "what the program itself writes is its own affair"
@@ -95,7 +95,7 @@ def test_a_hook_that_fails_stops_the_release_and_is_told(cli: Cli, manifest: Man
         "onAbort": [hook(f"echo $BLUEGREEN_HOOK >> {told}")],
     }
     failed = cli("run", "-f", manifest.write("shop:v2", policy={"hooks": hooks}), code=Exit.DEGRADED)
-    assert "gate beforePromotion/step said no: exit code 3: no such table" in failed.stdout
+    assert "gate beforePromotion/step failed: exit code 3: no such table" in failed.stdout
     assert manifest.live() == "shop:v1"
     eventually(lambda: told.exists() and told.read_text() == "onAbort/step\n")
 

@@ -40,7 +40,7 @@ def test_a_good_build_fails_no_request_and_a_bad_one_is_taken_back() -> None:
     assert "Unknown child process" not in done.stderr
     assert "Failed requests during the release of v2: 0\n" in done.stdout
     assert "Live traffic ended on demo:v2." in done.stdout
-    assert "  gate postPromotionAnalysis said no: errors:" in done.stdout, "why v3 was taken back"
+    assert "  gate postPromotionAnalysis failed: metric errors expected " in done.stdout, "why v3 was taken back"
     rows = [line.split() for line in done.stdout.splitlines() if line.startswith("demo:v")]
     failed = {row[0]: int(row[2]) for row in rows}
     assert failed["demo:v1"] == failed["demo:v2"] == 0

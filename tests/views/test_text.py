@@ -157,6 +157,7 @@ def test_history_text_has_revision_numbers_and_translates_stored_text() -> None:
     earlier = NOW - timedelta(hours=1)
     entries = (
         Entry(earlier, f"Gate {HOOK} said yes", OLD, why=RESULT),
+        Entry(earlier, f"Gate {HOOK} said yes", OLD, why="hook succeeded"),
         Entry(earlier, f"Gate {HOOK} said yes", OLD, why="approved by ann"),
         Entry(NOW, f"Gate {HOOK} said yes", NEW, why="done"),
         Entry(NOW, "Gate qa said no", NEW, why="revision bbb is slow"),
@@ -164,6 +165,7 @@ def test_history_text_has_revision_numbers_and_translates_stored_text() -> None:
     )
     record = evolve(finished("yes", "done"), history=entries)
     assert [row[1:] for row in history_table(record, {NEW: 2})] == [
+        ("Hook migrate succeeded", "aaa", "-", ""),
         ("Hook migrate succeeded", "aaa", "-", ""),
         (f"Gate {HOOK} passed", "aaa", "-", "approved by ann"),
         ("Hook migrate succeeded", "2 (bbb)", "-", ""),

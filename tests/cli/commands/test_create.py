@@ -179,7 +179,7 @@ def test_a_secret_reaches_the_service_and_nothing_that_is_printed(cli: Cli, serv
     file = secretive(tmp_path, service, path="{$}", successCondition="result.you != ''", consecutiveErrorLimit=0)
     for output in ("text", "json"):
         done = create(cli, file, "--secrets", str(tmp_path / "secrets"), "-o", output, code=Exit.DEGRADED)
-        assert "has a secret of the query in it" in done.stdout, "the service said it again"
+        assert "contains a secret used in the query" in done.stdout, "the service said it again"
         assert SECRET not in done.stdout + done.stderr
     assert service.tokens == [SECRET] * 2
 

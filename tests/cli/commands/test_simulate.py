@@ -24,7 +24,8 @@ def test_it_prints_a_time_line_and_what_came_of_it() -> None:
     assert done.exit_code == Exit.OK
     first, *_, end, live, bad = done.stdout.splitlines()
     assert first.split() == ["time", "phase", "live", "traffic", "available", "why"]
-    assert end.startswith("Result: Degraded: gate postPromotionAnalysis said no: success-rate: 0.985 < 0.99")
+    reason = "metric success-rate expected `result[0] >= 0.99`, got 0.985"
+    assert end.startswith(f"Result: Degraded: gate postPromotionAnalysis failed: {reason}")
     assert live == "Revision next had live traffic for 1:32; the rollback took 0:00"
     assert bad == "A bad build was live for 0:32"
 
