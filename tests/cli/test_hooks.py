@@ -65,7 +65,7 @@ def test_a_hook_runs_with_its_secret_which_is_written_nowhere(
     logs = cli("logs", "--hook")
     assert logs.stdout == "I have ***\n"
     outputs.append(logs.stderr)
-    assert "***" in outputs[3]
+    assert [gate["why"] for gate in json.loads(outputs[3])["gates"]] == ["hook succeeded"]
     assert not [one for one in outputs if SECRET in one]
     for log in cli.state_dir.rglob("output.log"):
         assert log.read_text() == f"I have {SECRET}\n", "what the program itself writes is its own affair"
@@ -82,7 +82,8 @@ def test_a_driver_without_the_secret_says_so_and_minds_what_runs(cli: Cli, manif
     assert "shop needs the secret db/token" in said
     eventually(lambda: json.loads(cli("get", "-o", "json").stdout)["driver"] == serve.pid)
     cli("set", "image", "shop:v2", code=Exit.DEGRADED)
-    assert cli("status", "--timeout", "30", code=Exit.DEGRADED).stdout.count("nowhere to read them") == 1
+    status = cli("status", "--timeout", "30", code=Exit.DEGRADED).stdout
+    assert status.count("no source of secrets is configured") == 1
     assert manifest.live() == "shop:v1"
 
 
@@ -94,7 +95,7 @@ def test_a_hook_that_fails_stops_the_release_and_is_told(cli: Cli, manifest: Man
         "onAbort": [hook(f"echo $BLUEGREEN_HOOK >> {told}")],
     }
     failed = cli("run", "-f", manifest.write("shop:v2", policy={"hooks": hooks}), code=Exit.DEGRADED)
-    assert "gate beforePromotion/step said no: exit code 3: no such table" in failed.stdout
+    assert "gate beforePromotion/step failed: exit code 3: no such table" in failed.stdout
     assert manifest.live() == "shop:v1"
     eventually(lambda: told.exists() and told.read_text() == "onAbort/step\n")
 
@@ -122,7 +123,7 @@ def test_an_analysis_is_shown_as_it_measures_and_a_person_says_what_follows(cli:
         "Analysis prePromotionAnalysis: Inconclusive",
         "Analysis prePromotionAnalysis.1: Inconclusive",
     ]
-    assert "came to no verdict" in cli("history").stdout or "page" in cli("history").stdout
+    assert "analysis inconclusive" in cli("history").stdout or "page" in cli("history").stdout
 
 
 @pytest.mark.search
