@@ -215,7 +215,7 @@ class Driver:
                 self._unexpected.log("observing or deciding", error)
                 retries += 1
                 wait_s = min(0.25 * 2 ** min(retries, 10), POLL_SETTLED_S)
-                self.emit(Failed("look, decide and save", error, wait_s))
+                self.emit(Failed("observe, decide and save", error, wait_s))
                 await self._note_failure(error)
             if retries > 1:
                 wait_s = max(wait_s, min(0.01 * 2 ** min(retries, 10), 1.0))

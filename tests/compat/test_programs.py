@@ -15,8 +15,6 @@ from tests.compat.releases import RELEASED, RELEASES, read_json
 HERE = Path(__file__).parent
 NAMES = {release: read_json(release, "names.json") for release in RELEASES}
 PLACES = [(release, place) for release in RELEASES for place in NAMES[release] if "." not in place.partition(":")[2]]
-# Users never type the name of a positional argument, so it may change. These accept all that they accepted before.
-RENAMED_ARGUMENTS = {"bluegreen get": ("NAME", "ARGUMENTS"), "bluegreen set image": ("WORDS", "ARGUMENTS")}
 SLOW_PROGRAMS = {"policy.py", "runtime.py"}
 PROGRAMS = [
     pytest.param(release, path.name, marks=[pytest.mark.search] if path.name in SLOW_PROGRAMS else [])
@@ -53,8 +51,7 @@ def test_a_public_name_can_be_used_as_before(release, place):
 @pytest.mark.parametrize("release", RELEASES)
 def test_a_command_takes_what_it_took(release):
     now = surface.commands()
-    for words, released in read_json(release, "commands.json").items():
-        typed = released.replace(*RENAMED_ARGUMENTS[words]) if words in RENAMED_ARGUMENTS else released
+    for words, typed in read_json(release, "commands.json").items():
         options = now[words].replace("!", "").split()
         assert [one for one in typed.replace("!", "").split() if one not in options] == [], words
         assert [one for one in now[words].split() if one[0] == "!" and one not in typed.split()] == [], words

@@ -72,21 +72,21 @@ def set_() -> None:
 
 
 @set_.command("image")
-@click.argument("arguments", metavar="[NAME] [CONTAINER=]IMAGE", nargs=-1, required=True)
+@click.argument("words", metavar="[NAME] [CONTAINER=]IMAGE", nargs=-1, required=True)
 @release_command
 async def set_image(
-    common: CommonOptions, screen: Screen, arguments: tuple[str, ...], until: str, timeout_s: float | None
+    common: CommonOptions, screen: Screen, words: tuple[str, ...], until: str, timeout_s: float | None
 ) -> Exit:
     """Release a different image.
 
     Example: bluegreen set image shop shop:v2
     """
-    if len(arguments) not in (1, 2):
+    if len(words) not in (1, 2):
         raise click.UsageError("expected [NAME] [CONTAINER=]IMAGE")
-    if len(arguments) == 1:
-        await _reject_rollout_name(common, arguments[0])
-    handle = await find(common, arguments[0] if len(arguments) == 2 else None)
-    container, equals, image = arguments[-1].rpartition("=")
+    if len(words) == 1:
+        await _reject_rollout_name(common, words[0])
+    handle = await find(common, words[0] if len(words) == 2 else None)
+    container, equals, image = words[-1].rpartition("=")
 
     def save(engine: Engine) -> Awaitable[RevisionId]:
         return engine.change(lambda now: commands.set_image(now, image, container if equals else None), by=user())

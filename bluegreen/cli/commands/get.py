@@ -34,10 +34,13 @@ _ROLLOUT_KINDS = ("rollout", "rollouts", "ro")
 
 
 @click.command("get")
-@click.argument("arguments", metavar="[rollout] [NAME]", nargs=-1)
+@click.argument("name", metavar="[rollout] [NAME]", required=False)
+@click.argument("after_kind", metavar="", nargs=-1)
 @click.option("-w", "--watch", is_flag=True, help="Show changes until you press Ctrl-C.")
 @command
-async def get(common: CommonOptions, screen: Screen, arguments: tuple[str, ...], watch: bool) -> Exit:
+async def get(
+    common: CommonOptions, screen: Screen, name: str | None, after_kind: tuple[str, ...], watch: bool
+) -> Exit:
     """Show a rollout's phase, traffic, revisions and replicas.
 
     With -w, a terminal shows a live tree. In a pipe, each change is printed as a line, or as a JSON value with -o json.
@@ -47,9 +50,9 @@ async def get(common: CommonOptions, screen: Screen, arguments: tuple[str, ...],
 
     Example: bluegreen get shop -w
     """
-    if len(arguments) > 2 or (len(arguments) == 2 and arguments[0] not in _ROLLOUT_KINDS):
+    if len(after_kind) > 1 or (after_kind and name not in _ROLLOUT_KINDS):
         raise click.UsageError("expected NAME or rollout NAME")
-    name = arguments[-1] if arguments else None
+    name = after_kind[0] if after_kind else name
     screen.no_supervisor = no_supervisor_notice(common.flags, local=common.backend == LOCAL)
     controlled = await store_of(common).controlled(name) if name else None
     handle = controlled or await find(common, name)

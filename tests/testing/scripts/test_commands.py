@@ -51,7 +51,7 @@ def test_refused_saves_are_tried_again() -> None:
     output = told("> refuse save", "> refuse save 2 times", "> apply v2", "> apply v2", "> apply v2", "> tick 1m")
     assert output.count("refused: records save: refused") == 3
     output = told("> apply v2", "> tick 30s", "> refuse save 2 times", "> tick 2m", "> check")
-    assert "A fails to look, decide and save: records save: refused" in output
+    assert "A fails to observe, decide and save: records save: refused" in output
     assert output.endswith(CHECKED)
 
 
