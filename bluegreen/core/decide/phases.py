@@ -153,11 +153,15 @@ def report_outage(plan: Plan) -> None:
     if plan.workloads is None or plan.rollout.replicas == 0 or isinstance(phase, Degraded):
         return
     shown = [(name, state.active) for name, state in plan.layers if state and isinstance(state.active, str)]
-    down = [
-        f"revision {revision} (active on router {name})" for name, revision in shown if not plan.available(revision)
-    ]
+    down: dict[RevisionId, list[str]] = {}
+    for name, revision in shown:
+        if not plan.available(revision):
+            down.setdefault(revision, []).append(name)
     if down:
-        what = f"{' and '.join(down)} {stored_text.NOTHING_AVAILABLE}"
+        what = "; ".join(
+            f"revision {revision} (active on {router_names(names)}) {stored_text.NOTHING_AVAILABLE}"
+            for revision, names in down.items()
+        )
         plan.set_message(f"{phase.message}; {what}" if phase.message else what)
 
 

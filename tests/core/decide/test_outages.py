@@ -36,6 +36,13 @@ def test_a_release_that_waits_says_that_what_is_live_has_died() -> None:
     assert play.record == said, "saying it once is enough"
 
 
+def test_a_revision_that_is_down_on_two_routers_is_named_once() -> None:
+    play = healthy(layers=("edge", "mesh"))
+    play.world.fail(V1)
+    play.go(5)
+    assert play.phase(Healthy).message == f"revision {V1} (active on routers edge, mesh) has nothing available"
+
+
 def test_scaled_to_zero_on_purpose_is_no_outage() -> None:
     play = healthy()
     play.apply(replicas=0)
