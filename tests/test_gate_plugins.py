@@ -70,7 +70,7 @@ def test_a_gate_of_a_plugin_is_asked_and_outlives_the_process(installed):
         ("officeHours: {from: 9}", "'to' is missing"),
         ("officeHours: {from: nine, to: 17}", "invalid literal for int"),
         ("hours: {from: 9}", "no gate plugin named hours"),
-        ("{officeHours: {}, others: {}}", "a gate is one plugin, and this names officeHours, others"),
+        ("{officeHours: {}, others: {}}", "expected exactly one gate plugin, found officeHours, others"),
     ],
 )
 def test_what_is_wrong_with_a_gate_is_said_at_its_place(installed, gates, message):

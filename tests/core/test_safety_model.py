@@ -24,14 +24,14 @@ Scenario = Callable[[], Awaitable[Trace]]
 CASES: list[tuple[Scenario, Callable[[], AbstractContextManager[Any]], str]] = [
     (twins.a_late_promotion_after_the_retirement, ablations.no_fence, "was scaled down"),
     (twins.the_one_who_fences_dies, ablations.fences_count_when_saved, "was scaled down"),
-    (twins.a_late_promotion_in_the_next_attempt, ablations.no_fence, "the write landed in attempt 3"),
+    (twins.a_late_promotion_in_the_next_attempt, ablations.no_fence, "the write took effect in attempt 3"),
     (
         twins.a_late_scale_down_of_what_is_live_again,
         ablations.scale_downs_are_not_outstanding,
-        "edge shows it",
+        "edge routes to it",
     ),
-    (twins.a_retirement_on_a_stale_look, ablations.caches_pass_for_live, "edge shows it"),
-    (twins.back_on_a_stale_look, ablations.caches_pass_for_live, "edge shows it"),
+    (twins.a_retirement_on_a_stale_look, ablations.caches_pass_for_live, "edge routes to it"),
+    (twins.back_on_a_stale_look, ablations.caches_pass_for_live, "edge routes to it"),
     (
         twins.a_late_promotion_after_the_retirement,
         ablations.layers_are_written_whatever_their_version,
@@ -41,14 +41,14 @@ CASES: list[tuple[Scenario, Callable[[], AbstractContextManager[Any]], str]] = [
     (
         twins.a_late_scale_down_of_what_is_live_again,
         ablations.revisions_are_scaled_down_whatever_their_version,
-        "shows it",
+        "routes to it",
     ),
     (
         twins.an_old_decision_is_saved_late,
         ablations.records_are_saved_whatever_their_version,
-        "edge shows it",
+        "edge routes to it",
     ),
-    (twins.back_on_a_record_read_last, ablations.the_record_is_read_last, "edge shows it"),
+    (twins.back_on_a_record_read_last, ablations.the_record_is_read_last, "edge routes to it"),
 ]
 """A scenario, the rule that makes it harmless, and the harm that follows without that rule."""
 

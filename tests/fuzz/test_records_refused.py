@@ -41,7 +41,7 @@ def test_a_record_of_a_release_of_nothing_is_refused(phase: str) -> None:
     """It has all the fields that such a record has, and the rules rely on a revision that it does not name."""
     stored = next(one for one in records() if one["phase"]["phase"] == phase)
     for field in ("current", "stable") if phase == "Healthy" else ("current",):
-        with pytest.raises(RecordDamaged, match="contradicts itself"):
+        with pytest.raises(RecordDamaged, match="is inconsistent"):
             load_record(json.dumps({**stored, field: None}))
 
 
@@ -92,13 +92,13 @@ def test_a_value_nested_too_deep_to_be_written_again_is_refused(levels: int) -> 
 @pytest.mark.parametrize("field", ["settle_seconds", "drain_min_seconds", "scale_down_delay_seconds"])
 def test_a_time_that_no_clock_can_wait_for_is_refused_when_it_is_declared(field: str, seconds: float) -> None:
     declared = rollout()
-    with pytest.raises(SpecError, match=r"is (no number|too large)"):
+    with pytest.raises(SpecError, match=r"is (not a number|too large)"):
         changed(declared, **{field: seconds})
 
 
 @pytest.mark.parametrize("seconds", [math.nan, math.inf, 10**12, 1e300])
 def test_so_is_the_deadline_of_a_hook_and_the_interval_of_a_metric(seconds: float) -> None:
-    with pytest.raises(SpecError, match="no time that can be waited"):
+    with pytest.raises(SpecError, match=r"the duration \S+ s is out of range"):
         rollout(pre_promotion_analysis=Analysis((Metric("up", "numbers", count=2, interval_seconds=seconds),)))
     hook = Hook("migrate", HookPoint.BEFORE_PREVIEW, "command", deadline_seconds=10**12)
     with pytest.raises(SpecError, match="too large"):
@@ -120,7 +120,7 @@ def test_the_checks_can_fail(monkeypatch: pytest.MonkeyPatch) -> None:
         patch.setattr("bluegreen.codec.RecordDamaged", ValueError)
         with pytest.raises(ValueError, match="not JSON"):
             check_record("{")
-        with pytest.raises(ValueError, match="no list of names"):
+        with pytest.raises(ValueError, match="expected a list of gate names"):
             check_rollout(BOMBS["no list of gates"])
     with monkeypatch.context() as patch:
         patch.setattr("bluegreen.codec._moment", lambda _text: datetime.now(UTC))
@@ -130,5 +130,5 @@ def test_the_checks_can_fail(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.parametrize("image", ["shop:\udcff", "shop\0", "shop:v2\n"])
 def test_an_image_that_nothing_could_store_is_refused_before_it_is_declared(image: str) -> None:
-    with pytest.raises(SpecError, match="is no name of an image"):
+    with pytest.raises(SpecError, match="is not a valid image name"):
         set_image(rollout(), image)

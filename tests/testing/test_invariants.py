@@ -322,7 +322,7 @@ PLANTED: list[tuple[int, Callable[[], Awaitable[Trace]], Bug, str]] = [
         4,
         a_second_attempt_after_a_promotion,
         approvals_outlive_their_attempt,
-        "evaluating it again gives: waits for a person",
+        "evaluating it again gives: waiting for an operator to",
     ),
     (
         4,

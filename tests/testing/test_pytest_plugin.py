@@ -98,7 +98,7 @@ def test_the_time_line_is_told_of_a_trace_that_the_message_names(tmp_path: Path)
     assert told.count("- time line of ") == 1, told
     _, _, line = told.partition("- time line of trace -")
     assert "time  phase" in line
-    assert "Progressing  stable        stable 3/3, v2 0/3  revision v2 is becoming available" in line
+    assert "Progressing  stable        stable 3/3, v2 0/3  waiting for revision v2 to become available" in line
 
 
 def test_the_plugin_imports_little_before_it_is_asked_for_more(tmp_path: Path) -> None:

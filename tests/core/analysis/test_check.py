@@ -34,24 +34,36 @@ def test_nothing_is_wrong_with_what_is_usual() -> None:
         ({"consecutive_success_limit": -1}, ("consecutiveSuccessLimit",), "-1 is too small"),
         ({"min_samples": -1}, ("minSamples",), "-1 is too small"),
         ({"retention": 0}, ("retention",), "0 is too small"),
-        ({"interval_seconds": -1}, ("interval",), "-1 s is no time that can be waited"),
-        ({"interval_seconds": math.nan}, ("interval",), "nan s is no time that can be waited"),
-        ({"initial_delay_seconds": math.inf}, ("initialDelay",), "inf s is no time that can be waited"),
-        ({"timeout_seconds": 0}, ("timeoutSeconds",), "0 s is no time that can be waited"),
-        ({"error_backoff_seconds": 0}, ("errorBackoffSeconds",), "0 s is no time that can be waited"),
-        ({"error_total_seconds": -1}, ("errorTotalSeconds",), "-1 s is no time that can be waited"),
-        ({"comparison": Comparison(tolerance=-0.1)}, ("comparison", "tolerance"), "a share of the active revision's"),
-        ({"comparison": Comparison(tolerance=math.nan)}, ("comparison", "tolerance"), "a share of the active"),
-        ({"comparison": Comparison(confidence=1)}, ("comparison", "confidence"), "a confidence from 0.5 to below 1"),
-        ({"comparison": Comparison(confidence=0.4)}, ("comparison", "confidence"), "a confidence from 0.5"),
+        ({"interval_seconds": -1}, ("interval",), "the duration -1 s is out of range"),
+        ({"interval_seconds": math.nan}, ("interval",), "the duration nan s is out of range"),
+        ({"initial_delay_seconds": math.inf}, ("initialDelay",), "the duration inf s is out of range"),
+        ({"timeout_seconds": 0}, ("timeoutSeconds",), "the duration 0 s is out of range"),
+        ({"error_backoff_seconds": 0}, ("errorBackoffSeconds",), "the duration 0 s is out of range"),
+        ({"error_total_seconds": -1}, ("errorTotalSeconds",), "the duration -1 s is out of range"),
+        (
+            {"comparison": Comparison(tolerance=-0.1)},
+            ("comparison", "tolerance"),
+            "must be a non-negative fraction of the active revision's",
+        ),
+        (
+            {"comparison": Comparison(tolerance=math.nan)},
+            ("comparison", "tolerance"),
+            "must be a non-negative fraction",
+        ),
+        (
+            {"comparison": Comparison(confidence=1)},
+            ("comparison", "confidence"),
+            "must be at least 0.5 and less than 1",
+        ),
+        ({"comparison": Comparison(confidence=0.4)}, ("comparison", "confidence"), "must be at least 0.5"),
         ({"count": COUNT_MAX + 1}, ("count",), "10001 measurements are too many"),
-        ({"interval_seconds": 0}, ("interval",), "3 measurements need a time between them"),
-        ({"count": None}, ("count",), "an interval without a count would measure for ever"),
-        ({"failure_limit": -1}, ("failureLimit",), "without a limit of failures nothing could fail"),
-        ({"failure_limit": 4}, ("count",), "count (3) is below failureLimit + consecutiveSuccessLimit (4)"),
-        ({"failure_limit": 2, "consecutive_success_limit": 2}, ("count",), "count (3) is below failureLimit"),
-        ({"inconclusive_limit": 4}, ("inconclusiveLimit",), "it is above count (3)"),
-        ({"min_samples": 4}, ("minSamples",), "count (3) measurements cannot give 4 samples"),
+        ({"interval_seconds": 0}, ("interval",), "an interval is required for 3 measurements"),
+        ({"count": None}, ("count",), "an interval without a count measures forever"),
+        ({"failure_limit": -1}, ("failureLimit",), "the metric can never fail, because a negative failureLimit"),
+        ({"failure_limit": 4}, ("count",), "count (3) must be at least failureLimit + consecutiveSuccessLimit (4)"),
+        ({"failure_limit": 2, "consecutive_success_limit": 2}, ("count",), "count (3) must be at least failureLimit"),
+        ({"inconclusive_limit": 4}, ("inconclusiveLimit",), "the limit is greater than count (3)"),
+        ({"min_samples": 4}, ("minSamples",), "minSamples (4) is greater than count (3)"),
         ({"name": ""}, ("name",), "a metric needs a name"),
     ],
 )
@@ -78,7 +90,7 @@ def test_a_missing_count_is_one_mistake() -> None:
 
 def test_successes_in_a_row_need_measurements() -> None:
     (found,) = problems(count=None, interval_seconds=0, failure_limit=3, consecutive_success_limit=2)
-    assert found == (("count",), "count (1) is below failureLimit + consecutiveSuccessLimit (2)")
+    assert found == (("count",), "count (1) must be at least failureLimit + consecutiveSuccessLimit (2)")
 
 
 def test_a_metric_needs_a_provider() -> None:
@@ -121,11 +133,11 @@ def test_hooks_are_checked_where_they_stand() -> None:
         hook("held", HookPoint.ON_ABORT, on_deadline=OnDeadline.HOLD),
     ]
     assert [(one.path, one.message) for one in hook_problems(bad, ("hooks",))] == [
-        (("hooks", "beforePreview", 1, "name"), "'Migrate!' is no name for a hook"),
+        (("hooks", "beforePreview", 1, "name"), "invalid hook name 'Migrate!'"),
         (("hooks", "beforePreview", 2, "name"), "two hooks at beforePreview are named 'migrate'"),
         (("hooks", "onAbort", 0, "deadlineSeconds"), "0 is too small"),
         (
             ("hooks", "onAbort", 1, "onDeadline"),
-            "nothing can be held any more when a release has failed, only the next one",
+            "an onAbort hook cannot hold: the release has already failed, so it would block the next one",
         ),
     ]

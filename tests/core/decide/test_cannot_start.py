@@ -24,7 +24,7 @@ def test_a_new_revision_that_cannot_start_ends_its_release_at_once_and_says_why(
     play.phase(Progressing)
     play.go(1)
     assert play.reason is Reason.NOT_AVAILABLE
-    assert "cannot start: each replica ended before it was ready" in play.phase(Degraded).message
+    assert "cannot start: every replica exited before it became ready" in play.phase(Degraded).message
     play.go(60)
     assert play.wanted() == {V1: 2}
     assert play.live() == {"edge": V1}

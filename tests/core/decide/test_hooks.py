@@ -363,9 +363,9 @@ def test_two_hooks_at_one_point_run_one_after_the_other() -> None:
     ("hooks", "words"),
     [
         ((hook(BEFORE, "a"), hook(BEFORE, "a")), "two hooks at beforePromotion are named 'a'"),
-        ((hook(BEFORE, "A b"),), "is no name for a hook"),
+        ((hook(BEFORE, "A b"),), "invalid hook name 'A b'"),
         ((hook(BEFORE, deadline_seconds=0),), "too small"),
-        ((hook(ON_ABORT, on_deadline=OnDeadline.HOLD),), "nothing can be held any more"),
+        ((hook(ON_ABORT, on_deadline=OnDeadline.HOLD),), "an onAbort hook cannot hold"),
     ],
 )
 def test_hooks_that_could_not_work_are_refused(hooks: tuple[Hook, ...], words: str) -> None:
@@ -376,7 +376,7 @@ def test_hooks_that_could_not_work_are_refused(hooks: tuple[Hook, ...], words: s
 def test_a_gate_of_ones_own_cannot_take_the_name_of_a_declared_one() -> None:
     with pytest.raises(SpecError, match="two gates are named 'beforePromotion/step'"):
         rollout(hooks=(hook(BEFORE),), gates=(Says("beforePromotion/step", Yes("fine")),))
-    with pytest.raises(SpecError, match="a dot and a number"):
+    with pytest.raises(SpecError, match="a trailing dot and number is reserved"):
         rollout(gates=(Says("check.1", Yes("fine")),))
 
 

@@ -89,6 +89,6 @@ def test_where_all_is_gone_a_way_out_has_to_be_named_as_long_as_anything_runs() 
         return InvariantChecker(play.rollout).check_end(turn, truth)
 
     assert "suggests no remedy" in ended("nothing can be done")
-    assert "suggests no remedy" in ended("holding still, both are kept")
-    assert ended("promote --full takes v2 live everywhere") == ""
-    assert ended("holding still, both are kept", evolve(gone, revisions={V2: TrueRevision(2, 0, "1")})) == ""
+    assert "suggests no remedy" in ended("holding still and keeping both")
+    assert ended("Use promote --full to send all traffic to revision v2") == ""
+    assert ended("holding still and keeping both", evolve(gone, revisions={V2: TrueRevision(2, 0, "1")})) == ""

@@ -63,7 +63,7 @@ def test_one_refused_write_is_repeated() -> None:
 
 def test_a_layer_that_never_follows_is_undone_and_one_that_does_after_all_is_not() -> None:
     output = told("> service never follows", "> apply v2", "> tick 3m", "> service follows", "> check")
-    assert "2:01  Degraded v2 (LayerDeadlineExceeded): layer service was not seen to follow within 120 s" in output
+    assert "2:01  Degraded v2 (LayerDeadlineExceeded): router service did not confirm the switch within 120 s" in output
     output = told("> service never follows", "> apply v2", "> tick 1m", "> service follows", "> check")
     assert "1:00  Healthy v2" in output
     assert output.endswith(CHECKED)

@@ -25,13 +25,13 @@ STORY = """\
 time  phase        live traffic            available           why
 0:00  Healthy      stable                  stable 2/2
 0:00  Healthy      stable                  stable 2/2          a person: applies v2
-0:00  Progressing  stable                  stable 2/2          revision v2 is becoming available
-0:00  Progressing  stable                  stable 2/2, v2 0/2  revision v2 is becoming available
-0:10  Progressing  stable                  stable 2/2, v2 2/2  revision v2 is becoming available
-0:10  Promoting    stable                  stable 2/2, v2 2/2  layer edge is moving to v2
-0:10  Promoting    edge: v2, mesh: stable  stable 2/2, v2 2/2  layer edge is moving to v2
-0:10  Promoting    edge: v2, mesh: stable  stable 2/2, v2 2/2  layer mesh is moving to v2
-0:10  Promoting    v2                      stable 2/2, v2 2/2  layer mesh is moving to v2
+0:00  Progressing  stable                  stable 2/2          waiting for revision v2 to become available
+0:00  Progressing  stable                  stable 2/2, v2 0/2  waiting for revision v2 to become available
+0:10  Progressing  stable                  stable 2/2, v2 2/2  waiting for revision v2 to become available
+0:10  Promoting    stable                  stable 2/2, v2 2/2  switching router edge to revision v2
+0:10  Promoting    edge: v2, mesh: stable  stable 2/2, v2 2/2  switching router edge to revision v2
+0:10  Promoting    edge: v2, mesh: stable  stable 2/2, v2 2/2  switching router mesh to revision v2
+0:10  Promoting    v2                      stable 2/2, v2 2/2  switching router mesh to revision v2
 0:15  Healthy      v2                      stable 2/2, v2 2/2
 1:15  Healthy      v2                      v2 2/2"""
 
@@ -86,7 +86,7 @@ def test_rows_are_data() -> None:
         "phase": "Promoting",
         "live": {"edge": "stable", "mesh": "stable"},
         "replicas": {"stable": {"available": 2, "replicas": 2}, "v2": {"available": 2, "replicas": 2}},
-        "why": "layer edge is moving to v2",
+        "why": "switching router edge to revision v2",
     }
 
 

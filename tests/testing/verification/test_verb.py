@@ -26,10 +26,10 @@ def test_it_prints_its_assumptions_first_then_the_worst_answer_and_ends_with_3()
     done = typed("-f", WRONG, "--processes", "1", "--assume", "ready=20s")
     assert done.exit_code == Exit.DEGRADED
     lines = done.stdout.splitlines()
-    assert lines[0].startswith("It is assumed")
+    assert lines[0].startswith("Assumptions (override with --assume")
     assert lines[1].split()[0] == "ready=20s"
     first = next(line for line in lines if line.startswith(("FAULT", "WARNING", "ok")))
-    assert first == "FAULT    Is what the way back needs retained?"
+    assert first == "FAULT    Is the previous build kept long enough for a rollback?"
     replay = next(line for line in lines if "replay:" in line)
     assert replay.strip() == f"replay: bluegreen verify -f {WRONG} --assume ready=20s --scenario bad-after-30s"
     assert lines[-1].startswith("shop: 1 fault, ")
@@ -49,7 +49,7 @@ def test_warnings_alone_end_with_0_unless_they_are_to_count(
     done = typed("-f", WRONG, "--processes", "1", "--assume", ",".join(WARNED), "-o", "json", *strict)
     assert done.exit_code == code, done.output
     data = json.loads(done.stdout)  # the data alone: people's words are on standard error
-    assert "It is assumed" in done.stderr
+    assert "Assumptions (override with --assume" in done.stderr
     (report,) = data["rollouts"]
     assert report["verdict"] == "warning"
     assert report["assumptions"]["detect"] == "4s"
@@ -60,7 +60,7 @@ def test_a_scenario_is_played_moment_by_moment_and_always_the_same() -> None:
     done = typed("-f", WRONG, "--scenario", "bad-after-30s")
     assert done.exit_code == Exit.OK
     assert "shop, bad-after-30s: the new build turns bad 30s after going live" in done.stdout
-    assert "layer service is moving to next" in done.stdout
+    assert "switching router service to revision next" in done.stdout
     assert typed("-f", WRONG, "--scenario", "bad-after-30s").stdout == done.stdout
 
 
