@@ -116,7 +116,7 @@ def test_no_metric_is_called_as_one_colour_of_another() -> None:
 
 def test_an_analysis_measures_something() -> None:
     found = analysis_problems(Analysis(()), ("pre",))
-    assert [(one.path, one.message) for one in found] == [(("pre", "metrics"), "nothing is measured")]
+    assert [(one.path, one.message) for one in found] == [(("pre", "metrics"), "the analysis has no metrics")]
 
 
 def test_hooks_are_checked_where_they_stand() -> None:

@@ -61,9 +61,9 @@ def test_a_value_that_the_condition_cannot_be_asked_about_is_an_error_and_no_sam
         ("isNaN(result) || result >= 0.9", [1.0, 2.0], ". The result is a list: write result[0]"),
         ("result[0] >= 0.9", 1.0, ". The result is a single number: write result"),
         ("result[0] >= 0.9", 1, ". The result is a single number: write result"),
-        ("result[0].rate >= 0.9", [1.0], "1.0 has no key rate"),
-        ("result.rate >= 0.9", 1.0, "1.0 has no key rate"),
-        ("result[0] >= 0.9", ["one"], "compares what has no order"),
+        ("result[0].rate >= 0.9", [1.0], "cannot read key rate: 1.0 is not a map"),
+        ("result.rate >= 0.9", 1.0, "cannot read key rate: 1.0 is not a map"),
+        ("result[0] >= 0.9", ["one"], "these types have no common order"),
     ],
 )
 def test_a_list_and_a_single_value_are_told_apart(condition: str, value: object, remedy: str) -> None:

@@ -183,7 +183,7 @@ def test_a_condition_that_cannot_be_used_is_an_error_and_no_crash() -> None:
 
 
 def test_an_analysis_that_could_not_work_is_refused() -> None:
-    with pytest.raises(SpecError, match=r"prePromotionAnalysis\.metrics\.0\.count: .*for ever"):
+    with pytest.raises(SpecError, match=r"prePromotionAnalysis\.metrics\.0\.count: .*measures forever"):
         rollout(pre_promotion_analysis=analysis(metric(count=None)))
     with pytest.raises(SpecError, match="two gates are named 'prePromotionAnalysis'"):
         rollout(pre_promotion_analysis=analysis(), gates=(Says(PRE),))

@@ -42,7 +42,7 @@ def _remembered_only(kind: str) -> Generator[None]:
         if write.object.startswith(kind):
             plan.remember(outstanding=tuple(dict.fromkeys((*plan.record.outstanding, write))))
 
-    with patch.object(Plan, "_outstanding", outstanding):
+    with patch.object(Plan, "_add_pending_write", outstanding):
         yield
 
 

@@ -37,7 +37,7 @@ def test_set_declares_another_field() -> None:
 
 def test_infinity_passes_nothing() -> None:
     output = told(MEASURED, "> metric errors Inf", "> apply v2", "> tick 5s")
-    assert "0:03  measured errors: Failed, +Inf: +Inf >= 0.05 (result < 0.05)" in output
+    assert "0:03  measured errors: Failed, +Inf: expected `result < 0.05`, got +Inf" in output
     assert "live traffic of service" not in output
 
 

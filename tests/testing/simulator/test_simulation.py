@@ -284,7 +284,7 @@ def test_a_write_that_was_held_up_for_minutes_still_lands_and_does_no_harm(dies:
     crash = (Crash(98, back_after_s=5),) if dies else ()
     trace = released(Stall(0, "edge point", 200), Ask(100, "abort"), *crash)
     told_late = [one.event for one in trace.moments if isinstance(one.event, str) and " late" in one.event]
-    assert told_late == ["comes too late with layer edge point: layer edge changed since it was read"]
+    assert told_late == ["comes too late with layer edge point: router edge changed since it was read"]
 
 
 def test_a_write_that_lands_late_on_what_nobody_changed_is_the_engines_own() -> None:
