@@ -19,7 +19,7 @@ def test_a_hook_that_is_held_beyond_its_deadline_is_not_taken_for_a_no() -> None
     trace = simulate(HELD, world, for_s=7200)
     assert isinstance(trace.phase, Paused), trace.phase
     assert trace.phase.gate == "beforePromotion/smoke"
-    assert trace.phase.message.endswith("held")
+    assert trace.phase.message.endswith("; still waiting")
 
 
 def test_a_held_hook_that_ends_late_still_opens_its_gate() -> None:
