@@ -257,7 +257,8 @@ class _Loader(Loader):
 def _warn(old: str, new: str) -> None:
     """Warn at the line that used the old name. By default, Python shows the warning only if that is in `__main__`."""
     frame: FrameType = sys._getframe()
-    while frame.f_back and frame.f_globals.get("__name__", "").startswith(("importlib", "_frozen_importlib", __name__)):
+    machinery = ("importlib", "_frozen_importlib", "pkgutil", "unittest.mock", __name__)
+    while frame.f_back and frame.f_globals.get("__name__", "").startswith(machinery):
         frame = frame.f_back
     if frame.f_back and frame.f_globals.get("__name__") == "bluegreen":  # the package's lazy `__getattr__`
         frame = frame.f_back

@@ -53,13 +53,14 @@ def test_a_star_import_provides_current_and_renamed_names():
 
 
 def test_patching_an_old_path_patches_the_code_that_runs():
-    run("""
+    stderr = run("""
         from unittest import mock
         from bluegreen.core import commands
         with mock.patch("bluegreen.commands.abort") as patched:
             assert commands.abort is patched
         assert commands.abort is not patched
     """)
+    assert "<string>:4: DeprecationWarning: bluegreen.commands is now bluegreen.core.commands" in stderr
 
 
 def test_a_submodule_of_an_old_package_is_not_loaded_twice():

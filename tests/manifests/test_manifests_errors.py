@@ -111,6 +111,9 @@ def test_warnings_and_notes_come_with_the_problems() -> None:
         "        env: [{name: PASSWORD, value: 'hunter2', vlaue: x}]",
         '        env: [{"name": "PASSWORD", "value": "hunter2", "vlaue": x}]',
         "        dbPassword: hunter2: x",
+        "        env: [{name: PASSWORD, valeu: hunter2}]",
+        "        env: [{name: PASSWORD, value: *hunter2}]",
+        "        env: [{name: PASSWORD, value: !hunter2 }]",
         '        apiToken: "hunter2',
         "        command: app --password=hunter2",
         "        env: [{name: A, valueFrom: {secretKeyRef: hunter2}}]",
@@ -125,7 +128,7 @@ def test_no_secret_is_repeated(line: str) -> None:
 
 
 def test_the_name_of_a_secret_is_shown():
-    line = "        env: [{name: A, valueFrom: {secretKeyRef: {name: db, key: url}}, vlaue: x}]"
+    line = "        env: [{name: A, valueFrom: {secretKeyRef: {name: db, key: url}}, extra: x}]"
     assert line in said_of(MINIMAL.replace("        image: shop:v1\n", f"        image: shop:v1\n{line}\n"))
 
 

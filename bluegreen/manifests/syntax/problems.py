@@ -19,11 +19,11 @@ KEPT_MAX = 100
 _SHOWN_WIDTH = 110
 _PLAIN_KEY = re.compile(r"[A-Za-z0-9_-]+")
 # Matches what must be masked: environment variable values, fields named like secrets, and passwords in URLs.
-# A reference to a Secret holds only its name, and is not masked.
+# Misspellings of `value` count too. A reference to a Secret holds only its name, and is not masked.
 _SECRETS = re.compile(
     r"""(?ix) (?: (?<![\w-]) ["']?
                   (?! secretName ["']? \s* : | (?: secretKeyRef | secretRef | imagePullSecrets ) ["']? \s* : \s* [{\[] )
-                  (?: value | [\w-]* (?: password | passwd | secret | token | credential | api_?key ) [\w-]* )
+                  (?: v[aleu]{2,5} | [\w-]* (?: password | passwd | secret | token | credential | api_?key ) [\w-]* )
                   ["']? \s* [:=] \s* (?: "(?:[^"\\]|\\.)*"? | '[^']*'? | [^\s,}\]"'][^,}\]]* )
               | :// [^\s/@"']* @ )"""
 )
@@ -148,6 +148,8 @@ class ProblemList:
         line = mark.line + 1
         column = mark.column + 1
         text = self._masked_line(source, mark.line)
+        if text:
+            message = _without_secret_at(source.lines[mark.line], text, mark.column, message)
         position = {"line": line, "column": column, "width": mark.width}
         target.append(ManifestProblem(path, _masked(message), remedy, rule, file=source.name, text=text, **position))
 
@@ -189,6 +191,14 @@ def dotted(path: Path) -> str:
 def shortened(text: str, max_length: int = 40) -> str:
     """Truncate a string to `max_length` characters, ending with an ellipsis if it was cut."""
     return text if len(text) <= max_length else f"{text[: max_length - 1]}…"
+
+
+def _without_secret_at(line: str, masked: str, column: int, message: str) -> str:
+    """Mask a secret that YAML read as an alias (`*name`) or a tag (`!name`), since the message then quotes the name."""
+    name = re.match(r"[*!]+([^\s,}\]]+)", line[column:])
+    if name is None or masked[column : column + name.end()].strip("*"):
+        return message
+    return re.sub(r"(?<=[&*!])\S+", "***", message)
 
 
 def _masked(line: str) -> str:

@@ -118,7 +118,8 @@ class DocumentReader:
             raise ParseError(node.mark, f"aliases nest this more than {DEPTH_MAX} levels deep", "use fewer aliases")
         if node.tag is not None and node.tag != _SILENT_TAGS[type(node)]:
             tag = node.tag.replace(_TAG, "!!")
-            self._error(path, node.mark, f"the YAML tag {tag} is not supported here", "remove the tag")
+            remedy = "remove the tag, or quote a string that starts with !"
+            self._error(path, node.mark, f"the YAML tag {tag} is not supported here", remedy)
             return None
         match node:
             case ScalarNode():

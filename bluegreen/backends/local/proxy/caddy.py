@@ -93,7 +93,8 @@ class Caddy:
             raise
         process.kill(started)
         process.exit_code(started)
-        raise BackendError(f"Caddy failed to start: {logs.last_line(log) or 'no output'} (full log: {log})")
+        hint = f"full log: {log}; to use another executable than {program}, set BLUEGREEN_CADDY"
+        raise BackendError(f"Caddy failed to start: {logs.last_line(log) or 'no output'} ({hint})")
 
     def save_config(self, config: Mapping[str, JSON]) -> None:
         """Atomically write the configuration file that Caddy loads at startup."""
