@@ -1,4 +1,7 @@
-"""Tools for testing policies, adapters and the engine. All except `conformance` are simulations with no external I/O.
+"""Tools for testing rollout policies, adapters and the engine.
+
+All except `conformance` are simulations with no external I/O. In them, a "world" is the simulated environment
+(replicas, routers and metrics), a "build" is a simulated application version, and a "trace" is the log of one run.
 
     world = SimulatedWorld.of(rollout, Build("v2", live_metrics=step(120)))
     trace = simulate(rollout, world)

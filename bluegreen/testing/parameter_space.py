@@ -1,4 +1,6 @@
-"""The values from which `soak` (with a seed) and `strategies` (with Hypothesis) build random rollouts and faults.
+"""The possible field values for randomly generated rollouts and injected faults.
+
+Two packages draw from them: `soak`, with a seeded random generator, and `strategies`, with Hypothesis.
 
 The simplest value of each field comes first, because Hypothesis shrinks towards it. A value that is listed twice is
 drawn twice as often.
@@ -69,7 +71,10 @@ CLOCK_GATE: Final[Choices] = {"seconds": (5, 0, 60), "name": ("soaked",), "stage
 
 
 def hook(point: HookPoint) -> Choices:
-    """Return the choices for the deadline and the failure handling of a hook that runs at `point`."""
+    """Return the values that randomized tests may pick for a hook's deadline and failure handling, by field name.
+
+    `point` is when in the release the hook runs. It matters because an `onAbort` hook may not use `onDeadline: hold`.
+    """
     on_deadline = tuple(
         action for action in OnDeadline if not (action is OnDeadline.HOLD and point is HookPoint.ON_ABORT)
     )
@@ -77,7 +82,10 @@ def hook(point: HookPoint) -> Choices:
 
 
 def metric(count: int, streak: int) -> Choices:
-    """Return the choices for a metric that is measured `count` times and needs `streak` consecutive successes."""
+    """Return the values that randomized tests may pick for the fields of a `Metric`, by field name.
+
+    The values are valid for a metric that is measured `count` times and needs `streak` consecutive successes.
+    """
     min_limit = -1 if streak else 0
     return {
         "interval_seconds": (5.0, 1.0, 30.0) if count > 1 else (0.0,),
@@ -98,14 +106,17 @@ def metric(count: int, streak: int) -> Choices:
 # Faults.
 
 BUILDS: Final = ("stable", "next", "later")
-"""The names of the builds that faults can target."""
+"""The names of the simulated application versions that an injected fault can affect."""
 WRITES: Final = (
     *("point", "point", "records save", "prepare"),
     *("workloads retire", "workloads ensure", "workloads forget"),
 )
 READS: Final = ("records load", "workloads observe", "observe")
 CALLS: Final = (*WRITES, *WRITES, *READS, "measure", "hooks start", "hooks poll")
-"""Substrings of the names of port calls. Writes are listed twice, so that they are drawn more often."""
+"""The adapter calls at which a fault can be injected, as substrings of their names.
+
+Writes are listed twice, so that they are drawn more often.
+"""
 EVENTS: Final = ("Saved", "Saved", "Decided", "SnapshotTaken", "Acting", "Acted", "Resting", "Transition")
 """The engine events after which a simulated crash can happen."""
 
@@ -121,11 +132,14 @@ def faults(
     clocks_s: tuple[float, ...],
     twins_clocks_s: tuple[float, ...],
 ) -> Mapping[str, tuple[Fault, ...]]:
-    """Return all faults, grouped under the names that `strategies.fault_plans` uses.
+    """Return the fault classes that randomized tests can inject, each with the possible values of its fields.
 
-    Router and gate names come from `rollout`. Without a rollout, the routers are `first` and `last`.
-    A crashed engine restarts after a delay from `back_after_s`, with a clock offset from `clocks_s`.
-    A second engine gets a clock offset from `twins_clocks_s`.
+    The result is grouped by kind of fault, such as `crashes` or `partitions`. Router and gate names come from
+    `rollout`. Without a rollout, the routers are named `first` and `last`.
+
+    `engines` names the engines that a fault can affect. `back_after_s` lists the possible delays before a crashed
+    engine restarts, and `clocks_s` its possible clock offsets after the restart. `twins_clocks_s` lists the possible
+    clock offsets of a second engine that runs at the same time. All three are in seconds.
     """
     layers = tuple(router.name for router in rollout.policy.routers) if rollout else ("first", "last")
     gates = tuple(gate.name for stage in Stage for gate in gates_of(rollout, stage)) if rollout else ("promotion",)

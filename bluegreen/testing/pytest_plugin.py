@@ -1,4 +1,4 @@
-"""The bundled pytest plugin. It provides virtual time, and prints a trace's timeline when a test fails.
+"""The bundled pytest plugin. It provides virtual time, and prints a simulation's timeline when a test fails.
 
 pytest loads the plugin wherever bluegreen is installed, so it defers its imports until a test needs them.
 Disable it with `-p no:bluegreen`.
@@ -31,7 +31,10 @@ def virtual_time() -> RunInVirtualTime:
 def pytest_runtest_makereport(
     call: pytest.CallInfo[None],
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Add the timeline to the report of a failed `assert rule, trace`, for which pytest prints only a one-line repr."""
+    """Add the timeline of a simulated release to the report of a test that fails on `assert condition, trace`.
+
+    Without this hook, pytest would print only the one-line repr of the `Trace` object.
+    """
     report = yield
     if call.excinfo is not None and report.failed:
         report.sections += [(f"time line of {name}", text.lstrip("\n")) for name, text in _named_traces(call.excinfo)]
@@ -39,7 +42,10 @@ def pytest_runtest_makereport(
 
 
 def _named_traces(failure: pytest.ExceptionInfo[BaseException]) -> Iterator[tuple[str, str]]:
-    """Yield the variable name and the timeline of each trace that the failure message mentions, once per trace."""
+    """Yield (variable name, timeline text) for each simulation `Trace` that a test's failure message mentions.
+
+    Traces are found among the local variables in the traceback. Each is yielded only once.
+    """
     recorder = sys.modules.get("bluegreen.testing.trace.recorder")
     if recorder is None:
         return

@@ -27,7 +27,7 @@ POLL_INTERVAL_S: Final = 0.02
 TASK_START_S: Final = 0.05
 """The time that a new task is given to start waiting, in seconds."""
 WORDS_MIN: Final = 3
-"""The minimum number of words in an error message. A shorter message does not help an operator."""
+"""The minimum number of words in an adapter's error message. A shorter one would not help with troubleshooting."""
 
 
 class ConformanceError(AssertionError):
@@ -35,7 +35,10 @@ class ConformanceError(AssertionError):
 
 
 def must_have_types(state: object, expected: type) -> None:
-    """Raise `ConformanceError` unless every field of an observed state has the type that the port declares."""
+    """Raise `ConformanceError` if a field of `state` does not match its type annotation in the class `expected`.
+
+    `state` is the object that an adapter's `observe` returned.
+    """
     try:
         check_types(state, expected)
     except TypeError as error:
@@ -43,7 +46,10 @@ def must_have_types(state: object, expected: type) -> None:
 
 
 class Case(Protocol):
-    """The interface of every suite's case except `metrics`. `make` opens a fresh stage with the adapter under test."""
+    """The interface that the configuration objects of all conformance suites except `metrics` have in common.
+
+    `make()` returns an async context manager that sets up a fresh test environment with the adapter under test.
+    """
 
     @property
     def make(self) -> Callable[[], AbstractAsyncContextManager[Any]]: ...
@@ -52,15 +58,19 @@ class Case(Protocol):
 def suite(
     rules: Mapping[str, Callable[[T], Awaitable[None]]], harness: Callable[[Any, C], T]
 ) -> tuple[Callable[[str, C], Awaitable[None]], Callable[[C], Awaitable[None]]]:
-    """Build a suite's `check` and `check_all` functions, which run each rule with a harness around a fresh stage."""
+    """Build the `check` and `check_all` functions that run the tests of a conformance suite.
+
+    `rules` maps test names to test functions. Each test gets a fresh test environment. `harness` is called with that
+    environment and the suite's configuration, and returns the helper object that is passed to the test function.
+    """
 
     async def check(rule: str, case: C) -> None:
-        """Test one rule, named by a key of `RULES`. Raise `ConformanceError` if the adapter violates it."""
+        """Run the conformance test named `rule` in a fresh environment. Raise `ConformanceError` if it fails."""
         async with case.make() as stage:
             await rules[rule](harness(stage, case))
 
     async def check_all(case: C) -> None:
-        """Test every rule. Raise `ConformanceError` for the first rule that the adapter violates."""
+        """Run every conformance test of the suite. Raise `ConformanceError` for the first test that fails."""
         for rule in rules:
             await check(rule, case)
 
@@ -69,7 +79,7 @@ def suite(
 
 @frozen
 class Calls:
-    """Awaits adapter calls with a timeout of `limit_s` seconds, and checks how they end.
+    """Awaits adapter calls with a timeout of `limit_s` seconds, and checks that they succeed or fail as expected.
 
     The `what` argument of each method describes the call in error messages.
     """
@@ -107,7 +117,11 @@ class Calls:
         must_be_descriptive(error, what)
 
     async def or_failed(self, call: Awaitable[T], what: str) -> T | BackendError:
-        """Return the result of a call, or the `BackendError` that it raises, which must have a descriptive message."""
+        """Return the result of a call. If it raises a `BackendError`, return that error instead of raising it.
+
+        Raises `ConformanceError` on a timeout, on any other exception, or if the error's message is too short to be
+        useful. `what` names the call in error messages.
+        """
         try:
             return await self.in_time(call, f"timed out: {what} did not return")
         except ConformanceError:
@@ -130,10 +144,12 @@ class Calls:
         )
         for result in results:
             if isinstance(result, BaseException) and not isinstance(result, kind):
-                raise ConformanceError(f"{what}: expected {kind.__name__} for one of them, got {result!r}") from result
+                raise ConformanceError(
+                    f"{what}: expected {kind.__name__} from the losing call, got {result!r}"
+                ) from result
         succeeded = [index for index, result in enumerate(results) if not isinstance(result, BaseException)]
         winners = "both" if succeeded else "neither"
-        must(len(succeeded) == 1, f"{what}: expected exactly one to succeed, but {winners} succeeded")
+        must(len(succeeded) == 1, f"{what}: expected exactly one of the two calls to succeed, but {winners} succeeded")
         return succeeded[0]
 
     async def until(self, condition: Callable[[], Awaitable[bool]], what: str) -> None:
@@ -189,10 +205,13 @@ def must_be_storable(value: JSON, what: str) -> None:
 async def no_change_is_missed(
     calls: Calls, adapter: object, observe: Step, changes: Sequence[tuple[str, Step]]
 ) -> None:
-    """Raise `ConformanceError` if the adapter's `changed()` misses one of these changes.
+    """Check that the adapter's `changed()`, which waits until the external system changes, never misses a change.
 
-    Each change is made three times: during a call of `changed()`, between an observation and the call, and after a
-    cancelled call. An adapter without `changed()` passes.
+    `changes` lists (description, function that makes a change). `observe` reads the adapter's current state. Each
+    change is made three times: while `changed()` is waiting, between a read and the call of `changed()`, and after an
+    earlier call of `changed()` was cancelled.
+
+    Raises `ConformanceError` if `changed()` does not return in time. An adapter without that method passes.
     """
     if not isinstance(adapter, Watched):
         return
@@ -224,10 +243,13 @@ async def _cancel_and_wait(task: asyncio.Task[None], calls: Calls) -> None:
 
 
 async def must_fail_cleanly(measuring: Awaitable[object], what: str, secret: str) -> BackendError:
-    """Await a measurement that must fail, and return its error.
+    """Await a metric query that is expected to fail, and return its error.
 
-    Raises `ConformanceError` unless the error is a `BackendError` with a descriptive message. Also raises it if
-    `secret` appears, even in base64, in the error, in its causes, or in the log. An empty secret is not checked.
+    Raises `ConformanceError` unless the error is a `BackendError` with a descriptive message. `what` names the query in
+    error messages.
+
+    Also raises it if the credential `secret` leaks into the error, its causes or the log, even in base64. Pass an empty
+    `secret` to skip this check.
     """
     with _captured_logs() as lines:
         try:

@@ -1,4 +1,4 @@
-"""Cancel an adapter call at each of its awaits in turn, and detect leaked tasks and file descriptors."""
+"""Test that an adapter call is safe to cancel: cancel it at each await, and detect leaked tasks and descriptors."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ Begin: TypeAlias = Callable[[], Awaitable[Coroutine[Any, Any, object]]]
 """A function that does any necessary setup and returns the coroutine that will be cancelled."""
 
 AWAITS_MAX: Final = 40
-"""The number of awaits, counted from the start of a call, at which the call is cancelled."""
+"""The maximum number of await points in one call at which cancellation is tested. Later ones are not tried."""
 CANCELLED_MIN: Final = 5
-"""The minimum number of cancellations in total, so that a small leak on each call becomes visible."""
+"""The minimum number of times that a call is cancelled, so that a small leak per call adds up and is detected."""
 GRACE_S: Final = 2.0
 """The time allowed for cancelled tasks and closed descriptors to disappear, in seconds."""
 CANCEL_DELAYS_S: Final = (0.001, 0.003, 0.01, 0.03, 0.1, 0.3)
-"""Delays after which a call is also cancelled, in seconds. These interrupt work that the call does in other tasks."""
+"""A call is also cancelled after each of these delays, in seconds, to interrupt work that it does in other tasks."""
 SLACK: Final = 4
 """The number of extra tasks or descriptors that do not count as a leak.
 
@@ -65,10 +65,16 @@ class CancelledAt(Generic[T]):
 
 
 async def cancelled_everywhere(calls: Calls, begin: Begin, what: str) -> AsyncGenerator[str]:
-    """Cancel a call at each of its awaits and after several delays. Yield a description after each cancellation.
+    """Run an adapter call many times, and cancel it at a different point each time.
 
-    Raises `ConformanceError` if the call does not end with `CancelledError`, or if it leaks tasks. The call first runs
-    once to completion, and tasks left by that run do not count as leaked.
+    It is cancelled at its first await, then at its second, and so on, and then after several fixed delays. After each
+    cancellation, this yields a description of it, so that the caller can check the adapter's state.
+
+    `begin` does any setup and returns a new coroutine for the call. `what` names the call in messages, and `calls`
+    supplies the timeout.
+
+    Raises `ConformanceError` if a cancelled call does not end with `CancelledError`, or if it leaks tasks. The call
+    first runs once to completion, and tasks left by that run do not count as leaked.
     """
     await calls.done(await begin(), what)
     await asyncio.sleep(0.05)
@@ -89,10 +95,10 @@ async def cancelled_everywhere(calls: Calls, begin: Begin, what: str) -> AsyncGe
 
 
 async def repeated(write: Callable[[], Awaitable[T]]) -> T:
-    """Run a read-then-write after a cancelled write, and retry once on a conflict.
+    """Repeat a write that was cancelled, and retry once if the repeat fails with a conflict.
 
-    The cancelled write may already have been sent, and may be applied between the read and the write. One conflict is
-    therefore correct behavior.
+    `write` reads the current concurrency token and then writes with it. The cancelled request may already have been
+    sent, and the server may apply it between those two steps. One conflict is therefore correct behavior.
     """
     try:
         return await write()
@@ -103,9 +109,10 @@ async def repeated(write: Callable[[], Awaitable[T]]) -> T:
 
 
 async def cancelled_at(work: Coroutine[Any, Any, object], number: int, limit_s: float, what: str = "the call") -> bool:
-    """Cancel a call at its `number`-th await, and return True if it got that far.
+    """Run the coroutine `work` and cancel it at its `number`-th await. Return False if it finished before that.
 
-    Raises `ConformanceError` if the call ignores the cancellation.
+    Raises `ConformanceError` if it ignores the cancellation or is still running after `limit_s` seconds. `what` names
+    the call in the error message.
     """
     cancelled = CancelledAt(work, number)
 
@@ -140,18 +147,25 @@ async def _must_stop(task: asyncio.Task[Any], what: str, limit_s: float) -> None
 
 @frozen
 class Baseline:
-    """The number of other tasks and open descriptors (sockets, pipes, files) in this process, for detecting leaks."""
+    """A count of this process's asyncio tasks and open file descriptors, taken before a test to detect leaks later.
+
+    The current task is not counted.
+    """
 
     tasks: int
     descriptors: int
 
     @staticmethod
     def now() -> Baseline:
-        """Count the current tasks and descriptors."""
+        """Count the asyncio tasks (except the current one) and the file descriptors that are open right now."""
         return Baseline(len(_other_tasks()), _open_descriptors())
 
     async def must_hold_again(self, when: str, slack: int = 0, *, descriptors: bool = True) -> None:
-        """Raise `ConformanceError` if, after a grace period, a count exceeds this baseline by more than `slack`."""
+        """Raise `ConformanceError` if asyncio tasks or file descriptors have leaked since these counts were taken.
+
+        Each count has a short grace period to drop back, and may stay up to `slack` higher than before. With
+        `descriptors=False`, only tasks are checked. `when` describes the situation in the error message.
+        """
         if not await _becomes_true(lambda: len(_other_tasks()) <= self.tasks + slack):
             names = sorted(getattr(task.get_coro(), "__qualname__", task.get_name()) for task in _other_tasks())
             raise ConformanceError(f"{when}, tasks are still running: {', '.join(names)}")
@@ -169,7 +183,10 @@ def _other_tasks() -> set[asyncio.Task[object]]:
 
 
 async def _becomes_true(condition: Callable[[], bool]) -> bool:
-    """Return True if the condition holds within the grace period. Closing a connection takes a few loop iterations."""
+    """Poll `condition` for up to `GRACE_S` seconds, and return True if it becomes true.
+
+    Leak checks need this wait, because closing a connection takes a few iterations of the event loop.
+    """
     with suppress(TimeoutError):
         async with asyncio.timeout(GRACE_S):
             while not condition():  # noqa: ASYNC110 (there is no event for a closed descriptor)

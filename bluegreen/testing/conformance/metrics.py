@@ -32,7 +32,7 @@ from bluegreen.testing.conformance.cancellation import (
 from bluegreen.testing.conformance.query_mutations import broken_queries, with_placeholders
 
 CONCURRENCY: Final = 50
-"""The number of measurements that run concurrently in the concurrency rule."""
+"""The number of measurements that run at once in the test that concurrent queries get their own results."""
 
 
 @frozen
@@ -42,15 +42,17 @@ class MetricsCase:
     - `make` creates a provider.
     - `query` is a query that returns a value.
     - `numbered(n)` returns a query whose result is different for each `n`.
-    - `tells(n, result)` returns True if a result, without labels, belongs to query `n`.
+    - `tells(n, result)` returns True if `result` is the correct value for the query `numbered(n)`. It receives only the
+      value, without any metric labels.
     - `failing` maps short descriptions to queries that fail: a refused connection, a garbled response, a 401, no
-      response. Each query that can carry a secret should contain `secret`.
-    - `permanent` names the failing queries that need an operator to fix them, such as a 401.
+      response. Put the string `secret` into each query that can carry a credential. The suite checks that it never
+      appears in errors or logs.
+    - `permanent` names the failing queries that need a human to fix them, such as a 401.
     - `passing` names the failing queries whose error is transient, such as a 503. The others may be of either kind.
     - `empty` is a query that finds no data, or None if the provider always has data.
     - `limit_s` is the number of seconds within which every measurement must end, even a failing one.
-    - `plugin` is True if manifests can name the provider, so that its class checks their queries. It is False for a
-      provider that is only created in code.
+    - `plugin` is True if manifests can refer to the provider by name. Its `check` method, which validates queries, is
+      then called on the class. Use False for a provider that is only created in code.
     """
 
     make: Callable[[], MetricProvider]
@@ -67,16 +69,18 @@ class MetricsCase:
 
     def __attrs_post_init__(self) -> None:
         if unknown := (self.permanent | self.passing) - set(self.failing):
-            raise ValueError(f"permanent or passing names a query that is not in failing: {', '.join(sorted(unknown))}")
+            raise ValueError(
+                f"`permanent` and `passing` may only name queries in `failing`, not: {', '.join(sorted(unknown))}"
+            )
 
 
 async def check(rule: str, case: MetricsCase) -> None:
-    """Test one rule, named by a key of `RULES`. Raise `ConformanceError` if the provider violates it."""
+    """Run the conformance test named `rule`, a key of `RULES`. Raise `ConformanceError` if the provider fails it."""
     await RULES[rule](case)
 
 
 async def check_all(case: MetricsCase) -> None:
-    """Test every rule. Raise `ConformanceError` for the first rule that the provider violates."""
+    """Run every conformance test on the metric provider. Raise `ConformanceError` for the first test that fails."""
     for rule in RULES:
         await check(rule, case)
 
@@ -192,7 +196,7 @@ RULES: Final[dict[str, Callable[[MetricsCase], Awaitable[None]]]] = {
 
 
 class _OpenProvider:
-    """An async context manager that creates a provider from the case and closes it on exit."""
+    """An async context manager that creates the metric provider under test, and closes it on exit."""
 
     def __init__(self, case: MetricsCase) -> None:
         self._calls = Calls(case.limit_s)
@@ -210,7 +214,7 @@ class _OpenProvider:
             await self._provider.close()
 
     async def answer(self, query: Mapping[str, JSON]) -> JSON | NoData | Reading:
-        """Measure a valid query. Raise `ConformanceError` if the provider fails."""
+        """Run a query that should succeed, and return its result. Raise `ConformanceError` if the provider fails."""
         try:
             return await self.measure(query)
         except BackendError as error:
@@ -221,7 +225,10 @@ class _OpenProvider:
         return await self._calls.in_time(self._provider.measure(query), f"query {_text(query)} did not return")
 
     def problems(self, query: Mapping[str, JSON]) -> list[Problem]:
-        """Return the problems that the provider's optional `check` finds. A plugin's is called on the class."""
+        """Validate a query with the provider's optional `check` method, and return the problems that it finds.
+
+        If the provider is a plugin, `check` is called on its class rather than on the instance.
+        """
         check = check_of(type(self._provider) if self._plugin else self._provider)
         if check is None:
             return []

@@ -1,4 +1,7 @@
-"""Derive invalid and templated metric queries from a valid query."""
+"""Generate variants of a valid metric query, to test how a metric provider validates its queries.
+
+Some variants are malformed, and others contain an `{{args.x}}` placeholder.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,11 @@ _INVALID_VALUES: tuple[JSON, ...] = (
 
 
 def broken_queries(query: Mapping[str, JSON]) -> Iterator[dict[str, JSON]]:
-    """Yield variants of the query: empty, with an unknown field, and with each value removed or made invalid."""
+    """Yield malformed variants of a valid metric query, to test a provider's validation.
+
+    The first variant is empty, and the second has an unknown field. In each of the others, one value is removed or
+    replaced by a bad value such as None or NaN.
+    """
     yield {}
     yield {**query, "no-such-field": 1}
     for path in _paths(query):
@@ -41,14 +48,17 @@ def broken_queries(query: Mapping[str, JSON]) -> Iterator[dict[str, JSON]]:
 
 
 def with_placeholders(query: Mapping[str, JSON]) -> Iterator[dict[str, JSON]]:
-    """Yield variants of the query with one string replaced by a placeholder, which is filled in at measurement time."""
+    """Yield copies of a metric query, each with one string value replaced by the placeholder `{{args.x}}`.
+
+    A provider's validation must accept them, because placeholders are filled in only when the metric is measured.
+    """
     for path in _paths(query):
         if isinstance(_at(query, path), str):
             yield _with(query, path, PLACEHOLDER)
 
 
 def _paths(value: JSON) -> Iterator[tuple[str | int, ...]]:
-    """Yield the path of every nested value, including lists and mappings."""
+    """Yield the path (a tuple of keys and indexes) of every value nested in `value`, including lists and mappings."""
     children = value.items() if isinstance(value, Mapping) else enumerate(value) if isinstance(value, list) else ()
     for key, child in children:
         yield (key,)

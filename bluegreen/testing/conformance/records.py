@@ -1,4 +1,4 @@
-"""The conformance suite for `Records` adapters.
+"""The conformance suite for `Records` adapters, which store a rollout's record.
 
     await records.check(rule, case)      test one key of `RULES`; use it with `pytest.mark.parametrize`
     await records.check_all(case)        test every rule
@@ -29,9 +29,11 @@ _CREATED_AT = datetime(2026, 1, 2, 3, 4, 5, 678901, tzinfo=UTC)
 
 @frozen
 class RecordsStage:
-    """The test environment for one `Records` rule: an empty store, the adapter under test, and optional controls.
+    """The test environment for one conformance test of a `Records` adapter.
 
-    Leave a control as None if the system does not support it.
+    `records` is the adapter under test, and its store must be empty.
+
+    The other fields are optional. Omit any that your system does not support, and the checks that need it are skipped.
 
     - `another` is a second adapter for the same store, such as a second engine would have.
     - `reopened` drops all in-process state, as a crash would, and returns a new adapter. It is for durable stores.
@@ -53,12 +55,12 @@ class RecordsStage:
 class RecordsCase:
     """The configuration of the `Records` conformance suite.
 
-    - `make` opens a fresh `RecordsStage`.
+    - `make` returns an async context manager that sets up a fresh test environment (`RecordsStage`).
     - `rollouts` are two different rollouts to save.
     - `keeps_rollouts` is False if the adapter stores only the record, because an API server holds the Rollout.
     - `limit_s` is the timeout for each call, in seconds.
-    - `unknown_version` is a well-formed version that the store never issued. If it is None, only issued versions are
-      tested, because a system may reject other strings as malformed.
+    - `unknown_version` is a well-formed concurrency token (like resourceVersion) that the store never issued. If it is
+      None, only tokens that the store issued are tested, because a system may reject other strings as malformed.
     """
 
     make: Callable[[], AbstractAsyncContextManager[RecordsStage]]
@@ -78,7 +80,10 @@ class _RecordsHarness:
         self.calls = Calls(case.limit_s)
 
     def pair(self, number: int) -> tuple[Record, Rollout | None]:
-        """Return a sample record whose attempt is `number`, and the rollout to save with it."""
+        """Return test data to save: a sample record with its `attempt` field set to `number`, and a sample rollout.
+
+        The rollout is None if the adapter does not store rollouts.
+        """
         entry = Entry(_CREATED_AT, "began", RevisionId("8f3c1"), by="Ann", why="“ça va” — \N{SNOWMAN} \\ \" ' \n")
         record = evolve(Record.new(_CREATED_AT), attempt=number, history=(entry,), proven=(RevisionId("8f3c1"),))
         return record, self.case.rollouts[number % 2] if self.case.keeps_rollouts else None
@@ -87,12 +92,18 @@ class _RecordsHarness:
         return await self.calls.done((by or self.adapter).load(), "load")
 
     async def save(self, number: int, by: Records | None = None) -> str:
-        """Overwrite the stored data with `pair(number)`, and return the new version."""
+        """Save a sample record whose `attempt` is `number`, and return the store's new concurrency token.
+
+        `by` is the adapter to save with. It defaults to the adapter under test.
+        """
         version = (await self.load(by)).version
         return await self.calls.done((by or self.adapter).save(*self.pair(number), if_version=version), "save")
 
     def holds(self, stored: Stored, number: int, when: str) -> None:
-        """Raise `ConformanceError` unless the loaded attempt number and rollout are those of `pair(number)`."""
+        """Raise `ConformanceError` unless the loaded data (`stored`) is the sample data for attempt `number`.
+
+        The attempt number and the rollout are compared. `when` describes the situation in the error message.
+        """
         _, rollout = self.pair(number)
         attempt = stored.record.attempt if stored.record else None
         must(attempt == number, f"{when}: expected the record of attempt {number}, got attempt {attempt}")
@@ -118,7 +129,7 @@ async def _loading_changes_nothing(harness: _RecordsHarness) -> None:
     version = (await harness.load()).version
     for _ in range(3):
         stored = await harness.load()
-        must(stored.version == version, f"load changed the version from {version} to {stored.version}")
+        must(stored.version == version, f"load changed the concurrency token from {version} to {stored.version}")
         harness.holds(stored, 1, "after repeated loads")
 
 
@@ -129,7 +140,7 @@ async def _own_writes_are_seen(harness: _RecordsHarness) -> None:
         harness.holds(stored, number, "right after a save")
         saved = harness.pair(number)[0]
         must(stored.record == saved, f"the loaded record differs: saved {saved!r}, loaded {stored.record!r}")
-        must(stored.version == version, f"save returned version {version}, but load returned {stored.version}")
+        must(stored.version == version, f"save returned token {version}, but load returned {stored.version}")
         if harness.stage.another is not None:
             harness.holds(await harness.load(harness.stage.another), number, "on a second adapter, right after a save")
 
@@ -140,7 +151,7 @@ async def _versions_are_new(harness: _RecordsHarness) -> None:
         versions.append(await harness.save(number))
     must(
         len(set(versions)) == len(versions),
-        f"a version was reused, or a save did not change it: {versions}",
+        f"a concurrency token was reused, or a save did not change it: {versions}",
     )
 
 
@@ -150,8 +161,8 @@ async def _old_versions_are_refused(harness: _RecordsHarness) -> None:
     unknown = () if harness.case.unknown_version is None else (harness.case.unknown_version,)
     for version in (*old, *unknown):
         stale = harness.adapter.save(*harness.pair(3), if_version=version)
-        await harness.calls.refused(stale, "save with a stale version", RecordConflict)
-        harness.holds(await harness.load(), 1, "after a save with a stale version was rejected")
+        await harness.calls.refused(stale, "save with a stale concurrency token", RecordConflict)
+        harness.holds(await harness.load(), 1, "after a save with a stale concurrency token was rejected")
 
 
 async def _one_of_two_wins(harness: _RecordsHarness) -> None:
@@ -163,7 +174,7 @@ async def _one_of_two_wins(harness: _RecordsHarness) -> None:
         won = await harness.calls.one_wins(
             harness.adapter.save(*harness.pair(number), if_version=version),
             another.save(*harness.pair(number + 1), if_version=version),
-            "two concurrent saves with the same version",
+            "two concurrent saves with the same concurrency token",
             RecordConflict,
         )
         harness.holds(await harness.load(), number + won, "after one of two concurrent saves was rejected")
@@ -200,9 +211,12 @@ async def _saves_are_durable(harness: _RecordsHarness) -> None:
     new_adapter = await reopened()
     stored = await harness.load(new_adapter)
     harness.holds(stored, 1, "after reopening the store")
-    must(stored.version == version, f"reopening the store changed the version from {version} to {stored.version}")
+    must(
+        stored.version == version,
+        f"reopening the store changed the concurrency token from {version} to {stored.version}",
+    )
     again = await harness.save(2, new_adapter)
-    must(again != version, f"after reopening the store, version {version} was reused")
+    must(again != version, f"after reopening the store, concurrency token {version} was reused")
 
 
 async def _cancelled_saves_can_be_repeated(harness: _RecordsHarness) -> None:
@@ -268,7 +282,11 @@ async def _newer_schema_is_rejected(harness: _RecordsHarness) -> None:
 
 
 async def _load_must_raise(harness: _RecordsHarness, description: str, kind: type[Exception]) -> None:
-    """Check that `load` raises `kind` twice in a row and on a second adapter, because a load must not repair data."""
+    """Check that loading an unusable record raises the exception `kind` every time.
+
+    A load must not repair the data, so this loads twice, and once more through a second adapter if there is one.
+    `description` says what is wrong with the record, for the error message.
+    """
     for adapter in (harness.adapter, harness.adapter, harness.stage.another):
         if adapter is not None:
             await harness.calls.refused(adapter.load(), f"load of unusable data ({description})", kind)

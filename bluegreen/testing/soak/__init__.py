@@ -1,12 +1,12 @@
-"""The soak test: simulate random rollouts in random worlds with random faults, for as long as time allows.
+"""The soak test: simulate releases of random rollouts with random injected faults, for as long as time allows.
 
     result = run(1234)
     assert result.found is None, result.found
 
-A seed always produces the same run. `draw` generates a rollout, a world and faults from the seed. `scenario` simulates
-them in virtual time and checks the trace against the eight invariants. `runner` does this for many seeds on several
-processes. A failing scenario can be minimized (`shrink`) and printed as Python for a regression test (`reproducer`).
-In a clone of bluegreen, `make soak` does all of this from the command line.
+A seed always produces the same run. `draw` generates a rollout, a simulated environment and faults from the seed.
+`scenario` simulates them in virtual time and checks the log of events against the engine's eight invariants. `runner`
+does this for many seeds on several processes. A failing scenario can be minimized (`shrink`) and printed as Python for
+a regression test (`reproducer`). In a clone of bluegreen, `make soak` does all of this from the command line.
 
 `bluegreen.testing.strategies` draws from the same `parameter_space` with Hypothesis. It shrinks better, but takes about
 50 ms to draw a scenario that is simulated in 80 ms. The soak test draws one in under 1 ms, with faults in bursts.

@@ -51,13 +51,13 @@ _WORLD_FAULTS: Final = (
 )
 _ALL_FAULTS: Final = (*_ENGINE_FAULTS, *_WORLD_FAULTS, "partitions", "pod_failures", "commands")
 _FAULT_GAPS_S: Final = (0.0, 0.0, 0.1, 0.5, 1.0, 2.0, 6.0, 15.0, 35.0, 70.0, 300.0)
-"""The gaps between consecutive faults, in seconds. Many fall within one engine step, and a few are much longer."""
+"""The possible gaps between consecutive faults, in seconds. Many are tiny, so that faults come in bursts."""
 
 
 def draw_scenario(seed: int) -> SoakScenario:
-    """Generate the scenario for a seed: a rollout, a world, and up to 12 faults.
+    """Generate the soak test scenario for a random seed: a rollout, a simulated environment, and up to 12 faults.
 
-    Every field of the rollout that affects decisions can vary.
+    Every rollout field that affects the engine's decisions is randomized.
     """
     rng = Random(seed)
     rollout = _rollout(rng)

@@ -34,7 +34,10 @@ def to_source(value: Any) -> str:
 
 
 def _arguments(value: Any) -> list[str]:
-    """Format the constructor arguments of an attrs object: positional until one is omitted, then by keyword."""
+    """Return the Python source of each constructor argument that is needed to rebuild an attrs object.
+
+    Arguments that have their default value are omitted. All arguments after an omitted one are written as keywords.
+    """
     arguments: list[str] = []
     named = False
     for attribute in attrs.fields(type(value)):
@@ -53,7 +56,7 @@ def _arguments(value: Any) -> list[str]:
 
 
 def scenario_source(scenario: SoakScenario) -> list[str]:
-    """Return lines of Python source that rebuild the scenario's rollout, world and faults."""
+    """Return lines of Python source that rebuild a soak scenario: its rollout, simulated environment and faults."""
     return [
         f"rollout = {to_source(scenario.rollout)}",
         f"world = {to_source(scenario.world)}",
@@ -65,7 +68,10 @@ def scenario_source(scenario: SoakScenario) -> list[str]:
 
 
 def failure_context(trace: Trace | None, found: SoakFailure) -> list[str]:
-    """Return the timeline of the trace around a failure, or an empty list if the failure names no moment."""
+    """Return the lines of a simulation's timeline around the point at which the failure `found` occurred.
+
+    Return an empty list if there is no trace, or if the failure message does not give a position in the trace.
+    """
     if trace is None or "moment " not in found.sentence:
         return []
     return trace.around(int(found.sentence.split("moment ")[1].split(":")[0])).splitlines()

@@ -26,8 +26,8 @@ PROGRESS_EVERY_S: Final = 5.0
 class SoakRun:
     """The result of one soak run.
 
-    `virtual_s` is the simulated time and `cpu_s` the CPU time, both in seconds. `moments` is the length of the trace.
-    `found` is the failure, or None if the run passed.
+    `virtual_s` is the simulated time and `cpu_s` the CPU time, both in seconds. `moments` is the number of entries in
+    the simulation's log. `found` is the failure, or None if the run passed.
     """
 
     seed: int
@@ -68,9 +68,10 @@ def run(seed: int) -> SoakRun:
 def soak(
     first: int, runs: int | None, seconds: float | None, processes: int, report: Callable[[SoakProgress], None]
 ) -> SoakProgress:
-    """Run consecutive seeds from `first`, until `runs` runs are done or `seconds` seconds have passed.
+    """Run one random simulation for each seed, counting up from the seed `first`, and return the totals.
 
-    Calls `report` every few seconds. If `processes` is 1, everything runs in the current process.
+    Stops after `runs` simulations or `seconds` seconds. None means no limit. Calls `report` with the totals so far
+    every few seconds. If `processes` is 1, everything runs in the current process.
     """
     began_s = reported_s = time.monotonic()
     batches = _batches(first, runs, math.inf if seconds is None else began_s + seconds)
@@ -96,7 +97,10 @@ def _run_all(seeds: list[int]) -> list[SoakRun]:
 
 
 def _on_processes(batches: Iterator[list[int]], processes: int) -> Iterator[list[SoakRun]]:
-    """Yield the results of each batch as it finishes, keeping two batches per process in flight."""
+    """Run batches of seeds in a process pool, and yield the results of each batch as it finishes.
+
+    At most two batches per process are submitted at a time.
+    """
     context = multiprocessing.get_context("spawn")
     with ProcessPoolExecutor(processes, context, initializer=_collect_garbage_seldom) as pool:
         running = {pool.submit(_run_all, batch) for batch in itertools.islice(batches, 2 * processes)}
@@ -108,5 +112,8 @@ def _on_processes(batches: Iterator[list[int]], processes: int) -> Iterator[list
 
 
 def _collect_garbage_seldom() -> None:
-    """Make garbage collection rare. Most objects of a run live until it ends, so frequent collections free nothing."""
+    """Make garbage collection rare in a worker process, to save CPU time.
+
+    Most objects of a simulation live until it ends, so frequent collections would free nothing.
+    """
     gc.set_threshold(200_000, 20, 20)

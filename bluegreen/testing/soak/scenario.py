@@ -1,4 +1,4 @@
-"""A soak scenario (a rollout, a world and faults), and how it is simulated and checked against the invariants."""
+"""One soak test scenario (a rollout, a simulated environment and faults), and the code that runs and checks it."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ _LIMITS: Final = ("ACTION_MAX_AGE_S", "ACT_TIMEOUT_S", "PREPARE_TIMEOUT_S")
 
 @frozen
 class SoakScenario:
-    """The inputs of one soak run.
+    """The inputs of one soak test run: a rollout, its simulated environment (`world`), and the faults to inject.
 
     `unhurried` removes the engine's limits on how late an action may start and how long it may take. A stalled call is
     then applied minutes late instead of being abandoned. Safety must not depend on those limits.
 
-    `polls_s` is the longest time between the observations of a settled engine, in seconds. With a long interval, the
-    engine acts only on notifications and on the wake-ups that it scheduled.
+    `polls_s` is how often the engine polls while it has nothing to do, in seconds. With a long interval, the engine
+    acts only on notifications and on the wake-ups that it scheduled.
     """
 
     rollout: Rollout
@@ -38,7 +38,10 @@ class SoakScenario:
     polls_s: float = POLL_SETTLED_S
 
     def play(self) -> Trace:
-        """Simulate the scenario for at least one virtual hour. The same scenario always gives the same trace."""
+        """Simulate the scenario for at least one virtual hour, and return its trace (the log of events).
+
+        The same scenario always gives the same trace.
+        """
         for_s = max(long_enough_s(self.rollout), HOUR_S - self.faults.last_s)
         with _time_limits(self.unhurried, self.polls_s):
             return simulate(self.rollout, self.world, self.faults, for_s=for_s)
@@ -53,7 +56,10 @@ class SoakFailure:
 
 
 def play_and_check(scenario: SoakScenario) -> tuple[Trace | None, SoakFailure | None]:
-    """Simulate a scenario, and return its trace and its first failure, if any. The trace is None after an exception."""
+    """Simulate a soak scenario, check the engine's invariants, and return (log of events, first failure or None).
+
+    If the simulation raises an exception, that is the failure, and the log is None.
+    """
     try:
         trace = scenario.play()
     except Exception as error:  # Any exception from an engine is a finding of the soak test.

@@ -1,4 +1,4 @@
-"""Shrink a failing soak scenario by removing every part that is not needed to violate the same invariant."""
+"""Minimize a failing soak test scenario, by removing everything that is not needed to reproduce the failure."""
 
 from __future__ import annotations
 
@@ -16,9 +16,10 @@ TRIES_MAX: Final = 200
 
 
 def shrink(scenario: SoakScenario, found: SoakFailure) -> tuple[SoakScenario, SoakFailure]:
-    """Return a reduced scenario that violates the same invariant, together with its failure.
+    """Minimize a failing soak scenario, and return the smaller scenario together with its failure.
 
-    The search is greedy: it removes one part at a time until no more can be removed, or `TRIES_MAX` is reached.
+    `found` is the original failure. The smaller scenario violates the same invariant. The search removes one part at a
+    time, such as a fault or an analysis, until nothing more can be removed or `TRIES_MAX` candidates have been tried.
     """
     candidates = _smaller(scenario)
     tries = 0
@@ -33,7 +34,7 @@ def shrink(scenario: SoakScenario, found: SoakFailure) -> tuple[SoakScenario, So
 
 
 def _smaller(scenario: SoakScenario) -> Iterator[SoakScenario]:
-    """Yield every variant of the scenario that has one part removed."""
+    """Yield simpler variants of a soak scenario, each without one fault, release, analysis or other setting."""
     rollout = scenario.rollout
     world = scenario.world
     happenings = scenario.faults.happenings

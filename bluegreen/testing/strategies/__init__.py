@@ -1,4 +1,4 @@
-"""Hypothesis strategies for rollouts, manifests, simulated worlds, metric series, faults and operator commands.
+"""Hypothesis strategies for rollouts, manifests, simulated environments, metric values, faults and user commands.
 
     from bluegreen.testing.strategies import fault_plans, worlds
 
@@ -9,8 +9,8 @@
         assert trace.live(world.bad) <= timedelta(minutes=2), trace
 
 Every strategy generates valid values, except that the `near_valid` strategies include exactly one error. Values shrink
-to the simplest case: one build, default settings, round times, and only the necessary faults. This package needs the
-`testing` extra.
+to the simplest case: one new application version, default settings, round times, and only the necessary faults. This
+package needs the `testing` extra.
 """
 
 from __future__ import annotations

@@ -18,7 +18,7 @@ _PROMETHEUS = "http://prometheus.monitoring:9090"
 
 @frozen
 class _Query:
-    """A sample query for a provider, and the (success, failure) condition pairs that match its results."""
+    """A sample query for a metric provider, with (successCondition, failureCondition) pairs that suit its results."""
 
     provider: str
     query: Mapping[str, JSON]
@@ -76,7 +76,9 @@ def comparisons() -> st.SearchStrategy[Comparison]:
 
 
 def metrics(**pins: Any) -> st.SearchStrategy[Metric]:
-    """Return a strategy for metrics. A keyword fixes the field of that name to a value or to a strategy.
+    """Return a Hypothesis strategy for `Metric` objects.
+
+    A keyword argument sets the field of that name to a fixed value or to a strategy.
 
     @given(metrics(count=5))
     def test_a_repeated_metric_has_an_interval(metric: Metric) -> None:
@@ -100,7 +102,11 @@ _BASE_FIELDS = ("comparison", "count", "consecutive_success_limit")
 def _complete_metric(
     draw: st.DrawFn, base: st.SearchStrategy[dict[str, Any]], streak_pinned: bool, pins: Pins
 ) -> Metric:
-    """Draw a metric's remaining fields. `streak_pinned` is True if the caller fixed `consecutive_success_limit`."""
+    """Draw a `Metric`: first the fields that others depend on, from the strategy `base`, and then the rest.
+
+    `pins` holds the caller's fixed values or strategies for the rest. `consecutive_success_limit` is capped at `count`,
+    unless the caller set it explicitly (`streak_pinned`).
+    """
     base_fields = draw(base)
     count = base_fields["count"] or 1
     if not streak_pinned:
@@ -134,14 +140,15 @@ def _limits(count: int, streak: int) -> Mapping[str, st.SearchStrategy[Any]]:
 def analyses(
     *, measured: st.SearchStrategy[Metric] | None = None, template: str = "checks"
 ) -> st.SearchStrategy[Analysis]:
-    """Return a strategy for analyses of one to three metrics drawn from `measured`, with the arguments they need.
+    """Return a Hypothesis strategy for analyses with one to three metrics and the `args` that their queries use.
 
         @given(analyses())
         def test_no_two_metrics_have_one_name(analysis: Analysis) -> None:
             names = [metric.name for metric in analysis.metrics]
             assert len(set(names)) == len(names)
 
-    `template` is the name of the AnalysisTemplate, for the generated analyses that come from a template.
+    `measured` is the strategy for the metrics. Some generated analyses are inline, and the others refer to an
+    AnalysisTemplate named `template`.
     """
     several = st.lists(metrics() if measured is None else measured, min_size=1, max_size=3, unique_by=_name)
     return st.builds(_analysis, several, first((), (template,)))

@@ -35,16 +35,20 @@ def fields(choices: Choices) -> dict[str, st.SearchStrategy[Any]]:
 
 
 def seconds(most_s: float, least_s: float = 0.0) -> st.SearchStrategy[float]:
-    """Return a strategy for a time between `least_s` and `most_s` seconds, in steps of 0.1.
+    """Return a Hypothesis strategy for a time between `least_s` and `most_s` seconds, in steps of 0.1.
 
-    About half of the values are round numbers from `ROUND_S`, and values shrink to round numbers.
+    About half of the values are round numbers such as 30 or 600, and values shrink to round numbers.
     """
     return _moments(sorted({least_s, most_s, *(time_s for time_s in ROUND_S if least_s < time_s < most_s)}))
 
 
 @st.composite
 def _moments(draw: st.DrawFn, round_s: Sequence[float]) -> float:
-    """Draw a round time, minus an optional offset. Shrinking drops the offset, so a late time stays late enough."""
+    """Draw a time in seconds: one of the round values in `round_s`, sometimes reduced by a random offset.
+
+    Hypothesis shrinks the offset to zero, which rounds the time up. A test that fails only for late times therefore
+    still fails with the round value.
+    """
     index = draw(st.integers(0, len(round_s) - 1))
     tenths = round((round_s[index] - round_s[index - 1]) * 10) if index else 0
     offset = draw(st.integers(0, 2 * tenths - 1)) if tenths else 0
@@ -52,9 +56,10 @@ def _moments(draw: st.DrawFn, round_s: Sequence[float]) -> float:
 
 
 def pinned(pins: Pins, **drawn: st.SearchStrategy[Any]) -> dict[str, st.SearchStrategy[Any]]:
-    """Return the `drawn` strategies by field name, replacing each pinned field with the caller's value or strategy.
+    """Return a Hypothesis strategy for each field, by field name, with the caller's overrides applied.
 
-    Raises `TypeError` if `pins` names a field that is not in `drawn`.
+    `drawn` holds the default strategy of each field. `pins` maps field names to a fixed value or another strategy to
+    use instead. Raises `TypeError` if `pins` names a field that is not in `drawn`.
     """
     if unknown := sorted(set(pins) - set(drawn)):
         raise TypeError(f"no such field: {', '.join(unknown)}; choose from: {', '.join(sorted(drawn))}")

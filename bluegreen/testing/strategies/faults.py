@@ -1,4 +1,4 @@
-"""Hypothesis strategies for injected faults and operator commands."""
+"""Hypothesis strategies for the faults and user commands (such as promote or abort) to inject into a simulation."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from bluegreen.testing.strategies.common import fields, first, seconds
 DEFAULT_MAX_PER_KIND: Final = 8
 """The maximum number of faults of one kind when the caller passes None as its limit."""
 TYPICAL_FAULT_COUNT: Final = 4
-"""The approximate number of faults in an average plan, when the limits allow many more."""
+"""The approximate number of faults in an average generated example, when the limits allow many more."""
 
 
 def fault_plans(
@@ -38,20 +38,20 @@ def fault_plans(
     back_within_s: float = 10.0,
     clock_jumps: bool = False,
 ) -> st.SearchStrategy[Faults]:
-    """Return a strategy for fault plans. Each keyword is the maximum number of faults of its kind, and None means 8.
+    """Return a Hypothesis strategy for schedules of faults to inject into a simulated release.
 
         @given(fault_plans(crashes=2, outsiders=1))
         def test_a_plan_has_at_most_two_crashes(faults: Faults) -> None:
             assert sum(isinstance(fault, Crash) for fault in faults.happenings) <= 2
 
+    Each argument from `crashes` to `commands` is the maximum number of faults of that kind. None means 8. `twins` are
+    extra engines that run at the same time. `stale_looks` are reads that return an old snapshot. `outsiders` are other
+    clients that change routers and scale revisions. `deletions` remove a revision permanently.
+
     Every fault starts within `within_s` seconds of the first release. A crashed engine is replaced within
     `back_within_s` seconds, which models the expiry of its lease. With `clock_jumps`, the replacement's clock may be
-    off by up to an hour.
-
-    `outsiders` are other clients that change routers and scale revisions. `deletions` remove a revision permanently.
-    `rollout` supplies the names of routers and gates. Without it, an outsider edits the first or the last router.
-
-    Shrinking removes unnecessary faults and rounds their times.
+    off by up to an hour. `rollout` supplies the names of routers and gates. Without it, router faults affect the first
+    or the last router. Shrinking removes unnecessary faults and rounds their times.
     """
     limits = {
         "crashes": crashes,
@@ -80,7 +80,10 @@ def fault_plans(
 
 
 def commands(rollout: Rollout | None = None, *, most: int = 5, within_s: float = 600.0) -> st.SearchStrategy[Faults]:
-    """Return a strategy for up to `most` operator commands, sensible or not, as a fault plan with no other faults.
+    """Return a Hypothesis strategy for a schedule of up to `most` user commands, such as promote, abort or retry.
+
+    The commands come at random times within `within_s` seconds, whether or not they make sense then. The result is a
+    `Faults` object that contains no other faults.
 
     @given(commands(SHOP))
     def test_commands_never_cause_downtime(plan: Faults) -> None:
@@ -94,9 +97,12 @@ def _at_most(
     known: Mapping[str, Sequence[space.Fault]],
     at_s: st.SearchStrategy[float],
 ) -> st.SearchStrategy[Faults]:
-    """Return a strategy with one optional slot for each allowed fault. If there are many slots, most stay empty.
+    """Return a Hypothesis strategy for a schedule of faults, with at most `limits[kind]` faults of each kind.
 
-    Slots shrink better than a list: an unnecessary fault is dropped on its own, whatever its position.
+    `known` gives the fault classes and their field values for each kind. `at_s` is the strategy for start times.
+
+    Each allowed fault is included or left out by a separate random choice. If many are allowed, most are left out. This
+    shrinks better than a list, because Hypothesis can drop any one fault, whatever its position.
     """
     slots: list[st.SearchStrategy[Any]] = []
     for name, limit in limits.items():
@@ -107,6 +113,10 @@ def _at_most(
 
 @st.composite
 def _plans(draw: st.DrawFn, slots: Sequence[st.SearchStrategy[Any]], used: st.SearchStrategy[bool]) -> Faults:
-    """Draw a fault plan. Using a composite instead of `map` makes Hypothesis print the plan, not its recipe."""
+    """Draw a schedule of faults, sorted by time. Each strategy in `slots` adds one fault if `used` draws True.
+
+    This uses `st.composite` instead of `map`, so that Hypothesis prints the resulting faults in a failing example,
+    rather than the calls that produced them.
+    """
     drawn: list[Happening] = [draw(slot) for slot in slots if draw(used)]
     return Faults(tuple(sorted(drawn, key=lambda happening: happening.at_s)))

@@ -23,14 +23,17 @@ Place = tuple[str | int, ...]
 
 @frozen
 class NearValid(Generic[T]):
-    """A value (`thing`) with exactly one error. `place` is its path in the manifest, and `what` describes it."""
+    """A generated test input that is valid except for exactly one deliberate error.
+
+    `thing` is the input. `place` is the path of the invalid field in the manifest, and `what` describes the error.
+    """
 
     place: Place
     what: str
     thing: T
 
     def named_in(self, problem: Problem) -> bool:
-        """Return True if the problem's path ends with the path of this error."""
+        """Return True if a reported validation problem points to the field that was deliberately made invalid."""
         return problem.path[-len(self.place) :] == self.place
 
 
@@ -156,7 +159,10 @@ _ROLLOUTS: Final[tuple[_Broken, ...]] = (
 
 
 def near_valid_rollouts() -> st.SearchStrategy[NearValid[Callable[[], Rollout]]]:
-    """Return a strategy for rollouts with one error. Calling `thing` raises a `SpecError` that names the error's path.
+    """Return a Hypothesis strategy for rollouts in which exactly one field is invalid.
+
+    An invalid `Rollout` cannot be constructed, so each example holds a function, `thing`, that tries to construct it.
+    Calling that function raises a `SpecError` that names the invalid field.
 
     @given(near_valid_rollouts())
     def test_the_error_names_the_field(broken: NearValid[Callable[[], Rollout]]) -> None:
@@ -214,13 +220,19 @@ _FREE_FORM: Final = (
     "activeMetadata",
     "previewMetadata",
 )
-"""Fields that are not mutated, nor are a router's options: their keys are free-form or checked by other rules."""
+"""Manifest fields into which no error is injected, because their keys are free-form or are validated separately.
+
+A router's options are left alone for the same reason.
+"""
 _ADAPTERS: Final = {router.kind for router in LAYERS} - {"service"}
-"""Router kinds that are never misspelt, because any other name could belong to an installed plugin."""
+"""Router kinds that the generator never misspells, because the misspelt name could be that of an installed plugin."""
 
 
 def _mutations(document: dict[str, JSON]) -> Iterator[tuple[str, Place]]:
-    """Yield (mutation, path) for every way to make a document invalid."""
+    """Yield (kind of error, field path) for each error that can be injected into this manifest document.
+
+    A field can be removed, misspelt, or given a value of the wrong type.
+    """
     required = _REQUIRED if document["kind"] != "Service" else (("metadata", "name"),)
     yield from (("missing", place) for place in required if _at(document, place) is not None)
     for place in _fields(document.get("spec"), ("spec",)):

@@ -36,8 +36,8 @@ def manifests(**pins: Any) -> st.SearchStrategy[str]:
         def test_the_manifest_loads(text: str) -> None:
             assert load(text).replicas == 3
 
-    `bluegreen.manifests.load` accepts every result. Keywords fix fields, as in `rollouts`. Custom gates are defined in
-    code, so they are never included.
+    `bluegreen.manifests.load` accepts every result. A keyword argument sets the rollout field of that name to a fixed
+    value or to a strategy. Custom gates are defined in code, so they are never included.
     """
     return rollouts(**{"gates": (), **pins}).map(manifest)
 
@@ -52,7 +52,7 @@ def manifest(rollout: Rollout) -> str:
 
 
 def documents(rollout: Rollout) -> list[dict[str, JSON]]:
-    """Return the documents of `manifest` as dicts: the Rollout, its AnalysisTemplates, its policy and its Services."""
+    """Return a rollout's manifest as a list of dicts: the Rollout, AnalysisTemplates, RolloutPolicy and Services."""
     strategy = rollout.strategy
     analyses = (strategy.pre_promotion_analysis, strategy.post_promotion_analysis)
     objects = [_object(_ARGO, "Rollout", rollout.name, rollout, _spec(rollout))]

@@ -53,12 +53,18 @@ def hooks(draw: st.DrawFn) -> Hook:
 
 
 def gates() -> st.SearchStrategy[Gate]:
-    """Return a strategy for custom gates at any stage, which wait either for manual approval or for a fixed time."""
+    """Return a Hypothesis strategy for custom gates that wait either for manual approval or for a fixed time.
+
+    A gate may be placed at any point of a release, such as before or after the promotion.
+    """
     return st.builds(ManualGate, **fields(space.MANUAL_GATE)) | st.builds(ClockGate, **fields(space.CLOCK_GATE))
 
 
 def policies(pins: Pins | None = None) -> st.SearchStrategy[RolloutPolicy]:
-    """Return a strategy for `RolloutPolicy` objects. `pins` fixes fields to values or to strategies."""
+    """Return a Hypothesis strategy for `RolloutPolicy` objects.
+
+    `pins` maps field names to a fixed value, or to a strategy, to use instead of the default strategy.
+    """
     drawn = pinned(
         pins or {},
         routers=routers(),
@@ -75,5 +81,5 @@ def policies(pins: Pins | None = None) -> st.SearchStrategy[RolloutPolicy]:
 
 
 def _by_point(hooks: list[Hook]) -> tuple[Hook, ...]:
-    """Sort hooks by their point in the release, which is the order that loading a manifest gives."""
+    """Sort hooks by when they run in a release, so that they are in the same order as after loading a manifest."""
     return tuple(sorted(hooks, key=lambda hook: list(HookPoint).index(hook.point)))

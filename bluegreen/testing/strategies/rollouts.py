@@ -27,8 +27,8 @@ def rollouts(**pins: Any) -> st.SearchStrategy[Rollout]:
             trace = simulate(rollout, SimulatedWorld.of(rollout, Build("next"), promotes_after_s=None))
             assert not trace.promotions, trace
 
-    A keyword fixes a field of `Rollout`, `BlueGreen` or `RolloutPolicy` to a value or to a strategy. An unknown keyword
-    raises `TypeError`. Values that conflict with each other raise `SpecError`.
+    A keyword argument sets a field of `Rollout`, `BlueGreen` or `RolloutPolicy` to a fixed value or to a strategy. An
+    unknown keyword raises `TypeError`. Values that conflict with each other raise `SpecError`.
     """
     if unknown := sorted(set(pins) - OWN_FIELDS - STRATEGY_FIELDS - POLICY_FIELDS):
         raise TypeError(f"no such field of a rollout: {', '.join(unknown)}")
@@ -58,7 +58,12 @@ def _complete_rollout(
 
 
 def _adjust_dependent_fields(top_level: dict[str, Any], strategy: BlueGreen, pins: Pins) -> None:
-    """Adjust the fields that depend on other fields so that the rollout is valid, unless the caller fixed them."""
+    """Adjust randomly drawn `Rollout` fields (`top_level`) in place, so that they do not conflict with each other.
+
+    `min_ready_seconds` must be below the progress deadline, and `revision_history_limit` must be at least the
+    strategy's `scale_down_delay_revision_limit`. `pins` holds the fields that the caller set explicitly. Where
+    possible, another field is adjusted instead of those.
+    """
     if top_level["min_ready_seconds"] >= top_level["progress_deadline_seconds"]:
         if "min_ready_seconds" in pins:
             top_level["progress_deadline_seconds"] = top_level["min_ready_seconds"] + 60
@@ -98,7 +103,10 @@ def _blue_green(pins: Pins) -> dict[str, st.SearchStrategy[Any]]:
 
 
 def templates() -> st.SearchStrategy[Mapping[str, JSON]]:
-    """Return a strategy for pod templates: one container, optionally with a probe, env and ports, and a sidecar."""
+    """Return a Hypothesis strategy for pod templates with one application container and sometimes a sidecar.
+
+    The application container may have a readiness probe, or environment variables and ports.
+    """
     probe = {"readinessProbe": {"httpGet": {"path": "/healthz", "port": 8080}}}
     env = {"env": [{"name": "COLOUR", "value": "0"}], "ports": [{"name": "http", "containerPort": 8080}]}
     sidecar = {"name": "proxy", "image": "proxy@sha256:0123456789abcdef"}

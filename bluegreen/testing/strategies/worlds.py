@@ -1,4 +1,4 @@
-"""Hypothesis strategies for simulated worlds, good and bad builds, and metric series."""
+"""Hypothesis strategies for simulated environments, healthy and faulty application versions, and metric values."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from bluegreen.testing.simulator.world_spec import Build, LayerBehaviour, Schedu
 from bluegreen.testing.strategies.common import first, seconds
 
 NAMES: Final = ("next", "later", "latest")
-"""The names of the released builds, in order. The build that is live at the start is named `stable`."""
+"""The names of the application versions that a simulation releases, in order. The initial one is named `stable`."""
 BADNESS: Final = (
     "bad from the start",
     "bad after a while",
@@ -28,9 +28,12 @@ BADNESS: Final = (
     "hooks fail",
     "passing",
 )
-"""The kinds of bad build. A `passing` build is bad for only some seconds, so a later measurement cannot detect it."""
+"""The ways in which a simulated application version can be faulty.
+
+`passing` means a transient problem: the metrics are bad for only some seconds, so a later measurement misses it.
+"""
 LASTING: Final = tuple(kind for kind in BADNESS if kind != "passing")
-"""The kinds of bad build that stay bad for as long as the build runs."""
+"""The ways in which a simulated application version can be permanently faulty: all of `BADNESS` except `passing`."""
 
 
 def series(within_s: float = 60.0) -> st.SearchStrategy[Series]:
@@ -62,7 +65,10 @@ def bad_builds(
     within_s: float = 60.0,
     ready_after_s: st.SearchStrategy[float] | None = None,
 ) -> st.SearchStrategy[Build]:
-    """Return a strategy for bad builds of the given `kinds` (see `BADNESS`), which fail within `within_s` seconds.
+    """Return a Hypothesis strategy for faulty application versions (`Build` objects) to release in a simulation.
+
+    `kinds` selects the failure modes from `BADNESS`, such as `crash loop`. The failure starts within `within_s`
+    seconds. `ready_after_s` is a strategy for the startup time of a replica, in seconds.
 
     @given(bad_builds(kinds=["crash loop"]))
     def test_a_crash_looping_build_dies(build: Build) -> None:
@@ -77,7 +83,10 @@ def bad_builds(
 
 
 def _fields_by_kind(within_s: float) -> Mapping[str, Mapping[str, st.SearchStrategy[Any]]]:
-    """Map each kind of bad build to strategies for the `Build` fields that produce it."""
+    """Map each failure mode, such as `crash loop`, to strategies for the `Build` fields that simulate it.
+
+    The failures start within `within_s` seconds.
+    """
     at_s = seconds(within_s)
     ramps = st.builds(ramp, first(0.0, 10.0), seconds(max(within_s, 10.0), 10.0))
     gaps = st.builds(_silent_then_bad, first(*Silence), seconds(within_s, 1.0))
@@ -104,7 +113,9 @@ def _silent_then_bad(silence: Silence, until_s: float) -> Series:
 def good_builds(
     name: str = NAMES[0], *, ready_after_s: st.SearchStrategy[float] | None = None
 ) -> st.SearchStrategy[Build]:
-    """Return a strategy for good builds. They may be slow to become ready, and may briefly have no metric data.
+    """Return a Hypothesis strategy for healthy application versions (`Build` objects) to release in a simulation.
+
+    They may be slow to become ready, and may briefly have no metric data.
 
     @given(good_builds())
     def test_a_good_build_becomes_ready(build: Build) -> None:
@@ -124,15 +135,18 @@ def worlds(
     within_s: float = 60.0,
     people: bool = True,
 ) -> st.SearchStrategy[SimulatedWorld]:
-    """Return a strategy for simulated worlds in which up to `releases` builds of this rollout are released.
+    """Return a Hypothesis strategy for simulated environments (`SimulatedWorld`) in which to run this rollout.
+
+    In each environment, up to `releases` new application versions, called builds, are released.
 
         @given(worlds(SHOP))
         def test_a_bad_build_is_seldom_live(world: SimulatedWorld) -> None:
             assert simulate(SHOP, world).live(world.bad) <= timedelta(minutes=2)
 
-    By default, the first build is bad in one of the given `kinds`, and fails within `within_s` seconds. `world.bad` is
-    the first bad build. With `bad=False` all builds are good, and with `bad=None` each may be good or bad. Failing
-    hooks are left out if the rollout has no hooks. With `people=False`, no operator ever promotes a waiting release.
+    By default, the first build has one of the failure modes in `kinds`, and fails within `within_s` seconds.
+    `world.bad` is the first bad build. With `bad=False` all builds are good, and with `bad=None` each may be good or
+    bad. Failing hooks are left out if the rollout has no hooks. With `people=False`, nobody ever promotes a waiting
+    release manually.
 
     A world shrinks to one build whose metrics are bad from the start, and to routers without a propagation delay.
     Raises `ValueError` unless `releases` is between 1 and 3.
@@ -157,7 +171,11 @@ def worlds(
 def _worlds(
     draw: st.DrawFn, /, rollout: Rollout, builds: Sequence[st.SearchStrategy[Build]], **fields: st.SearchStrategy[Any]
 ) -> SimulatedWorld:
-    """Draw a world. The caller builds the strategies in advance, because that costs more than drawing from them."""
+    """Draw a simulated environment that releases one or more application versions, drawn in order from `builds`.
+
+    `fields` holds strategies for the other fields of `SimulatedWorld`. The caller creates all the strategies in
+    advance, because creating one is slower than drawing from it.
+    """
     number = draw(st.integers(1, len(builds))) if len(builds) > 1 else len(builds)
     released = [draw(strategy) for strategy in builds[:number]]
     times_s = sorted([0.0, *(draw(_ANY_HOUR) for _ in released[1:])])

@@ -3,10 +3,10 @@
     report = verify(load_path("shop.yaml"), Assumptions.of("detect=2m"))
     assert not report.of(Verdict.FAULT), report
 
-`verify` simulates each `Scenario` under the same `Assumptions` and reduces its trace to a `ReleaseOutcome`. It passes
-the results to the questions as `Evidence`, and their answers form the `Report`. No external system is called. The same
-rollout and assumptions always give the same answers. A duration in an answer is the worst case among the simulated
-scenarios, and the answer names that scenario.
+`verify` simulates each `Scenario` under the same `Assumptions` and reduces its trace to a `ReleaseOutcome`. The results
+(`Evidence`) are used to answer fixed questions, such as "Can a release get stuck?". The answers form the `Report`. No
+external system is called. The same rollout and assumptions always give the same answers. A duration in an answer is the
+worst case among the simulated scenarios, and the answer names that scenario.
 
 See `questions` (grouped into gates, traffic and progress), `families` (the scenarios), `scenario`, `declaration` (facts
 that need no simulation), `report` and `verify`.

@@ -1,4 +1,7 @@
-"""The assumptions that verification makes about builds, operators and infrastructure, with their defaults."""
+"""The facts that `bluegreen verify` must assume because a manifest does not state them, with their defaults.
+
+Examples are the startup time of a replica, a human's reaction time, and the length of an outage.
+"""
 
 from __future__ import annotations
 
@@ -17,12 +20,14 @@ NEVER: Final = "never"
 
 @frozen
 class Assumptions:
-    """The timings and limits that verification assumes. Durations are in seconds.
+    """The timings and limits that a verification assumes, such as a replica's startup time. Durations are in seconds.
 
-    If `promote_s` is None, no operator ever promotes. If `capacity` or `tolerate_s` is None, the value is unknown.
+    If `promote_s` is None, nobody ever promotes a release manually. If `capacity` or `tolerate_s` is None, the value is
+    unknown.
 
-    An assumption that the user has not set is a guess. `told` holds the names that were set explicitly, even to their
-    default. `fitted` holds the names of guesses that were shortened because no release could succeed otherwise.
+    `told` holds the names of the assumptions that the user set explicitly, even if to the default value. `fitted` holds
+    the names of defaults that were shortened, because every release would otherwise have hit one of the rollout's
+    timeouts.
     """
 
     ready_s: float = field(default=30.0, metadata={"help": "time until a new replica is available"})
@@ -68,14 +73,15 @@ class Assumptions:
         return assumptions
 
     def guessed(self, name: str) -> bool:
-        """Return True if the named assumption is a default or a shortened default, rather than set by the user."""
+        """Return True if the user did not set the assumption `name`, so its value is derived from the default."""
         explicit = name in self.told or self.written(name) != Assumptions().written(name)
         return name in self.fitted or not explicit
 
     def within(self, limits: Mapping[str, float]) -> Assumptions:
-        """Return a copy in which each guessed duration that reaches its limit is shortened to half of that limit.
+        """Return a copy in which default durations are shortened to fit the given timeouts.
 
-        `limits` maps the names of assumptions to seconds.
+        `limits` maps assumption names to timeouts in seconds. A duration that the user did not set, and that is at
+        least as long as its timeout, becomes half of that timeout.
         """
         assumed = self
         for name, limit_s in limits.items():
@@ -89,7 +95,7 @@ class Assumptions:
         return [(name, self.written(name), description) for name, description in _DESCRIPTIONS.items()]
 
     def written(self, name: str) -> str:
-        """Format the named assumption's value in the syntax that `of` accepts, or as `unknown` if it has none."""
+        """Format the value of the assumption `name` as for `--assume`, such as `2m`, or as `unknown` if unset."""
         value = getattr(self, _attribute_name(name))
         if name in _UNKNOWN and value is None:
             return "unknown"

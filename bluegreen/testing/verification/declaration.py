@@ -15,21 +15,21 @@ from bluegreen.testing.verification.assumptions import Assumptions
 LOAD = "load"
 """The name of the metric provider that generates its own requests."""
 DEFAULT_PROMOTION_DELAY_S = 300.0
-"""The delay of the simulated manual promotion under `promote=never`, in seconds."""
+"""Seconds until a simulated user promotes a release, if `--assume promote=never` gives no delay to use."""
 SLACK_S = 120.0
-"""The extra time allowed for an unblocked release, beyond the durations in its spec, in seconds."""
+"""A safety margin, in seconds, added to the durations in a rollout's spec to estimate how long a release takes."""
 
 
 @frozen
 class DeclaredMetric:
-    """A metric of a rollout. `where` is the name of the analysis field that declares it."""
+    """A metric and the analysis that declares it. `where` is `prePromotionAnalysis` or `postPromotionAnalysis`."""
 
     where: str
     metric: Metric
 
     @property
     def passes_without_data(self) -> bool:
-        """Whether the metric can succeed without a single real value."""
+        """Whether the metric can pass even if its query never returns any data."""
         return self.metric.on_no_data is OnNoData.PASS or self.metric.samples_wanted == 0
 
     @property
@@ -40,19 +40,23 @@ class DeclaredMetric:
 
 
 def declared_metrics(rollout: Rollout) -> list[DeclaredMetric]:
-    """Return the metrics of both analyses, with the pre-promotion metrics first."""
+    """Return the metrics of the rollout's pre-promotion analysis, followed by those of its post-promotion analysis."""
     strategy = rollout.strategy
     analyses = ((PRE_ANALYSIS, strategy.pre_promotion_analysis), (POST_ANALYSIS, strategy.post_promotion_analysis))
     return [DeclaredMetric(where, metric) for where, analysis in analyses if analysis for metric in analysis.metrics]
 
 
 def deciding_metrics(rollout: Rollout) -> list[DeclaredMetric]:
-    """Return the metrics that affect the outcome of a release, which excludes dry runs."""
+    """Return the rollout's metrics that can fail a release, that is, all except those marked `dryRun`."""
     return [declared for declared in declared_metrics(rollout) if not declared.metric.dry_run]
 
 
 def load_of(metric: Metric) -> LoadPlan | None:
-    """Return the load test that a metric runs, or None if it runs none or its settings depend on an argument."""
+    """Return the load test settings of a metric that uses the `load` provider.
+
+    Return None for other providers, for invalid settings, and if the rate, duration or service is an `{{args.NAME}}`
+    placeholder, whose value is not known yet.
+    """
     if metric.provider != LOAD:
         return None
     fields = Fields(metric.query, filled=False)
@@ -67,9 +71,10 @@ def measurement_s(metric: Metric, assumptions: Assumptions) -> float:
 
 
 def promotes_after_s(assumptions: Assumptions) -> float:
-    """Return the seconds until an operator promotes.
+    """Return how many seconds a simulated user waits before promoting a release manually.
 
-    With `promote=never` this is a default delay, so that the steps after a promotion are still simulated.
+    If the assumption is that nobody ever promotes (`promote=never`), return a default delay instead, so that the steps
+    after a promotion can still be simulated.
     """
     return DEFAULT_PROMOTION_DELAY_S if assumptions.promote_s is None else assumptions.promote_s
 
@@ -85,9 +90,11 @@ def too_slow(rollout: Rollout, assumptions: Assumptions) -> bool:
 
 
 def limits_of(rollout: Rollout) -> dict[str, tuple[float, str]]:
-    """Return the rollout's limits on assumed durations, as {assumption name: (seconds, manifest field)}.
+    """Return the rollout's timeouts that the durations assumed in a simulation must stay below.
 
-    If a duration reaches its limit, not even a good build is promoted.
+    The result maps an assumption's name to (limit in seconds, manifest field that sets it). For example, `ready`, the
+    startup time of a replica, is limited by `progressDeadlineSeconds`. If an assumed duration reaches its limit, even a
+    healthy release times out.
     """
     limits: dict[str, tuple[float, str]] = {
         "ready": (rollout.progress_deadline_seconds - rollout.min_ready_seconds, "progressDeadlineSeconds"),
@@ -99,15 +106,18 @@ def limits_of(rollout: Rollout) -> dict[str, tuple[float, str]]:
 
 
 def fitting(rollout: Rollout, assumptions: Assumptions) -> Assumptions:
-    """Return the assumptions with guessed durations shortened where needed, so that a good build can be promoted."""
+    """Return the assumptions, with default durations shortened where they would reach one of the rollout's timeouts.
+
+    Otherwise even a healthy release would time out in the simulation. Durations that the user set are not changed.
+    """
     return assumptions.within({name: limit_s for name, (limit_s, _) in limits_of(rollout).items()})
 
 
 def horizon_s(rollout: Rollout, assumptions: Assumptions, *, deadlines: bool = False) -> float:
-    """Return the number of seconds within which a release of the rollout ends, if it ends at all.
+    """Return how many seconds to simulate so that a release of this rollout has time to end, unless it is stuck.
 
-    With `deadlines`, this includes the time for deadlines to expire. Progress and hook deadlines are capped at the
-    `patience` assumption.
+    With `deadlines=True`, also allow time for the rollout's deadlines to expire. Progress and hook deadlines count only
+    up to `assumptions.patience_s`, the time after which a release is considered stuck.
     """
     patience_s = int(assumptions.patience_s)
     hooks = tuple(

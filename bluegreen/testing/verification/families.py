@@ -1,4 +1,8 @@
-"""The two families of scenarios that verification simulates. The second is timed from a good release."""
+"""The release scenarios that verification simulates, in two groups.
+
+`FirstFamily` is simulated first, and includes a release in which nothing fails. `SecondFamily` uses the timeline of
+that release to inject aborts, crashes and outages at the right times.
+"""
 
 from __future__ import annotations
 
@@ -32,11 +36,14 @@ from bluegreen.testing.verification.phrases import span
 from bluegreen.testing.verification.scenario import ReleaseOutcome, Scenario
 
 NEXT = "next"
-"""The name of the build that a scenario releases."""
+"""The name of the new application version that each scenario releases."""
 BAD_AFTER_S = (0.0, 30.0, 120.0, 600.0)
-"""The delays after going live at which a build turns bad, in seconds. The `detect` assumption is simulated as well."""
+"""The times after the traffic switch, in seconds, at which scenarios make the new revision's metrics turn bad.
+
+The time given by the `detect` assumption is simulated as well.
+"""
 DEAD_S = 600.0
-"""How long the replicas of a crashed build stay down, in seconds."""
+"""How long the new revision's replicas stay down in the scenarios where they all crash, in seconds."""
 SILENCES = (
     ("no-data", "has no data in any metric", Silence.NO_DATA),
     ("nan", "has NaN in every metric", Silence.NAN),
@@ -52,15 +59,18 @@ class _Family:
     assumptions: Assumptions
 
     def build(self, **fields: Any) -> Build:
-        """Return the build to release: a good build, with the given fields overridden."""
+        """Return the simulated application version to release. It is healthy unless `fields` override its behavior."""
         return evolve(Build(NEXT, self.assumptions.ready_s), **fields)
 
     def horizon_s(self) -> float:
-        """Return the seconds within which a release ends even if it has to wait for its deadlines to expire."""
+        """Return how many seconds to simulate so that a release can end, even if it must wait for its deadlines."""
         return declaration.horizon_s(self.rollout, self.assumptions, deadlines=True)
 
     def bad_live(self, after_s: float, *happenings: Happening, name: str = "", story: str = "") -> Scenario:
-        """Return a scenario in which the build turns bad `after_s` seconds after it receives live traffic."""
+        """Return a scenario in which the new revision's metrics turn bad `after_s` seconds after the traffic switch.
+
+        `happenings` are extra faults to inject. `name` and `story` are appended to the scenario's name and description.
+        """
         story = f"turns bad {span(after_s)} after going live" + (f", and {story}" if story else "")
         name = f"bad-after-{span(after_s)}" + (f"-{name}" if name else "")
         for_s = declaration.horizon_s(self.rollout, self.assumptions) + after_s
@@ -68,10 +78,13 @@ class _Family:
 
 
 class FirstFamily(_Family):
-    """The scenarios that need no prior timing: good and bad builds, missing metric data, and absent operators."""
+    """The verification scenarios that can be defined without simulating a release first.
+
+    They cover healthy and faulty application versions, missing metric data, and a manual promotion that never comes.
+    """
 
     def scenarios(self) -> Iterator[Scenario]:
-        """Yield every scenario of this family, starting with the one named `good`."""
+        """Yield every scenario of this group. The first is named `good`, and is a release in which nothing fails."""
         yield Scenario("good", "is good", self.build())
         if declaration.needs_operator(self.rollout):
             yield Scenario("nobody-comes", "is good, but no operator promotes it", self.build(), attended=False)
@@ -107,16 +120,17 @@ class FirstFamily(_Family):
 
 @frozen
 class SecondFamily(_Family):
-    """The scenarios that are timed from a good release: aborts, crashes and unreachable components.
+    """The verification scenarios that inject an abort, a crash or an outage at a specific point of a release.
 
-    `good` is the outcome of that release, which went live after `live_s` seconds.
+    The times come from `good`, the result of an earlier simulation in which nothing failed. `live_s` is when the new
+    revision got live traffic in that simulation, in seconds from the start.
     """
 
     good: ReleaseOutcome
     live_s: float
 
     def scenarios(self) -> Iterator[Scenario]:
-        """Yield every scenario of this family."""
+        """Yield all scenarios that inject an abort, a rollback, a crash or an outage into a release."""
         yield from self._aborts()
         yield from self._aborts_with_faults()
         yield from self._undone()
@@ -142,7 +156,11 @@ class SecondFamily(_Family):
             yield Scenario(f"abort-when-{name}", story, self.build(), (Ask(at_s, "abort"),))
 
     def _aborts_with_faults(self) -> Iterator[Scenario]:
-        """Yield aborts that come just after a failure, during the post-promotion gates or right after going live."""
+        """Yield scenarios in which a user aborts the release just after an outage or an engine crash begins.
+
+        The abort comes halfway through the post-promotion gates. If those take at most a few seconds, it comes right
+        after the traffic switch.
+        """
         live_s = self.live_s
         healthy_s = self.good.healthy_at_s
         assumed = self.assumptions
@@ -166,7 +184,10 @@ class SecondFamily(_Family):
             yield Scenario(f"abort-despite-{name}", story, self.build(), (fault, Ask(at_s, "abort")))
 
     def _undone(self) -> Iterator[Scenario]:
-        """Yield undos after the previous build was scaled down. Such an undo is an ordinary deployment."""
+        """Yield scenarios in which a user rolls back after the previous revision has been scaled down.
+
+        Such a rollback is an ordinary deployment of the previous application version.
+        """
         if self.good.retired_at_s is None or self.good.healthy_at_s is None:
             return
         at_s = max(self.good.retired_at_s, self.good.healthy_at_s) + 60
@@ -179,7 +200,10 @@ class SecondFamily(_Family):
             yield Scenario(name, f"{story}, {how}", self.build(), commands)
 
     def _good_once(self) -> Iterator[Scenario]:
-        """Yield a build that is good only for the first measurement of each metric, in each of the two analyses."""
+        """Yield a scenario in which each metric passes its first measurement and fails all later ones.
+
+        It is yielded only if some metric has a `failureLimit` so high that one successful measurement passes it.
+        """
         if not any(declared.one_success_is_enough for declared in declaration.declared_metrics(self.rollout)):
             return
         before_s = self._first_measured_s(PRE_ANALYSIS) - (self.good.available_at_s or 0.0)
@@ -188,7 +212,10 @@ class SecondFamily(_Family):
         yield Scenario("good-once", "is good at the first measurement of each analysis, and bad afterwards", build)
 
     def _first_measured_s(self, where: str) -> float:
-        """Return the time by which every metric of an analysis has been measured once, or 0 without that analysis."""
+        """Return when every metric of an analysis has been measured once, in seconds since the release started.
+
+        `where` is `prePromotionAnalysis` or `postPromotionAnalysis`. Return 0 if that analysis does not run.
+        """
         metrics = [
             declared.metric for declared in declaration.declared_metrics(self.rollout) if declared.where == where
         ]
@@ -240,7 +267,10 @@ class SecondFamily(_Family):
             yield Scenario(name, f"is good, and {description}", self.build(), (fault,))
 
     def _bad_with_faults(self) -> Iterator[Scenario]:
-        """Yield builds that turn bad while live, each with another failure at the same moment."""
+        """Yield scenarios in which the live revision's metrics turn bad just as something else fails.
+
+        The other failure is an engine crash, an outage, or the loss of the previous revision's replicas.
+        """
         if not self.rollout.strategy.post_promotion_analysis:
             return
         assumed = self.assumptions
@@ -264,7 +294,10 @@ class SecondFamily(_Family):
             yield self.bad_live(assumed.detect_s, fault, name=name, story=story)
 
     def _dying(self) -> Iterator[Scenario]:
-        """Yield builds that lose all replicas: just after going live, during the scale-down delay, and after it."""
+        """Yield scenarios in which all replicas of the new revision crash.
+
+        They crash just after the traffic switch, during the previous revision's scale-down delay, or after that delay.
+        """
         healthy_s = self.good.healthy_at_s
         retired_s = self.good.retired_at_s
         moments = [("when-live", self.live_s + 5)]

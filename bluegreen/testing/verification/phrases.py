@@ -25,7 +25,10 @@ def listed(names: Sequence[str]) -> str:
 
 
 def with_verb(names: Sequence[str], singular: str, plural: str) -> str:
-    """Join the distinct names and append the matching verb form: `a is`, `a and b are`."""
+    """Join names into an English list without duplicates, and add the singular or plural verb.
+
+    For example, the result is `errors is` for one name and `errors and latency are` for two.
+    """
     distinct = list(dict.fromkeys(names))
     return f"{listed(distinct)} {singular if len(distinct) == 1 else plural}"
 

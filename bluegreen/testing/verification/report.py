@@ -1,4 +1,4 @@
-"""The verification report, and the evidence from simulated scenarios that its answers are built from."""
+"""The report that `bluegreen verify` produces, and the simulation results that its findings are based on."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from bluegreen.testing.verification.phrases import counted
 from bluegreen.testing.verification.scenario import ReleaseOutcome, Scenario
 
 FROM_MANIFEST = "the manifest"
-"""The `Answer.rests_on` value of an answer that needs no simulation."""
+"""The evidence that a finding cites (`Answer.rests_on`) if it follows from the manifest without any simulation."""
 
 # The `question` strings identify the questions in JSON output and must not change. These have a clearer heading.
 _TITLES = {
@@ -28,7 +28,10 @@ _TITLES = {
 
 
 class Verdict(StrEnum):
-    """The severity of an answer. FAULT means the policy fails at its job. WARNING means it may be intentional."""
+    """The severity of a finding in a verification report.
+
+    FAULT is a defect in the rollout policy. WARNING is risky behavior that may be intentional. OK is no problem.
+    """
 
     FAULT = "fault"
     WARNING = "warning"
@@ -37,7 +40,11 @@ class Verdict(StrEnum):
 
 @frozen
 class ExampleScenario:
-    """The scenario that demonstrates an answer: its name, its description (`story`) and its phases (`course`)."""
+    """A simulated release that a verification report shows as an example of a finding.
+
+    `name` identifies the scenario, `story` describes it in words, and `course` lists the phases that the release went
+    through.
+    """
 
     name: str
     story: str
@@ -46,11 +53,11 @@ class ExampleScenario:
 
 @frozen
 class Answer:
-    """One finding of a verification.
+    """One finding in a verification report: the answer to a question such as "Can a release get stuck?".
 
     `says` is the finding in prose, and `rests_on` names the evidence for it. `remedy` is the suggested change, if there
     is one. `shown` is a scenario that demonstrates the finding. `fault` is a short id for the problem, such as
-    `no-way-back`, that is stable across versions. It is empty if there is no problem.
+    `no-way-back`, that is stable across versions of bluegreen. It is empty if there is no problem.
     """
 
     question: str
@@ -63,13 +70,13 @@ class Answer:
 
     @property
     def title(self) -> str:
-        """The question as a heading for readers. Programs should match on `question` or `fault` instead."""
+        """The heading to display for this finding. Programs should match on `question` or `fault` instead."""
         return _TITLES.get(self.question, self.question)
 
 
 @frozen
 class Report:
-    """The answers for one rollout, most severe first.
+    """The result of verifying one rollout's policy: a list of findings (`answers`), most severe first.
 
     `scenarios` is the number of simulated scenarios, and `took_s` is how long they took, in seconds.
     """
@@ -81,12 +88,12 @@ class Report:
     took_s: float
 
     def of(self, verdict: Verdict) -> list[Answer]:
-        """Return the answers that have this verdict."""
+        """Return the report's findings that have this severity: FAULT, WARNING or OK."""
         return [answer for answer in self.answers if answer.verdict is verdict]
 
     @property
     def worst(self) -> Verdict:
-        """The most severe verdict among the answers."""
+        """The highest severity among the report's findings: FAULT, WARNING or OK."""
         return next((verdict for verdict in Verdict if self.of(verdict)), Verdict.OK)
 
     def data(self) -> dict[str, JSON]:
@@ -131,7 +138,7 @@ def _answer_from_json(data: dict[str, JSON]) -> Answer:
 
 @frozen
 class ScenarioResult:
-    """A scenario and the outcome of simulating it."""
+    """A verification scenario, paired with a summary of what happened when it was simulated."""
 
     scenario: Scenario
     outcome: ReleaseOutcome
@@ -155,13 +162,16 @@ class Evidence:
 
     @property
     def good(self) -> ReleaseOutcome:
-        """The outcome of releasing a good build with no injected faults."""
+        """The result of the baseline scenario, in which a healthy application version is released and nothing fails."""
         return self.results["good"].outcome
 
 
 @frozen
 class AnswerBuilder:
-    """A factory for the answers to one question. `rests_on` is the evidence that they cite by default."""
+    """Creates the findings for one question of the verification report, such as "Can a release get stuck?".
+
+    `rests_on` is the default description of their evidence, such as "the manifest".
+    """
 
     question: str
     rests_on: str = ""
@@ -169,17 +179,28 @@ class AnswerBuilder:
     def fault(
         self, name: str, message: str, remedy: str, shown: ScenarioResult | None = None, rests_on: str = ""
     ) -> Answer:
-        """Return an answer with the verdict FAULT. `name` is the stable id of the problem."""
+        """Return a finding with the severity FAULT, for a defect in the rollout policy.
+
+        `name` is the stable id of the problem, such as `no-way-back`. `shown` is a simulation that demonstrates it, and
+        `rests_on` describes the evidence.
+        """
         return self._answer(Verdict.FAULT, message, rests_on, name, remedy, shown)
 
     def warning(
         self, name: str, message: str, remedy: str = "", shown: ScenarioResult | None = None, rests_on: str = ""
     ) -> Answer:
-        """Return an answer with the verdict WARNING, for behavior that may be unintended."""
+        """Return a finding with the severity WARNING, for risky behavior that may be intentional.
+
+        `name` is the stable id of the problem. `shown` is a simulation that demonstrates it, and `rests_on` describes
+        the evidence.
+        """
         return self._answer(Verdict.WARNING, message, rests_on, name, remedy, shown)
 
     def fine(self, message: str, shown: ScenarioResult | None = None, rests_on: str = "") -> Answer:
-        """Return an answer with the verdict OK."""
+        """Return a finding with the severity OK, which reports that there is no problem.
+
+        `shown` is a simulation that demonstrates the finding, and `rests_on` describes the evidence.
+        """
         return self._answer(Verdict.OK, message, rests_on, "", "", shown)
 
     def _answer(
@@ -194,11 +215,17 @@ class AnswerBuilder:
 
 
 def describe_evidence(results: list[ScenarioResult]) -> str:
-    """Return the `rests_on` text for an answer based on these results: their count, and their names if at most six."""
+    """Describe the simulations that a finding is based on, for example `2 simulations (no-data, nan)`.
+
+    The scenario names are omitted if there are more than six.
+    """
     names = ", ".join(result.scenario.name for result in results)
     return counted(len(results), "simulation") + (f" ({names})" if len(results) <= 6 else "")
 
 
 def worst_of(results: list[ScenarioResult], seconds: Callable[[ScenarioResult], float]) -> ScenarioResult | None:
-    """Return the first result with the highest value of `seconds`, or None if there are no results."""
+    """Return the simulation result for which the duration `seconds(result)` is longest, or None if there are none.
+
+    In a tie, the earliest result in the list wins.
+    """
     return max(results, key=seconds, default=None)

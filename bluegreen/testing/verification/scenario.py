@@ -1,4 +1,4 @@
-"""A verification scenario (a build, operator commands and faults), and a summary of its simulated outcome."""
+"""The definition of one simulated release for policy verification, and the summary of its result."""
 
 from __future__ import annotations
 
@@ -20,9 +20,10 @@ from bluegreen.testing.verification.phrases import FOREVER, span
 
 @frozen
 class Scenario:
-    """A release to simulate: the build, and the commands and faults that happen during the release.
+    """A release to simulate: a new application version (`build`), and the commands and faults that occur meanwhile.
 
-    `story` describes the scenario. It completes a sentence that starts with "the new build".
+    `happenings` lists those user commands and injected faults. `story` describes the scenario in the report, where it
+    follows the words "the new build", as in "never becomes ready".
     """
 
     name: str
@@ -30,14 +31,14 @@ class Scenario:
     build: Build
     happenings: tuple[Happening, ...] = ()
     attended: bool = True
-    """Whether an operator promotes the release and approves its manual gates."""
+    """Whether a simulated user promotes the release and approves its manual gates."""
     for_s: float | None = None
     """Seconds to keep simulating after the last event. None means long enough for every duration in the spec."""
     finishes: bool = True
     """Whether the release must have settled by the end of the simulation."""
 
     def play(self, rollout: Rollout, assumptions: Assumptions) -> Trace:
-        """Simulate the scenario and return its trace. The same scenario always gives the same trace."""
+        """Simulate the scenario and return its trace (the log of events). The result is deterministic."""
         assumptions = fitting(rollout, assumptions)
         manual_gates = [
             gate.name for gate in rollout.gates if isinstance(gate, ManualGate) and gate.stage is not Stage.ON_ABORT
@@ -57,9 +58,10 @@ class Scenario:
         return outcome_of(trace, stable, released, all_invariants=self.finishes)
 
     def world(self, rollout: Rollout, assumptions: Assumptions) -> SimulatedWorld:
-        """Return the simulated world for the scenario.
+        """Return the simulated environment (replicas, routers and metrics) that the scenario runs in.
 
-        Its stable build always becomes ready in time, even if a new build cannot meet the progress deadline.
+        The initial stable revision always becomes ready in time, even if the assumed startup time exceeds the rollout's
+        progress deadline. Otherwise there would be no healthy state to start the release from.
         """
         assumptions = fitting(rollout, assumptions)
         layers = {
@@ -95,11 +97,11 @@ class PhaseEntry:
 
 @frozen
 class ReleaseOutcome:
-    """A summary of what happened to the first build released in a simulation.
+    """A summary of what happened to the new revision in one simulated release.
 
     Times are in seconds since the release started. None means that the event did not happen.
 
-    - `available_at_s`: when the build first had an available replica.
+    - `available_at_s`: when the new revision first had an available replica.
     - `live_at_s`: when it first received live traffic on any router.
     - `back_at_s`: when it last lost live traffic. None if it still has traffic.
     - `live_s`: the total time for which it had live traffic.
@@ -130,17 +132,17 @@ class ReleaseOutcome:
 
     @property
     def keeps_traffic(self) -> bool:
-        """Whether the build still had live traffic when the simulation ended."""
+        """Whether the new revision still had live traffic when the simulation ended."""
         return self.live_at_s is not None and self.back_at_s is None
 
     @property
     def lives_s(self) -> float:
-        """The seconds for which the build had live traffic, or `FOREVER` if it still had traffic at the end."""
+        """The seconds for which the new revision had live traffic, or infinity if it still had traffic at the end."""
         return FOREVER if self.keeps_traffic else self.live_s
 
     @property
     def course(self) -> str:
-        """A one-line summary of the release's phases, and of which build is live at the end."""
+        """A one-line summary of the release's phases, and of which revision (new or previous) ends up live."""
         steps = [str(entry) for entry in self.phases[1:]] or [str(self.phases[0])]
         if len(steps) > 7:
             steps = [*steps[:3], "...", *steps[-3:]]
@@ -151,9 +153,10 @@ class ReleaseOutcome:
 def outcome_of(
     trace: Trace, stable: RevisionId, released: RevisionId, *, all_invariants: bool = True
 ) -> ReleaseOutcome:
-    """Summarize what happened in a trace to the revision `released`, which was meant to replace `stable`.
+    """Summarize a simulation's log (`trace`): what happened to the revision `released`, meant to replace `stable`.
 
-    If `all_invariants` is False, invariant 7, which requires the release to end, is not checked.
+    The summary also lists violations of the engine's invariants. Pass `all_invariants=False` to skip the one that
+    requires every release to end (number 7).
     """
     moments = trace.since_release
     began_s = moments[0].at_s

@@ -28,19 +28,22 @@ from the callback stops the verification.
 """
 
 _REFINEMENT_STEPS = 4
-"""The number of extra delays simulated between the last detected bad build and the first missed one, in each round."""
+"""How many extra scenarios each round simulates, to narrow down how late a failure can start and still be detected."""
 
 
 def verify(
     rollout: Rollout, assumptions: Assumptions | None = None, *, processes: int = 1, progress: Progress | None = None
 ) -> Report:
-    """Simulate releases of a rollout with bad builds, late operators and outages, and report on its policy.
+    """Simulate releases of a rollout under many failures, and return a report on the weaknesses of its policy.
+
+    The scenarios include faulty application versions, slow manual promotions and outages. `assumptions` supplies the
+    timings that the manifest does not state. `progress` is called after each scenario.
 
     A few dozen releases are simulated, using up to `processes` processes. No external system is called. The same
     rollout and assumptions always give the same answers. A rollout with zero replicas is not simulated, and is reported
     on from its spec alone.
 
-    Raises `ValueError` if the rollout's own template does not become Healthy in a simulation.
+    Raises `ValueError` if the simulated rollout does not become Healthy with its current pod template.
     """
     began_s = time.monotonic()
     assumed = fitting(rollout, assumptions or Assumptions())
@@ -54,9 +57,10 @@ def verify(
 
 
 def scenarios(rollout: Rollout, assumptions: Assumptions | None = None) -> dict[str, Scenario]:
-    """Return the scenarios for a rollout by name. Each can be simulated on its own.
+    """Return the test scenarios that `verify` simulates for a rollout, by name. Each can be simulated on its own.
 
-    The extra scenarios that `verify` adds to narrow down when a bad build goes undetected are not included.
+    While it runs, `verify` adds more scenarios, to find how late a failure can start and still be detected. Those are
+    not included.
     """
     assumed = fitting(rollout, assumptions or Assumptions())
     first = list(FirstFamily(rollout, assumed).scenarios())
@@ -73,7 +77,10 @@ def _second_family(rollout: Rollout, assumptions: Assumptions, good: ReleaseOutc
 
 
 def scenario(rollout: Rollout, name: str, assumptions: Assumptions | None = None) -> Scenario:
-    """Return the scenario with this name. A name like `bad-after-97s` may contain any duration.
+    """Return the verification scenario with this name.
+
+    A name of the form `bad-after-97s` works with any duration. In that scenario, the new revision's metrics turn bad
+    that long after it gets live traffic.
 
     Raises `ValueError` if the rollout has no such scenario.
     """
@@ -89,7 +96,10 @@ def scenario(rollout: Rollout, name: str, assumptions: Assumptions | None = None
 
 @contextmanager
 def _executor(rollout: Rollout, processes: int) -> Generator[Executor | None]:
-    """Yield a process pool, or None for a single process or a rollout with custom gates, which may not be picklable."""
+    """Yield a process pool to run simulations in, or None if they must run in the current process.
+
+    The result is None if `processes` is less than 2, or if the rollout has custom gates, which may not be picklable.
+    """
     if processes < 2 or rollout.gates:
         yield None
         return
@@ -102,7 +112,7 @@ def _executor(rollout: Rollout, processes: int) -> Generator[Executor | None]:
 
 
 class _Simulations:
-    """Runs the simulations for one rollout, one scenario family at a time."""
+    """Simulates all verification scenarios for one rollout, in batches, and collects the results."""
 
     def __init__(
         self, rollout: Rollout, assumptions: Assumptions, executor: Executor | None, progress: Progress
@@ -123,7 +133,11 @@ class _Simulations:
         return evidence
 
     def _between(self, evidence: Evidence) -> list[Scenario]:
-        """Return scenarios whose builds turn bad between the last detected delay and the first undetected one."""
+        """Return extra scenarios that narrow down how late a failure can start and still be rolled back.
+
+        For example, if a failure that starts 30 s after the traffic switch was detected and one at 120 s was not, the
+        new scenarios try several times between those two.
+        """
         late = [after_s for after_s, result in turned_bad(evidence) if result.outcome.keeps_traffic]
         before = [after_s for after_s, _ in rolled_back(evidence) if not late or after_s < min(late)]
         if not before or not late or min(late) - max(before) <= 2:

@@ -3,7 +3,7 @@
     await hooks.check(rule, case)      test one key of `RULES`; use it with `pytest.mark.parametrize`
     await hooks.check_all(case)        test every rule
 
-Each rule gets its own environment. Run the suite with real steps, such as programs, HTTP requests or jobs.
+Each rule gets its own environment. Run the suite with hooks that do real work, such as programs, HTTP requests or jobs.
 """
 
 from __future__ import annotations

@@ -15,16 +15,17 @@ from bluegreen.testing.conformance.calls import Calls, must
 
 @frozen
 class HooksStage:
-    """The test environment for one `Hooks` rule: the adapter under test, sample hooks, and optional controls.
+    """The test environment for one conformance test of a `Hooks` adapter: the adapter and some sample hooks.
 
-    Each hook is a mapping in the format of `RunHook`. One execution of a hook is called a step. Leave a control as None
-    if the system does not support it.
+    Each hook is a mapping in the format of `RunHook`. One execution of a hook is called a step. `mark` is a unique
+    string that the test chooses, so that it can tell its hooks apart. Omit any optional field that your system does not
+    support.
 
     - `quick(mark)` returns a hook that succeeds quickly, and `times(mark)` returns how often that hook has run.
     - `endless(mark)` returns a hook that never ends by itself, and `runs(mark)` returns whether it is running.
     - `failing` maps short descriptions to hooks that run and fail.
-    - `passing` does the same for hooks that cannot run because of a transient error, such as an unreachable server.
-    - `wrong` does the same for invalid hooks, which must not be started at all.
+    - `passing` maps descriptions to hooks that cannot run because of a transient error, such as an unreachable server.
+    - `wrong` maps descriptions to invalid hooks, which must not be started at all.
     - `another` is a second adapter for the same system, such as a second engine would have.
     - `reopened` drops all in-process state, as a crash would, and returns a new adapter.
     """
@@ -45,7 +46,8 @@ class HooksStage:
 class HooksCase:
     """The configuration of the `Hooks` conformance suite.
 
-    `make` opens a fresh `HooksStage`. `limit_s` is the timeout for each call and each awaited condition, in seconds.
+    `make` returns an async context manager that sets up a fresh test environment (`HooksStage`). `limit_s` is the
+    timeout for each adapter call and each awaited condition, in seconds.
     """
 
     make: Callable[[], AbstractAsyncContextManager[HooksStage]]
@@ -61,22 +63,35 @@ class HooksHarness:
         self.calls = Calls(case.limit_s)
 
     async def start(self, step_key: Key, hook: Mapping[str, JSON], by: Hooks | None = None) -> None:
-        """Start a valid hook under this key."""
+        """Start a hook, and raise `ConformanceError` if the call fails.
+
+        `step_key` is the idempotency key of this hook run. `by` is the adapter to call, by default the one under test.
+        """
         await self.calls.done((by or self.adapter).start(step_key, hook), f"start {step_key.run} {step_key.number}")
 
     async def poll(self, step_key: Key, by: Hooks | None = None) -> Outcome | None:
-        """Return the outcome of a started step, or None if it is still running."""
+        """Return the result of the hook run identified by `step_key`, or None if it is still running.
+
+        `by` is the adapter to call, by default the one under test.
+        """
         outcome = await self.calls.done((by or self.adapter).poll(step_key), f"poll {step_key.run} {step_key.number}")
         if outcome is not None:
             _check_outcome(outcome, step_key)
         return outcome
 
     async def cancel(self, step_key: Key, by: Hooks | None = None) -> None:
-        """Cancel a step. This must succeed whatever state the step is in."""
+        """Cancel the hook run identified by `step_key`, and raise `ConformanceError` if the call fails.
+
+        The call must succeed whether the hook is running, has finished or was never started. `by` is the adapter to
+        call, by default the one under test.
+        """
         await self.calls.done((by or self.adapter).cancel(step_key), f"cancel {step_key.run} {step_key.number}")
 
     async def outcome(self, step_key: Key, by: Hooks | None = None) -> Outcome:
-        """Wait for a step to finish, and return its outcome."""
+        """Wait for the hook run identified by `step_key` to finish, and return its result.
+
+        `by` is the adapter to poll, by default the one under test.
+        """
         outcomes: list[Outcome] = []
 
         async def finished() -> bool:
@@ -88,18 +103,28 @@ class HooksHarness:
         return outcomes[0]
 
     async def success(self, step_key: Key, by: Hooks | None = None) -> Outcome:
-        """Wait for a step to finish, check that it succeeded, and return its outcome."""
+        """Wait for the hook run identified by `step_key` to finish, check that it succeeded, and return its result.
+
+        `by` is the adapter to poll, by default the one under test.
+        """
         outcome = await self.outcome(step_key, by)
         must(not outcome.error, f"step {step_key.run} {step_key.number}: expected success, got error {outcome.error!r}")
         return outcome
 
     async def must_have_run_once(self, mark: str, when: str) -> None:
-        """Raise `ConformanceError` unless the hook with this mark has run exactly once."""
+        """Raise `ConformanceError` unless a sample hook has run exactly once.
+
+        `mark` is the unique string that the test created the hook with. `when` describes the situation in the error
+        message.
+        """
         times = self.stage.times(mark)
         must(times == 1, f"{when}: expected the step to run once, but it ran {times} times")
 
     async def until_running(self, mark: str) -> None:
-        """Wait until the endless hook with this mark is running. Return at once if the stage cannot detect that."""
+        """Wait until a never-ending sample hook is running. `mark` is the unique string that it was created with.
+
+        Return at once if the test environment has no way to detect whether a hook is running.
+        """
         if (runs := self.stage.runs) is None:
             return
 
@@ -110,20 +135,27 @@ class HooksHarness:
 
 
 def key(run: str, number: int = 0, attempt: int = 1, revision: str = "bbb", metric: str = "") -> Key:
-    """Build the key that identifies a step, with defaults for tests."""
+    """Build the idempotency key that identifies one hook run, with defaults for tests."""
     return Key(RevisionId(revision), attempt, run, metric, number)
 
 
 def result_of(outcome: Outcome) -> tuple[JSON, str, bool]:
-    """Return an outcome's value, its error, and whether the step may be retried."""
+    """Return (value, error message, whether it may be retried) for a finished hook run, to compare two results."""
     return outcome.value, outcome.error, outcome.retry
 
 
 def _check_outcome(outcome: Outcome, step_key: Key) -> None:
-    """Raise `ConformanceError` unless the outcome has the right key, valid times, and not both a value and an error."""
-    must(outcome.key == step_key, f"poll of {step_key!r} returned the outcome of {outcome.key!r}")
+    """Raise `ConformanceError` if the result of a hook run (`outcome`) is malformed.
+
+    The result must carry the key that was polled (`step_key`). Its start and finish times must have a time zone and be
+    in order. It must not have both a value and an error.
+    """
+    must(outcome.key == step_key, f"poll of {step_key!r} returned the result of a different hook run, {outcome.key!r}")
     zones = (outcome.started_at.tzinfo, outcome.finished_at.tzinfo)
-    must(None not in zones, f"the outcome of step {step_key.run} has a timestamp without a time zone")
-    must(outcome.started_at <= outcome.finished_at, f"step {step_key.run} finished before it started: {outcome!r}")
+    must(None not in zones, f"the result of hook step {step_key.run} has a timestamp without a time zone")
+    must(
+        outcome.started_at <= outcome.finished_at,
+        f"hook step {step_key.run} reports an end time before its start time: {outcome!r}",
+    )
     if outcome.error:
-        must(outcome.value is None, f"an outcome with an error must have no value, got {outcome!r:.300}")
+        must(outcome.value is None, f"a hook result with an error must have no value, got {outcome!r:.300}")

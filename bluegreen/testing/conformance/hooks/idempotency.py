@@ -1,4 +1,7 @@
-"""Rules for `Hooks` adapters: a key runs its step only once, despite repeats, crashes and cancellation."""
+"""Conformance tests that a `Hooks` adapter runs a hook only once for each idempotency key.
+
+This must hold even if calls are repeated or cancelled, or the process crashes.
+"""
 
 from __future__ import annotations
 
@@ -12,25 +15,31 @@ from bluegreen.testing.conformance.cancellation import cancelled_everywhere
 from bluegreen.testing.conformance.hooks.harness import HooksHarness, key, result_of
 
 CONCURRENCY = 5
-"""The number of concurrent calls that start the same step."""
+"""The number of concurrent calls that start the same hook with the same idempotency key."""
 
 
 async def start_is_idempotent(harness: HooksHarness) -> None:
-    """Check that starting a step again under the same key has no effect, both concurrently and after it has ended."""
+    """Check that a hook runs only once if it is started several times with the same idempotency key.
+
+    The test repeats the `start` call concurrently, and again after the hook has finished.
+    """
     hook = harness.stage.quick("again")
     await asyncio.gather(*(harness.start(key("again"), hook) for _ in range(CONCURRENCY)))
     first = result_of(await harness.success(key("again")))
     for _ in range(2):
         await harness.start(key("again"), hook)
         again = result_of(await harness.outcome(key("again")))
-        must(again == first, f"starting a finished step again changed its outcome from {first} to {again}")
+        must(again == first, f"starting a finished hook again changed its result from {first} to {again}")
     await harness.must_have_run_once(
         "again", f"after {CONCURRENCY} concurrent starts and two more starts once it ended"
     )
 
 
 async def each_key_is_a_step(harness: HooksHarness) -> None:
-    """Check that keys which differ in revision, attempt, gate, metric or number start separate steps."""
+    """Check that a hook runs separately for each distinct idempotency key.
+
+    Keys are distinct if they differ in any field: revision, attempt, gate name, metric name or sequence number.
+    """
     keys = [
         key("one"),
         key("two"),
@@ -48,7 +57,10 @@ async def each_key_is_a_step(harness: HooksHarness) -> None:
 
 
 async def concurrent_starts_run_once(harness: HooksHarness) -> None:
-    """Check that two adapters which start the same key concurrently run one step, and both see its outcome."""
+    """Check that a hook runs only once if two adapters start it concurrently with the same idempotency key.
+
+    Both adapters must see its result.
+    """
     if (another := harness.stage.another) is None:
         return
     for number in range(3):
@@ -62,7 +74,10 @@ async def concurrent_starts_run_once(harness: HooksHarness) -> None:
 
 
 async def a_crash_loses_no_step(harness: HooksHarness) -> None:
-    """Check that after a crash, starting a key again finds the finished or running step instead of repeating it."""
+    """Check that a hook does not run twice if it is started again with the same idempotency key after a crash.
+
+    The new adapter must find the earlier run, whether that has finished or is still running.
+    """
     if (reopened := harness.stage.reopened) is None:
         return
     step_key = key("crash")
@@ -76,7 +91,7 @@ async def a_crash_loses_no_step(harness: HooksHarness) -> None:
     after = await harness.success(step_key, new_adapter)
     must(
         after.value == before.value,
-        f"a crash changed a step's value from {before.value!r:.200} to {after.value!r:.200}",
+        f"after a crash, a finished hook's result changed from {before.value!r:.200} to {after.value!r:.200}",
     )
     await harness.must_have_run_once("crash", "after a finished step was started again following a crash")
     await harness.start(running, harness.stage.endless("crash-endless"), new_adapter)
@@ -87,7 +102,7 @@ async def a_crash_loses_no_step(harness: HooksHarness) -> None:
 
 
 async def cancel_stops_the_step(harness: HooksHarness) -> None:
-    """Check that a cancelled step stops with a permanent error, and that cancelling it again changes nothing."""
+    """Check that a cancelled hook stops with a non-retryable error, and that cancelling it again changes nothing."""
     await harness.start(key("stop"), harness.stage.endless("stop"))
     await harness.until_running("stop")
     await harness.cancel(key("stop"))
@@ -96,7 +111,7 @@ async def cancel_stops_the_step(harness: HooksHarness) -> None:
     await harness.cancel(key("stop"))
     first = result_of(outcome)
     again = result_of(await harness.outcome(key("stop")))
-    must(again == first, f"cancelling a step a second time changed its outcome from {first} to {again}")
+    must(again == first, f"cancelling a hook a second time changed its result from {first} to {again}")
 
 
 async def _must_be_cancelled(harness: HooksHarness, outcome: Outcome, mark: str) -> None:
@@ -111,17 +126,23 @@ async def _must_be_cancelled(harness: HooksHarness, outcome: Outcome, mark: str)
 
 
 async def cancelling_is_harmless(harness: HooksHarness) -> None:
-    """Check that cancelling a finished step keeps its outcome, and that cancelling an unknown key is not an error."""
+    """Check that cancelling a finished hook does not change its result.
+
+    Also check that cancelling a hook that was never started is not an error.
+    """
     await harness.cancel(key("never"))
     await harness.start(key("ended"), harness.stage.quick("ended"))
     before = result_of(await harness.success(key("ended")))
     await harness.cancel(key("ended"))
     after = result_of(await harness.outcome(key("ended")))
-    must(after == before, f"cancelling a finished step changed its outcome from {before} to {after}")
+    must(after == before, f"cancelling a finished hook changed its result from {before} to {after}")
 
 
 async def interrupted_calls_can_be_repeated(harness: HooksHarness) -> None:
-    """Check that an adapter call can be repeated after its task is cancelled. Only `cancel` may stop the step."""
+    """Check that `start`, `poll` and `cancel` can each be called again after asyncio cancels them midway.
+
+    Such an interruption must not stop the hook itself. Only the adapter's `cancel` method may do that.
+    """
     number = 0
 
     async def starting() -> Coroutine[Any, Any, object]:

@@ -1,4 +1,4 @@
-"""Rules for `Hooks` adapters: the outcomes of successful, failed, invalid and running steps."""
+"""Conformance tests for what a `Hooks` adapter reports about successful, failed, invalid and running hooks."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ from bluegreen.testing.conformance.hooks.harness import HooksHarness, key
 
 
 async def success_has_a_value(harness: HooksHarness) -> None:
-    """Check that a successful step has a storable value and no error, and that `start` does not modify the hook."""
+    """Check that a successful hook returns a JSON-serializable value and no error.
+
+    Also check that the adapter's `start` does not modify the hook definition that is passed to it.
+    """
     hook = harness.stage.quick("well")
     original = copy.deepcopy(dict(hook))
     await harness.start(key("well"), hook)
@@ -23,38 +26,41 @@ async def success_has_a_value(harness: HooksHarness) -> None:
 
 
 async def failure_has_a_message(harness: HooksHarness) -> None:
-    """Check that a step which ran and failed has a descriptive error and is not marked for retry."""
+    """Check that a hook which ran and failed has a descriptive error message and is not marked for retry."""
     for number, (description, hook) in enumerate(harness.stage.failing.items()):
         await harness.start(key("fails", number), hook)
         outcome = await harness.outcome(key("fails", number))
-        must(bool(outcome.error), f"{description}: the step fails, but its outcome has no error: {outcome!r:.300}")
+        must(bool(outcome.error), f"{description}: the hook failed, but its result has no error: {outcome!r:.300}")
         must_be_descriptive(ValueError(outcome.error), description)
-        must(not outcome.retry, f"{description}: the step ran and failed, but its outcome has retry=True")
+        must(
+            not outcome.retry, f"{description}: the hook ran and failed, so it must not be retried, but has retry=True"
+        )
 
 
 async def transient_failures_are_retryable(harness: HooksHarness) -> None:
-    """Check that a transient failure is reported as transient, either by an error from `start` or by the outcome."""
+    """Check that the adapter reports a retryable failure if a hook cannot run because of a transient problem.
+
+    Either `start` raises a transient error, or `poll` returns a result with an error and `retry=True`.
+    """
     for number, (description, hook) in enumerate(harness.stage.passing.items()):
         failed = await harness.calls.or_failed(harness.adapter.start(key("later", number), hook), description)
         if failed is not None:
             must(not failed.permanent, f"{description}: expected a transient error, got the permanent {failed!r}")
             continue
         outcome = await harness.outcome(key("later", number))
-        must(
-            bool(outcome.error), f"{description}: the step did not run, but its outcome has no error: {outcome!r:.300}"
-        )
-        must(outcome.retry, f"{description}: the failure is transient, but its outcome has retry=False")
+        must(bool(outcome.error), f"{description}: the hook did not run, but its result has no error: {outcome!r:.300}")
+        must(outcome.retry, f"{description}: the failure is transient, but the hook's result has retry=False")
 
 
 async def invalid_hooks_are_rejected(harness: HooksHarness) -> None:
-    """Check that `start` rejects an invalid hook with a permanent error, because only an operator can fix it."""
+    """Check that `start` rejects an invalid hook with a permanent error, because retrying cannot fix it."""
     for number, (description, hook) in enumerate(harness.stage.wrong.items()):
         what = f"start of an invalid hook ({description})"
         await harness.calls.refused(harness.adapter.start(key("wrong", number), hook), what, PermanentBackendError)
 
 
 async def outcomes_are_stable(harness: HooksHarness) -> None:
-    """Check that `poll` returns None while a step runs, and always the same outcome once it has finished."""
+    """Check that `poll` returns None while a hook runs, and always the same result once it has finished."""
     await harness.start(key("endless"), harness.stage.endless("endless"))
     await harness.until_running("endless")
     for _ in range(3):
@@ -67,12 +73,15 @@ async def outcomes_are_stable(harness: HooksHarness) -> None:
         first = await harness.outcome(key(name))
         for _ in range(3):
             again = await harness.poll(key(name))
-            must(again == first, f"the outcome of a finished step changed from {first!r:.300} to {again!r:.300}")
+            must(again == first, f"the result of a finished hook changed from {first!r:.300} to {again!r:.300}")
 
 
 async def unknown_is_an_error(harness: HooksHarness) -> None:
-    """Check that polling a key that was never started is an error. The engine would wait forever on None."""
+    """Check that polling a hook that was never started raises an error or returns a failed result.
+
+    `poll` must not return None. None means "still running", so the engine would wait forever.
+    """
     polled = await harness.calls.or_failed(harness.adapter.poll(key("unknown")), "poll of an unknown key")
-    must(polled is not None, "poll of a key that was never started returned None, which means that it is running")
+    must(polled is not None, "polling a hook that was never started returned None, which means that it is running")
     if isinstance(polled, Outcome):
-        must(bool(polled.error), f"poll of a key that was never started: expected an error, got {polled!r:.300}")
+        must(bool(polled.error), f"polling a hook that was never started: expected an error, got {polled!r:.300}")

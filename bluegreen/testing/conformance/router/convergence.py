@@ -1,4 +1,4 @@
-"""Rules for `Router` adapters: prepared revisions, propagation of changes, cancellation and outages."""
+"""Conformance tests for `Router` adapters: backend setup, propagation of route changes, cancellation and outages."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ from bluegreen.testing.conformance.router.harness import RouterHarness, must_rou
 
 
 async def prepare_moves_nothing(harness: RouterHarness) -> None:
-    """Check that `prepare` changes neither what a slot routes to nor which revision serves requests."""
+    """Check that configuring a router's backends with `prepare` does not move any traffic.
+
+    The active and preview routes must keep pointing to the same revision, and it must keep serving their requests.
+    """
     slots = await harness.begin()
     await _wait_until_converged(harness)
     for targets in (harness.targets[1:], harness.targets[2:], ()):
@@ -22,11 +25,14 @@ async def prepare_moves_nothing(harness: RouterHarness) -> None:
         state = await harness.observe()
         for slot in slots:
             must_route_to(state, slot, harness.a, f"after prepare {[target.revision for target in targets]}")
-            await _must_serve(harness, slot, "after a prepare that omits the slot's revision")
+            await _must_serve(harness, slot, "after prepare() was called without the revision that the route points to")
 
 
 async def only_these_are_prepared(harness: RouterHarness) -> None:
-    """Check that `prepare` makes exactly the given revisions addressable, at their new addresses, and is idempotent."""
+    """Check that after `prepare(targets)`, the router has a backend for each listed revision and for no unused one.
+
+    A backend must be updated if its revision's addresses change. Repeating the call must change nothing.
+    """
     await harness.begin()
     if (await harness.observe()).prepared is None:
         return
@@ -34,11 +40,14 @@ async def only_these_are_prepared(harness: RouterHarness) -> None:
     moved = evolve(a, addresses=b.addresses)
     for targets in ((a, b, c), (a, b), (a, b), (a, c), (a, evolve(c, addresses=())), (moved, b), (a, b)):
         await harness.prepare(targets)
-        await _must_be_prepared(harness, targets, "prepare must keep exactly the given revisions")
+        await _must_be_prepared(harness, targets, "prepare() must keep backends for exactly the given revisions")
 
 
 async def routed_revisions_stay_prepared(harness: RouterHarness) -> None:
-    """Check that a revision which a slot routes to stays addressable, even if `prepare` omits it."""
+    """Check that the router keeps the backend of any revision that its active or preview route points to.
+
+    This must hold even if `prepare`, which sets the list of backends, is called without that revision.
+    """
     slots = await harness.begin()
     if (await harness.observe()).prepared is None:
         return
@@ -47,14 +56,17 @@ async def routed_revisions_stay_prepared(harness: RouterHarness) -> None:
     routed = {a, b} if len(slots) > 1 else {b}
     for targets in ((c,), ()):
         await harness.prepare(targets)
-        await _must_be_prepared(harness, {*routed, *targets}, "prepare must keep the revisions that slots route to")
+        await _must_be_prepared(
+            harness, {*routed, *targets}, "prepare() must keep the backends that the active and preview routes use"
+        )
 
 
 async def _must_be_prepared(harness: RouterHarness, targets: Collection[Target], why: str) -> None:
     actual = (await harness.observe()).prepared
     expected = frozenset(targets)
     must(
-        actual == expected, f"{why}: expected prepared={_format_targets(expected)}, got {_format_targets(actual or ())}"
+        actual == expected,
+        f"{why}: expected the backends {_format_targets(expected)}, got {_format_targets(actual or ())}",
     )
 
 
@@ -63,7 +75,10 @@ def _format_targets(targets: Collection[Target]) -> str:
 
 
 async def changes_converge(harness: RouterHarness) -> None:
-    """Check that every change is eventually reported as converged, and that new connections then follow the slot."""
+    """Check that the router eventually reports each route change as fully propagated (`converged`).
+
+    From then on, new connections must reach the revision that the route now points to.
+    """
     for slot in await harness.begin():
         for revision in (harness.b, harness.a):
             await harness.point(slot, revision)
@@ -74,9 +89,10 @@ async def changes_converge(harness: RouterHarness) -> None:
 
 
 async def preview_can_route_to_nothing(harness: RouterHarness) -> None:
-    """Check that the preview slot can be pointed at `NOTHING`, or that the adapter raises and changes nothing.
+    """Check that the preview route can be cleared, so that it points to no revision (`NOTHING`).
 
-    Any exception is acceptable. A router without a preview slot is not tested.
+    An adapter that does not support this may raise any exception instead, but must then leave the routes unchanged. A
+    router without a preview route is not tested.
     """
     if Slot.PREVIEW not in await harness.begin():
         return
@@ -84,13 +100,13 @@ async def preview_can_route_to_nothing(harness: RouterHarness) -> None:
     refused = ""
     try:
         call = harness.adapter.point(Slot.PREVIEW, NOTHING, if_version=version)
-        await harness.calls.in_time(call, "timed out: point preview at NOTHING did not return")
+        await harness.calls.in_time(call, "timed out: the call to clear the preview route did not return")
     except ConformanceError:
         raise
     except Exception as refusal:
         refused = f" was rejected with {refusal!r}"
     state = await harness.observe()
-    what = f"after point preview at NOTHING{refused}"
+    what = f"after the call to clear the preview route{refused}"
     must_route_to(state, Slot.PREVIEW, harness.a if refused else NOTHING, what)
     must_route_to(state, Slot.ACTIVE, harness.a, what)
     await _wait_until_converged(harness)
@@ -136,7 +152,10 @@ async def _must_serve(harness: RouterHarness, slot: Slot, when: str) -> None:
 
 
 async def cancelled_calls_can_be_repeated(harness: RouterHarness) -> None:
-    """Check that a call which is cancelled at any point can be repeated, with the same result."""
+    """Check that each `Router` call can be cancelled at any await and then repeated safely.
+
+    The final state must be the same as if the call had not been cancelled.
+    """
     for slot in await harness.begin():
         await _cancelled_writes(harness, slot)
 
@@ -167,15 +186,15 @@ async def _cancelled_writes(harness: RouterHarness, slot: Slot) -> None:
         actual = revision_at(state, slot)
         must(
             actual in (harness.a, harness.b),
-            f"after {when}, it routes to {actual}: neither the old nor the new revision",
+            f"after {when}, the route points to {actual}: neither the old nor the new revision",
         )
         other = other_slot(slot)
-        must_route_to(state, other, revision_at(before, other), f"{when}, which must not change the other slot")
+        must_route_to(state, other, revision_at(before, other), f"{when}, which must not change the other route")
         await repeated(lambda: harness.point(slot, harness.b))
 
 
 async def changes_are_noticed(harness: RouterHarness) -> None:
-    """Check that `changed()` returns after another client changes a slot."""
+    """Check that the adapter's `changed()`, which waits for a change, returns after another client changes a route."""
     slots = await harness.begin()
     writer = harness.stage.another or harness.adapter
 
@@ -183,14 +202,17 @@ async def changes_are_noticed(harness: RouterHarness) -> None:
         state = await harness.observe(writer)
         await harness.point(slots[-1], harness.b if revision_at(state, slots[-1]) == harness.a else harness.a, writer)
 
-    changes: list[tuple[str, Step]] = [("a slot was pointed at another revision", pointed)]
+    changes: list[tuple[str, Step]] = [("a route was pointed at another revision", pointed)]
     if (edit := harness.stage.point_elsewhere) is not None:
-        changes.append(("another client edited a slot", lambda: edit(Slot.ACTIVE, harness.c)))
+        changes.append(("another client edited a route", lambda: edit(Slot.ACTIVE, harness.c)))
     await no_change_is_missed(harness.calls, harness.adapter, harness.observe, changes)
 
 
 async def outages_raise_transient_errors(harness: RouterHarness) -> None:
-    """Check that an unreachable router raises a transient error, and never reports an empty slot or a `Conflict`."""
+    """Check that every adapter call raises a transient error while the router is unreachable.
+
+    The adapter must not report a route as empty or raise `Conflict` instead.
+    """
     if (cut := harness.stage.cut) is None:
         return
     await harness.begin()

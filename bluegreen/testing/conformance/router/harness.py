@@ -15,13 +15,14 @@ from bluegreen.testing.conformance.calls import Calls, must, must_have_types
 
 @frozen
 class RouterStage:
-    """The test environment for one `Router` rule: the adapter under test, and optional controls.
+    """The test environment for one conformance test of a `Router` adapter. `router` is the adapter under test.
 
-    Leave a control as None if the system does not support it.
+    The other fields are optional. Omit any that your system does not support, and the checks that need it are skipped.
 
     - `another` is a second adapter for the same router, such as a second engine would have.
-    - `point_elsewhere` changes a slot (active or preview) without using the adapter, as another client would.
-    - `answers` returns the revision that serves a new connection to a slot, or None if no revision does.
+    - `point_elsewhere` changes the active or preview route without using the adapter, as another client would.
+    - `answers` returns the revision that serves a new connection on the active or preview route, or None if no revision
+      does.
     - `cut` is a context manager inside which the router is unreachable.
     - `busy` is a context manager inside which a request is in flight to the revision that was active on entry. It is
       for routers that track requests in flight.
@@ -39,12 +40,12 @@ class RouterStage:
 class RouterCase:
     """The configuration of the `Router` conformance suite.
 
-    - `make` opens a fresh `RouterStage`.
-    - `targets` are three revisions to route to. Servers must listen on their addresses if the router needs that to
-      converge, or if the stage has `answers`.
+    - `make` returns an async context manager that sets up a fresh test environment (`RouterStage`).
+    - `targets` are three revisions to route to, each with its addresses. Real servers must listen there if the router
+      needs them to finish applying a change, or if the test environment sends real requests (`RouterStage.answers`).
     - `limit_s` is the timeout for each call and each awaited condition, in seconds.
-    - `unknown_version` is a well-formed version that the router never issued. If it is None, only issued versions are
-      tested, because a system may reject other strings as malformed.
+    - `unknown_version` is a well-formed concurrency token (like resourceVersion) that the router never issued. If it is
+      None, only tokens that the router issued are tested, because a system may reject other strings as malformed.
     """
 
     make: Callable[[], AbstractAsyncContextManager[RouterStage]]
@@ -65,17 +66,24 @@ class RouterHarness:
         self.unknown = () if case.unknown_version is None else (case.unknown_version,)
 
     async def observe(self, by: Router | None = None) -> RouterState:
-        """Return the router's state, as observed by the adapter under test or by the adapter `by`."""
+        """Read the router's current state. `by` is the adapter to use, by default the one under test."""
         state = await self.calls.done((by or self.adapter).observe(), "observe")
         must_have_types(state, RouterState)
         return state
 
     async def prepare(self, targets: Collection[Target]) -> None:
-        """Make these revisions addressable, in addition to those that the slots route to."""
+        """Configure a backend on the router for each revision in `targets`, without moving any traffic.
+
+        The router also keeps the backends that its active and preview routes point to.
+        """
         await self.calls.done(self.adapter.prepare(targets), f"prepare {[target.revision for target in targets]}")
 
     async def begin(self) -> list[Slot]:
-        """Prepare all three revisions, point every slot at the first, and return the slots that the router has."""
+        """Put the router into the starting state for a test, and return the routes that it has.
+
+        This configures a backend for each of the three sample revisions, and points every route at the first revision.
+        The result lists the active route, and also the preview route if the router has one.
+        """
         await self.prepare(self.targets)
         slots = [Slot.ACTIVE] if (await self.observe()).preview is None else list(Slot)
         for slot in slots:
@@ -83,25 +91,32 @@ class RouterHarness:
         return slots
 
     async def point(self, slot: Slot, revision: RevisionId, by: Router | None = None) -> RouterState:
-        """Point a slot at a revision, check that the next observation shows it, and return that observation."""
+        """Point the active or preview route (`slot`) at a revision, and return the router's new state.
+
+        Raises `ConformanceError` unless the next read shows the change. `by` is the adapter to use, by default the one
+        under test.
+        """
         version = (await self.observe(by)).token(slot)
         await self.calls.done((by or self.adapter).point(slot, revision, if_version=version), f"point {slot}")
         state = await self.observe(by)
-        must_route_to(state, slot, revision, f"right after point {slot}")
+        must_route_to(state, slot, revision, f"right after switching the {slot} route")
         return state
 
 
 def revision_at(state: RouterState, slot: Slot) -> Shown | None:
-    """Return the revision that the slot routes to."""
+    """Return the revision that the active or preview route (`slot`) points to in this router state."""
     return state.active if slot is Slot.ACTIVE else state.preview
 
 
 def must_route_to(state: RouterState, slot: Slot, revision: Shown | None, when: str) -> None:
-    """Raise `ConformanceError` unless the slot routes to the revision."""
+    """Raise `ConformanceError` unless the active or preview route (`slot`) points to `revision` in `state`.
+
+    `when` describes the situation in the error message.
+    """
     actual = revision_at(state, slot)
     must(actual == revision, f"{when}: expected {slot} to route to {revision}, got {actual}")
 
 
 def other_slot(slot: Slot) -> Slot:
-    """Return the preview slot for the active slot, and vice versa."""
+    """Return the opposite route: preview if `slot` is the active route, and active if it is the preview route."""
     return Slot.PREVIEW if slot is Slot.ACTIVE else Slot.ACTIVE

@@ -1,4 +1,4 @@
-"""Rules for `Router` adapters: writes to the active and preview slots, and their versions."""
+"""Conformance tests for `Router` adapters: switching the active and preview routes, with optimistic locking."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from bluegreen.testing.conformance.router.harness import RouterHarness, must_rou
 
 
 async def observe_changes_nothing(harness: RouterHarness) -> None:
-    """Check that `observe` changes neither the slots nor their versions."""
+    """Check that reading a router's state changes neither its routes nor their concurrency tokens."""
     await harness.begin()
     before = _slots_and_versions(await harness.observe())
     for _ in range(3):
         after = _slots_and_versions(await harness.observe())
-        must(after == before, f"observe changed the slots or their versions from {before} to {after}")
+        must(after == before, f"observe changed the routes or their concurrency tokens from {before} to {after}")
 
 
 def _slots_and_versions(state: RouterState) -> tuple[object, ...]:
@@ -22,7 +22,7 @@ def _slots_and_versions(state: RouterState) -> tuple[object, ...]:
 
 
 async def the_other_slot_stays(harness: RouterHarness) -> None:
-    """Check that writing one slot leaves the other slot unchanged."""
+    """Check that switching the active route leaves the preview route unchanged, and vice versa."""
     for slot in (slots := await harness.begin()):
         state = await harness.point(slot, harness.b)
         if len(slots) > 1:
@@ -31,7 +31,7 @@ async def the_other_slot_stays(harness: RouterHarness) -> None:
 
 
 async def own_writes_are_seen(harness: RouterHarness) -> None:
-    """Check that a write is immediately visible, both to this adapter and to a second one."""
+    """Check that a route change can be read back at once, through the adapter that made it and through another."""
     for slot in await harness.begin():
         for revision in (harness.b, harness.c, harness.c, harness.a):
             await harness.point(slot, revision)
@@ -41,7 +41,11 @@ async def own_writes_are_seen(harness: RouterHarness) -> None:
 
 
 async def versions_are_new(harness: RouterHarness) -> None:
-    """Check that every write produces a new version, even if it repeats an earlier value or follows a `prepare`."""
+    """Check that every write to a route gives it a concurrency token (like resourceVersion) never used before.
+
+    This must hold even if the route returns to an earlier revision, or the router's backends were reconfigured with
+    `prepare` in between.
+    """
     for slot in await harness.begin():
         versions = [(await harness.observe()).token(slot)]
         for revision in (harness.a, harness.b, harness.a, harness.a):
@@ -51,12 +55,15 @@ async def versions_are_new(harness: RouterHarness) -> None:
             versions.append((await harness.point(slot, revision)).token(slot))
         must(
             len(set(versions)) == len(versions),
-            f"a version of {slot} was reused, or a write did not change it: {versions}",
+            f"a concurrency token of the {slot} route was reused, or a write did not change it: {versions}",
         )
 
 
 async def old_versions_are_refused(harness: RouterHarness) -> None:
-    """Check that a write with a stale version is rejected, even if the slot has returned to its earlier value."""
+    """Check that the router rejects a route change that passes a stale concurrency token (like resourceVersion).
+
+    This must hold even if the route has since been switched back to the revision that it had when the token was read.
+    """
     for slot in await harness.begin():
         first = (await harness.observe()).token(slot)
         await harness.point(slot, harness.b)
@@ -68,29 +75,32 @@ async def old_versions_are_refused(harness: RouterHarness) -> None:
 
 async def _must_reject(harness: RouterHarness, slot: Slot, revision: RevisionId, version: str) -> None:
     before = await harness.observe()
-    what = f"point {slot} with a stale or unknown version"
+    what = f"switching the {slot} route with a stale or unknown concurrency token"
     await harness.calls.refused(harness.adapter.point(slot, revision, if_version=version), what)
     after = await harness.observe()
     for checked_slot in Slot:
         must_route_to(after, checked_slot, revision_at(before, checked_slot), f"after {what} was rejected")
-    must(after.token(slot) == before.token(slot), f"{what} was rejected, but changed the version")
+    must(after.token(slot) == before.token(slot), f"{what} was rejected, but changed the concurrency token")
 
 
 async def edits_are_seen(harness: RouterHarness) -> None:
-    """Check that an edit by another client is observed, and makes earlier versions stale."""
+    """Check that the adapter sees a route change made by another client.
+
+    Writes that pass a concurrency token (like resourceVersion) from before that change must then be rejected.
+    """
     if (edit := harness.stage.point_elsewhere) is None:
         return
     for slot in await harness.begin():
         version = (await harness.observe()).token(slot)
         await edit(slot, harness.b)
-        must_route_to(await harness.observe(), slot, harness.b, "after another client edited the slot")
+        must_route_to(await harness.observe(), slot, harness.b, "after another client edited the route")
         await _must_reject(harness, slot, harness.c, version)
         await edit(slot, harness.a)
         await _must_reject(harness, slot, harness.c, version)
 
 
 async def one_of_two_wins(harness: RouterHarness) -> None:
-    """Check that exactly one of two concurrent writes to a slot with the same version succeeds."""
+    """Check that exactly one of two concurrent changes to a route succeeds if both pass the same concurrency token."""
     if (another := harness.stage.another) is None:
         return
     for slot in await harness.begin():
@@ -100,23 +110,32 @@ async def one_of_two_wins(harness: RouterHarness) -> None:
             won = await harness.calls.one_wins(
                 harness.adapter.point(slot, harness.b, if_version=version),
                 another.point(slot, harness.c, if_version=version),
-                f"two concurrent writes to {slot} with the same version",
+                f"two concurrent writes to the {slot} route with the same concurrency token",
             )
             expected = (harness.b, harness.c)[won]
             must_route_to(await harness.observe(), slot, expected, "after one of two concurrent writes was rejected")
 
 
 async def previews_have_their_own_version(harness: RouterHarness) -> None:
-    """Check that the two slots have independent versions if the preview slot is stored in a separate object."""
+    """Check that changing the active route does not change the preview route's concurrency token, and vice versa.
+
+    This applies only to routers that store the two routes in separate objects, such as two Services.
+    """
     slots = await harness.begin()
     before = await harness.observe()
     if before.preview_version is None or Slot.PREVIEW not in slots:
         return
     after = await harness.point(Slot.ACTIVE, harness.b)
-    shared = "a write to active changed the version of preview (if the slots share a version, set preview_version=None)"
+    shared = (
+        "a write to the active route changed the concurrency token of the preview route "
+        "(if both routes share one token, set preview_version=None)"
+    )
     must(after.preview_version == before.preview_version, shared)
     if after.version != after.preview_version:
         await _must_reject(harness, Slot.PREVIEW, harness.c, after.version)
         await _must_reject(harness, Slot.ACTIVE, harness.c, str(after.preview_version))
     previewed = await harness.point(Slot.PREVIEW, harness.b)
-    must(previewed.version == after.version, "a write to preview changed the version of active")
+    must(
+        previewed.version == after.version,
+        "a write to the preview route changed the concurrency token of the active route",
+    )

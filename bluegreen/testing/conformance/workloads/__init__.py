@@ -1,4 +1,4 @@
-"""The conformance suite for `Workloads` adapters.
+"""The conformance suite for `Workloads` adapters, which create, scale and delete the replicas of revisions.
 
     await workloads.check(rule, case)      test one key of `RULES`; use it with `pytest.mark.parametrize`
     await workloads.check_all(case)        test every rule

@@ -1,4 +1,4 @@
-"""Rules for `Workloads` adapters: versions, concurrent writes, cancellation and outages."""
+"""Conformance tests for `Workloads` adapters: optimistic locking, concurrent writes, cancellation and outages."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ from bluegreen.testing.conformance.workloads.harness import WorkloadsHarness, mu
 
 
 async def versions_are_new(harness: WorkloadsHarness) -> None:
-    """Check that every write produces a new version, even if it repeats a value or recreates a deleted revision."""
+    """Check that every write gives a revision a concurrency token (like resourceVersion) that was never used before.
+
+    This must hold even if the write sets the same replica count again, or recreates a deleted revision.
+    """
     versions: list[str] = []
     for replicas in (1, 1, 2, 2):
         versions.append((await harness.ensure(harness.a, replicas)).version)
@@ -22,30 +25,39 @@ async def versions_are_new(harness: WorkloadsHarness) -> None:
         versions.append((await harness.ensure(harness.a, replicas)).version)
     await harness.remove(harness.a)
     versions.append((await harness.ensure(harness.a, 1)).version)
-    must(len(set(versions)) == len(versions), f"a version was reused, or a write did not change it: {versions}")
+    must(
+        len(set(versions)) == len(versions), f"a concurrency token was reused, or a write did not change it: {versions}"
+    )
 
 
 async def old_versions_are_refused(harness: WorkloadsHarness) -> None:
-    """Check that `retire` and `forget` reject a stale version, no matter which client changed the revision."""
+    """Check that scaling down (`retire`) or deleting (`forget`) a revision fails with a stale concurrency token.
+
+    The token works like resourceVersion. It must become stale no matter which client changed the revision.
+    """
     old = (await harness.ensure(harness.a, 1)).version
-    await _must_reject(harness, old, await harness.ensure(harness.a, 2), "a version from before ensure")
+    await _must_reject(harness, old, await harness.ensure(harness.a, 2), "a concurrency token from before ensure()")
     old = (await harness.revision(harness.a)).version
-    await _must_reject(harness, old, await harness.retire(harness.a, 2), "a version from before retire")
+    await _must_reject(harness, old, await harness.retire(harness.a, 2), "a concurrency token from before retire()")
     if harness.stage.scale is not None:
         old = (await harness.revision(harness.a)).version
         await harness.stage.scale(old_name := await harness.name(harness.a), 1)
         await harness.stage.scale(old_name, 2)
-        await _must_reject(harness, old, await harness.revision(harness.a), "a version from before an external edit")
+        await _must_reject(
+            harness, old, await harness.revision(harness.a), "a concurrency token from before an external edit"
+        )
     for unknown in harness.unknown:
-        await _must_reject(harness, unknown, await harness.revision(harness.a), "a version that was never issued")
+        await _must_reject(
+            harness, unknown, await harness.revision(harness.a), "a concurrency token that was never issued"
+        )
     never = harness.adapter.retire(await harness.name(harness.b), if_version=old, replicas=0)
     await harness.calls.refused(never, "retire of a revision that does not exist")
     empty = await harness.ensure(harness.b, 0)
     revision = await harness.ensure(harness.b, 0)
     early = harness.adapter.forget(empty.id, if_version=empty.version)
-    await harness.calls.refused(early, "forget of an empty revision with a stale version")
+    await harness.calls.refused(early, "deleting a revision that has no replicas with a stale concurrency token")
     after = await harness.revision(harness.b)
-    must(after.version == revision.version, "forget was rejected, but changed the version")
+    must(after.version == revision.version, "forget() was rejected, but changed the revision's concurrency token")
 
 
 async def _must_reject(harness: WorkloadsHarness, version: str, before: RevisionState, which: str) -> None:
@@ -55,13 +67,13 @@ async def _must_reject(harness: WorkloadsHarness, version: str, before: Revision
     after = await harness.revision(harness.a)
     must(
         (after.replicas, after.version) == (before.replicas, before.version),
-        f"retire with {which} was rejected, but changed the version or the replica count "
+        f"retire with {which} was rejected, but changed the concurrency token or the replica count "
         f"({before.replicas} before, {after.replicas} after)",
     )
 
 
 async def own_writes_are_seen(harness: WorkloadsHarness) -> None:
-    """Check that a successful write is immediately visible, both to this adapter and to a second one."""
+    """Check that a new replica count is immediately visible to the adapter that wrote it and to a second one."""
     for rollout, replicas in ((harness.a, 2), (harness.b, 1), (harness.a, 3)):
         must_have_replicas(await harness.ensure(rollout, replicas), replicas, f"right after ensure {replicas}")
         if harness.stage.another is not None:
@@ -73,7 +85,7 @@ async def own_writes_are_seen(harness: WorkloadsHarness) -> None:
 
 
 async def one_of_two_wins(harness: WorkloadsHarness) -> None:
-    """Check that exactly one of two concurrent scale-downs with the same version succeeds."""
+    """Check that exactly one of two concurrent scale-downs succeeds if both pass the same concurrency token."""
     if (another := harness.stage.another) is None:
         return
     for _ in range(5):
@@ -81,14 +93,17 @@ async def one_of_two_wins(harness: WorkloadsHarness) -> None:
         won = await harness.calls.one_wins(
             harness.adapter.retire(revision.id, if_version=revision.version, replicas=2),
             another.retire(revision.id, if_version=revision.version, replicas=1),
-            "two concurrent scale-downs with the same version",
+            "two concurrent scale-downs with the same concurrency token",
         )
         revision = await harness.revision(harness.a)
         must_have_replicas(revision, (2, 1)[won], "after one of two concurrent scale-downs was rejected")
 
 
 async def cancelled_writes_can_be_repeated(harness: WorkloadsHarness) -> None:
-    """Check that a call which is cancelled at any point can be repeated, with the same result."""
+    """Check that each `Workloads` call can be cancelled at any await and then repeated safely.
+
+    The final state must be the same as if the call had not been cancelled.
+    """
     name = await harness.name(harness.a)
 
     async def observing() -> Coroutine[Any, Any, object]:
@@ -101,7 +116,10 @@ async def cancelled_writes_can_be_repeated(harness: WorkloadsHarness) -> None:
         return harness.adapter.retire(name, if_version=(await harness.ensure(harness.a, 2)).version, replicas=1)
 
     async for _ in cancelled_everywhere(harness.calls, ensuring, "ensure"):
-        must(len(left := (await harness.observe()).revisions) <= 1, f"a cancelled ensure left {len(left)} revisions")
+        must(
+            len(left := (await harness.observe()).revisions) <= 1,
+            f"a cancelled ensure() call left {len(left)} revisions, expected at most 1",
+        )
         must_have_replicas(await harness.ensure(harness.a, 2), 2, "after a cancelled ensure was repeated")
         await harness.remove(harness.a)
     async for _ in cancelled_everywhere(harness.calls, retiring, "retire"):
@@ -115,7 +133,10 @@ async def cancelled_writes_can_be_repeated(harness: WorkloadsHarness) -> None:
 
 
 async def _cancelled_forgets(harness: WorkloadsHarness) -> None:
-    """Check that a cancelled `forget` can be repeated. The revision is recreated before each call."""
+    """Check that deleting a revision (`forget`) can be cancelled midway and then repeated safely.
+
+    The test recreates the revision before each call.
+    """
 
     async def forgetting() -> Coroutine[Any, Any, object]:
         await harness.ensure(harness.a, 0)
@@ -125,11 +146,17 @@ async def _cancelled_forgets(harness: WorkloadsHarness) -> None:
     async for _ in cancelled_everywhere(harness.calls, forgetting, "forget"):
         await harness.ensure(harness.a, 0)
         await harness.remove(harness.a)
-        must(not (await harness.observe()).revisions, "the revision still exists after a cancelled forget was repeated")
+        must(
+            not (await harness.observe()).revisions,
+            "the revision still exists after a cancelled forget() call was repeated to delete it",
+        )
 
 
 async def changes_are_noticed(harness: WorkloadsHarness) -> None:
-    """Check that `changed()` returns after another client's write, and after a replica fails."""
+    """Check that the adapter's `changed()`, which waits for a change, wakes up when it should.
+
+    It must return after another client scales a revision, and after a replica fails.
+    """
     writer = harness.stage.another or harness.adapter
     name = await harness.name(harness.a)
     await harness.ensure(harness.a, 2)
@@ -149,7 +176,10 @@ async def changes_are_noticed(harness: WorkloadsHarness) -> None:
 
 
 async def outages_raise_transient_errors(harness: WorkloadsHarness) -> None:
-    """Check that an unreachable system raises a transient error, and never reports no revisions or a `Conflict`."""
+    """Check that every adapter call raises a transient error while the system that runs the replicas is unreachable.
+
+    The adapter must not return an empty list of revisions or raise `Conflict` instead.
+    """
     if (cut := harness.stage.cut) is None:
         return
     revision = await harness.ensure(harness.a, 1)

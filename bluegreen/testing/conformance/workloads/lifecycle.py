@@ -1,4 +1,4 @@
-"""Rules for `Workloads` adapters: creating, scaling, observing and deleting revisions."""
+"""Conformance tests for `Workloads` adapters: creating, scaling, reading and deleting revisions."""
 
 from __future__ import annotations
 
@@ -9,16 +9,22 @@ from bluegreen.testing.conformance.calls import must
 from bluegreen.testing.conformance.workloads.harness import WorkloadsHarness, must_have_replicas
 
 LONG_MIN_READY_S = 3600
-"""A `minReadySeconds` value, in seconds, that no replica reaches while a rule runs."""
+"""A `minReadySeconds` value so long that no replica can become available during a test."""
 
 
 def _revision_summary(state: WorkloadsState) -> list[tuple[object, ...]]:
-    """Return the fields of each revision that `observe` must not change."""
+    """Return each revision's id, sequence number, replica count and concurrency token.
+
+    A test compares these before and after a read, to check that reading changes nothing.
+    """
     return [(revision.id, revision.ordinal, revision.replicas, revision.version) for revision in state.revisions]
 
 
 async def revision_ids_are_stable(harness: WorkloadsHarness) -> None:
-    """Check that a revision id depends only on the template, not on the adapter, other revisions or other fields."""
+    """Check that a revision id depends only on the pod template.
+
+    It must not depend on the adapter instance, on which other revisions exist, or on other fields of the rollout.
+    """
     names = [await harness.name(rollout) for rollout in (harness.a, harness.b, harness.c)]
     must(len(set(names)) == len(names), f"three different templates must have three revision ids, got {names}")
     await harness.ensure(harness.a, 1)
@@ -35,7 +41,7 @@ async def revision_ids_are_stable(harness: WorkloadsHarness) -> None:
 
 
 async def observe_changes_nothing(harness: WorkloadsHarness) -> None:
-    """Check that `observe` changes nothing, even when it is given a template that has no revision."""
+    """Check that `observe` is read-only, even for a rollout whose pod template has no revision yet."""
     await harness.ensure(harness.a, 2)
     before = _revision_summary(await harness.observe())
     for rollout in (harness.a, harness.b, harness.a):
@@ -44,11 +50,15 @@ async def observe_changes_nothing(harness: WorkloadsHarness) -> None:
 
 
 async def ensure_creates_only_its_template(harness: WorkloadsHarness) -> None:
-    """Check that `ensure` creates only the revision of the given template, but scales up any existing revision."""
+    """Check that `ensure(rollout, revision, replicas)` creates a revision only if it matches the pod template.
+
+    A revision that already exists must be scaled up even if the rollout's pod template has since changed.
+    """
     a = await harness.name(harness.a)
     b = await harness.name(harness.b)
     await harness.calls.refused(
-        harness.adapter.ensure(harness.a, b, 1), "ensure of another template's missing revision"
+        harness.adapter.ensure(harness.a, b, 1),
+        "ensure() of a new revision that does not match the rollout's pod template",
     )
     must(not (await harness.observe()).revisions, "ensure was rejected, but still created a revision")
     created = await harness.ensure(harness.a, 1)
@@ -62,14 +72,14 @@ async def ensure_creates_only_its_template(harness: WorkloadsHarness) -> None:
 
 
 async def ensure_never_scales_down(harness: WorkloadsHarness) -> None:
-    """Check that `ensure` never reduces the number of replicas."""
+    """Check that the adapter's `ensure`, which creates or scales up a revision, never reduces the replica count."""
     for requested, expected in ((2, 2), (1, 2), (0, 2), (3, 3), (2, 3)):
         revision = await harness.ensure(harness.a, requested)
         must_have_replicas(revision, expected, f"after ensure {requested}, which must never scale down")
 
 
 async def retire_never_scales_up(harness: WorkloadsHarness) -> None:
-    """Check that `retire` never increases the number of replicas."""
+    """Check that the adapter's `retire`, which scales a revision down, never increases the replica count."""
     await harness.ensure(harness.a, 2)
     for requested, expected in ((3, 2), (1, 1), (2, 1), (0, 0), (1, 0)):
         revision = await harness.retire(harness.a, requested)
@@ -77,7 +87,10 @@ async def retire_never_scales_up(harness: WorkloadsHarness) -> None:
 
 
 async def forget_requires_zero_replicas(harness: WorkloadsHarness) -> None:
-    """Check that `forget` deletes only a revision without replicas, is idempotent, and leaves other revisions alone."""
+    """Check that the adapter's `forget` deletes a revision only if it has no replicas.
+
+    Deleting it a second time must succeed, and other revisions must be unaffected.
+    """
     first = await harness.ensure(harness.a, 1)
     await harness.calls.refused(
         harness.adapter.forget(first.id, if_version=first.version), "forget of a revision with replicas"
@@ -87,28 +100,35 @@ async def forget_requires_zero_replicas(harness: WorkloadsHarness) -> None:
     await harness.remove(harness.a)
     left = [revision.id for revision in (await harness.observe()).revisions]
     must(
-        left == [await harness.name(harness.b)], f"after forget of one of two revisions, the remaining ones are {left}"
+        left == [await harness.name(harness.b)],
+        f"deleting one of two revisions must leave only the other, but left {left}",
     )
     await harness.calls.done(harness.adapter.forget(first.id, if_version=first.version), "forget of a deleted revision")
     must_have_replicas(await harness.revision(harness.b), 1, "after forget of another revision")
 
 
 async def ordinals_grow(harness: WorkloadsHarness) -> None:
-    """Check that a revision's ordinal never changes, and that a new revision gets the highest ordinal."""
+    """Check that a revision's sequence number (`ordinal`) never changes, and that a new revision gets the highest."""
     before = [(await harness.ensure(rollout, 1)).ordinal for rollout in (harness.a, harness.b)]
-    must(before[0] < before[1], f"ordinals must increase, but {before[0]} was followed by {before[1]}")
+    must(before[0] < before[1], f"revision ordinals must increase, but {before[0]} was followed by {before[1]}")
     await harness.ensure(harness.a, 2)
     await harness.retire(harness.a, 0)
     after = [(await harness.revision(rollout)).ordinal for rollout in (harness.a, harness.b)]
-    must(after == before, f"writes changed the ordinals from {before} to {after}")
+    must(
+        after == before,
+        f"scaling a revision changed the revisions' sequence numbers (ordinals) from {before} to {after}",
+    )
     await harness.remove(harness.a)
     again = (await harness.ensure(harness.a, 1)).ordinal
     must(again > after[1], f"a recreated revision must get the highest ordinal: got {again}, but {after[1]} exists")
-    must((await harness.revision(harness.b)).ordinal == after[1], "creating a revision changed the ordinal of another")
+    must(
+        (await harness.revision(harness.b)).ordinal == after[1],
+        "creating a revision changed another revision's sequence number (ordinal)",
+    )
 
 
 async def observe_reports_availability(harness: WorkloadsHarness) -> None:
-    """Check that `observe` reports each revision's availability, addresses and template."""
+    """Check that `observe` reports each revision's available replicas, their addresses, and its pod template."""
     created = await harness.ensure(harness.a, 2)
     must(
         created.template == harness.a.template,

@@ -1,6 +1,7 @@
-"""The questions that verification answers.
+"""The checks that make up a verification report. Each answers a question such as "Can a release get stuck?".
 
-Each is a function that takes the evidence and yields answers. It yields none if it does not apply to the rollout.
+A check is a function that takes the simulation results (`Evidence`) and yields findings (`Answer`). It yields none if
+it does not apply to the rollout.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Questions about gates: promotion without metric data, promotion despite bad metrics, and skipped gates."""
+"""Checks of a rollout's gates: promotion without metric data, promotion despite bad metrics, and skipped gates."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ BAD_METRICS = AnswerBuilder("Can it promote a build that its metrics call bad?")
 SKIPPED = AnswerBuilder("Which gates can be skipped, and by whom?", FROM_MANIFEST)
 
 LENIENT_FAILURE_SHARE = 0.5
-"""The share of failed measurements that a metric must tolerate to get a warning."""
+"""A metric gets a warning if its `failureLimit` is at least this fraction of its number of measurements."""
 _NO_DATA_SCENARIOS = {
     "no-data": "with no data in any metric",
     "nan": "with NaN in every metric",
@@ -37,7 +37,7 @@ _ADD_PRE_ANALYSIS = "add a prePromotionAnalysis"
 
 
 def check_no_data(evidence: Evidence) -> Iterator[Answer]:
-    """Report whether a build can be promoted although its metrics returned no data."""
+    """Yield findings on whether a new revision can be promoted although its metrics returned no data."""
     strategy = evidence.rollout.strategy
     if strategy.pre_promotion_analysis is None:
         message = "Nothing is measured before traffic moves. The only evidence for a build is that it is ready."
@@ -68,14 +68,21 @@ def check_no_data(evidence: Evidence) -> Iterator[Answer]:
 
 
 def _was_promoted(evidence: Evidence, result: ScenarioResult) -> bool:
-    """Return True if traffic moved despite a pre-promotion analysis or, without one, if the release completed."""
+    """Return True if the new revision got past the rollout's first analysis in this simulation.
+
+    If there is a pre-promotion analysis, that means the revision received live traffic. Otherwise it means that the
+    release completed.
+    """
     if evidence.rollout.strategy.pre_promotion_analysis is None:
         return result.outcome.healthy_at_s is not None
     return result.outcome.live_at_s is not None
 
 
 def _live_without_data(went_live: list[ScenarioResult]) -> Answer:
-    """Warn that a build goes live without data, because only a post-promotion analysis checks it."""
+    """Return a warning that a revision with no metric data gets live traffic, as no analysis runs before the switch.
+
+    `went_live` holds the simulations in which that happened.
+    """
     still_live = [result for result in went_live if result.outcome.keeps_traffic]
     rests_on = describe_evidence(went_live)
     if not still_live:
@@ -101,7 +108,10 @@ def _promoted_without_data(evidence: Evidence, result: ScenarioResult) -> Answer
 
 
 def _blind_metrics(evidence: Evidence) -> list[DeclaredMetric]:
-    """Return the metrics that can pass without data, excluding dry runs and repeated names."""
+    """Return the metrics that can pass even if their query returns no data.
+
+    Dry-run metrics are left out. Metrics that share a name are listed only once.
+    """
     deciding = deciding_metrics(evidence.rollout)
     by_name = {declared.metric.name: declared for declared in deciding if declared.passes_without_data}
     return list(by_name.values())
@@ -124,7 +134,11 @@ _END_DRY_RUN = "make sure that at least one metric can fail the release and is n
 
 
 def check_bad_metrics(evidence: Evidence) -> Iterator[Answer]:
-    """Report failure limits that are too high, conditions that never fail or never pass, and dry runs."""
+    """Yield findings on whether a new revision can be promoted although its metrics are bad.
+
+    Possible causes are a `failureLimit` that is too high, a condition that can never fail, and `dryRun`. Conditions
+    that can never pass are reported as well.
+    """
     if not declared_metrics(evidence.rollout):
         return
     answers = [*_check_limits(evidence), *_check_conditions(evidence), *_check_bad_from_the_start(evidence)]
@@ -168,7 +182,7 @@ def _check_limits(evidence: Evidence) -> Iterator[Answer]:
 
 
 def _outcome_text(result: ScenarioResult) -> str:
-    """Describe what happened to a build that went live, as the predicate of a sentence."""
+    """Describe what happened to a new revision that went live, such as "is promoted" or "gets live traffic for 30s"."""
     if result.outcome.healthy_at_s is not None:
         return "is promoted"
     how_long = "and keeps it" if result.outcome.keeps_traffic else f"for {span(result.outcome.live_s)}"
@@ -194,7 +208,11 @@ def _check_conditions(evidence: Evidence) -> Iterator[Answer]:
 
 
 def _check_bad_from_the_start(evidence: Evidence) -> Iterator[Answer]:
-    """Report a fault if an always-bad build is promoted, provided that some metric can fail or is a dry run."""
+    """Yield a FAULT finding if the simulation promoted a revision whose metrics were bad from the start.
+
+    Yield nothing if no metric is a dry run and none has a condition that can fail, because `_check_conditions` already
+    reports that case.
+    """
     bad = evidence.results["bad-from-the-start"]
     rollout = evidence.rollout
     deciding = deciding_metrics(rollout)
@@ -211,7 +229,11 @@ def _check_bad_from_the_start(evidence: Evidence) -> Iterator[Answer]:
 
 
 def check_skippable_gates(evidence: Evidence) -> Iterator[Answer]:
-    """Report how gates can be skipped: by an operator, by a deadline, by their own settings, or by a rollback."""
+    """Yield findings on the ways in which a release can skip its gates.
+
+    A user can skip them with a command, and a rollback can skip them. A gate can also be configured to pass when its
+    deadline expires, or to ignore failures.
+    """
     names = [gate.name for stage in _STAGES for gate in gates_of(evidence.rollout, stage)]
     if not names:
         message = "The rollout has no gates. A build gets live traffic as soon as its replicas are available."

@@ -1,4 +1,4 @@
-"""Questions about progress and capacity: stuck releases, overloaded previews, and the engine's invariants."""
+"""Verification checks for stuck releases, previews too small for their load test, and violated engine invariants."""
 
 from __future__ import annotations
 
@@ -31,7 +31,10 @@ _NO_DATA_SCENARIOS = ("no-data", "nan", "errors")
 
 
 def check_stuck(evidence: Evidence) -> Iterator[Answer]:
-    """Report everything that can block a release indefinitely, or for longer than the `patience` assumption."""
+    """Yield findings on everything that can block a release indefinitely or for too long.
+
+    "Too long" means longer than the time set with `--assume patience=TIME`, which is one hour by default.
+    """
     answers = [
         *_stuck_by_declaration(evidence),
         *_good_build(evidence),
@@ -74,7 +77,11 @@ _GUESSED = {
 
 
 def _shortened_guesses(evidence: Evidence) -> Iterator[Answer]:
-    """Warn about each default assumption that had to be shortened so that a good build can be promoted."""
+    """Yield a warning for each default duration that had to be shortened to fit the rollout's timeouts.
+
+    For example, replicas are assumed to start in 30 s by default. If `progressDeadlineSeconds` is 20, the simulation
+    uses a shorter time, because otherwise even a healthy release would time out.
+    """
     assumed = evidence.assumptions
     for name, (limit_s, field_name) in limits_of(evidence.rollout).items():
         if name in assumed.fitted:
@@ -88,7 +95,7 @@ def _shortened_guesses(evidence: Evidence) -> Iterator[Answer]:
 
 
 def no_replicas_answer() -> Answer:
-    """Return the only answer for a rollout with zero replicas, for which there is nothing to simulate."""
+    """Return the finding that `spec.replicas` is 0. It is the report's only finding, as nothing can be simulated."""
     message = "spec.replicas is 0, so nothing runs and nothing can be released. No scenarios were simulated."
     return STUCK.fault("no-replicas", message, "set spec.replicas to 1 or more", rests_on=FROM_MANIFEST)
 
@@ -128,7 +135,11 @@ def _waits_for_operator(evidence: Evidence) -> Iterator[Answer]:
 
 
 def _held_by_hooks(evidence: Evidence) -> Iterator[Answer]:
-    """Report hooks that keep blocking after their deadline, or whose deadline is too long. Every hook has one."""
+    """Yield findings on hooks that can block a release for too long.
+
+    Every hook has a deadline. A hook is reported if it keeps blocking after that deadline (`onDeadline: hold`), or if
+    the deadline is longer than the acceptable wait (`--assume patience=TIME`).
+    """
     hooks = [hook for hook in evidence.rollout.policy.hooks if hook.point is not HookPoint.ON_ABORT]
     never = evidence.get("hooks-never-end")
     held = [hook for hook in hooks if hook.on_deadline is OnDeadline.HOLD]
@@ -148,9 +159,10 @@ def _held_by_hooks(evidence: Evidence) -> Iterator[Answer]:
 def _deadline_too_long(
     evidence: Evidence, deadline_s: float, name: str, message: str, remedy: str, shown: ScenarioResult | None
 ) -> Answer:
-    """Return a fault for a deadline that is longer than the `patience` assumption.
+    """Return the finding for a deadline that is longer than the acceptable wait (`--assume patience=TIME`).
 
-    If `patience` is only a default, return a warning, unless the deadline exceeds every value that can be assumed.
+    The finding is a FAULT if the user set `patience`, or if `deadline_s` is over 24 hours, the maximum for `patience`.
+    Otherwise it is only a WARNING. `name` is the finding's id, and `shown` is a simulation that demonstrates it.
     """
     if evidence.assumptions.guessed("patience") and deadline_s <= LONGEST_S:
         patience = evidence.assumptions.written("patience")
@@ -192,7 +204,10 @@ def _without_progress(evidence: Evidence) -> Iterator[Answer]:
 
 
 def _without_verdict(evidence: Evidence) -> Iterator[Answer]:
-    """Warn about inconclusive analyses, which wait for an operator and have no deadline of their own."""
+    """Yield a warning if missing metric data makes an analysis inconclusive.
+
+    An inconclusive analysis has no deadline, so the release waits until a human intervenes.
+    """
     waits = [
         result
         for name in (*_NO_DATA_SCENARIOS, "no-data-when-live")
@@ -224,7 +239,11 @@ def _as_sentence(text: str) -> str:
 
 
 def check_preview_capacity(evidence: Evidence) -> Iterator[Answer]:
-    """Compare the load test's rate per preview replica with a replica's capacity, or with the rate per live replica."""
+    """Yield findings on whether the preview has enough replicas for the load tests that run against it.
+
+    The request rate per preview replica is compared with what one replica can handle (`--assume capacity=RPS`). If that
+    is unknown, it is compared with the rate per replica at the rollout's full replica count.
+    """
     rollout = evidence.rollout
     strategy = evidence.rollout.strategy
     declared = strategy.preview_replica_count

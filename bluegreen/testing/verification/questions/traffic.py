@@ -1,4 +1,8 @@
-"""Questions about live traffic: how long a bad build stays live, how long a rollback takes, and router disagreement."""
+"""Verification checks about live traffic.
+
+They report how long a faulty revision stays live, how long a rollback takes, and how long routers can point to
+different revisions.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +29,10 @@ _REPLAY = "replay the scenario to see why"
 
 
 def check_bad_build_duration(evidence: Evidence) -> Iterator[Answer]:
-    """Report the longest time that a bad build stays live, and how late it can turn bad and still be detected."""
+    """Yield findings on how long a faulty revision can serve live traffic before it is rolled back.
+
+    They also say how long after the traffic switch a failure can start and still be detected.
+    """
     assumed = f"bad-after-{span(evidence.assumptions.detect_s)}"
     baseline = evidence.get(assumed)
     if baseline is None or baseline.outcome.live_at_s is None:
@@ -50,7 +57,11 @@ def check_bad_build_duration(evidence: Evidence) -> Iterator[Answer]:
 
 
 def _longer_than_tolerated(evidence: Evidence, worst: ScenarioResult, family: list[ScenarioResult]) -> Iterator[Answer]:
-    """Report a fault if a bad build stays live for longer than the `tolerate` assumption, if that was given."""
+    """Yield a FAULT finding if a faulty revision stays live for longer than the user accepts.
+
+    The user sets that limit with `--assume tolerate=TIME`. Without it, nothing is reported. `family` holds the
+    simulations of a faulty revision, and `worst` is the one in which it stayed live longest.
+    """
     tolerated_s = evidence.assumptions.tolerate_s
     if tolerated_s is None or worst.outcome.lives_s <= tolerated_s:
         return
@@ -68,7 +79,11 @@ def _detection_time(evidence: Evidence) -> str:
 
 
 def _never_detected(evidence: Evidence, baseline: ScenarioResult) -> Answer:
-    """Warn that no gate detects a bad build. `check_retention` reports whether an operator can still roll back."""
+    """Return a warning that a faulty revision stays live because no gate detects it.
+
+    `baseline` is the simulation that shows this. Whether a manual rollback is still possible is reported separately, by
+    `check_retention`.
+    """
     if evidence.rollout.strategy.post_promotion_analysis is None:
         message = "A bad build stays live until an operator acts, because no gate runs after the promotion."
         return BAD_BUILD.warning("nothing-would-notice", message, "add a postPromotionAnalysis", baseline)
@@ -83,12 +98,18 @@ def _never_detected(evidence: Evidence, baseline: ScenarioResult) -> Answer:
 
 
 def rolled_back(evidence: Evidence) -> list[tuple[float, ScenarioResult]]:
-    """Return the entries of `turned_bad` in which the bad build was rolled back."""
+    """Return the simulations in which the new revision's metrics turned bad while live and it was rolled back.
+
+    Each entry is (seconds from the traffic switch until the metrics turned bad, result), sorted by that delay.
+    """
     return [(after_s, result) for after_s, result in turned_bad(evidence) if not result.outcome.keeps_traffic]
 
 
 def turned_bad(evidence: Evidence) -> list[tuple[float, ScenarioResult]]:
-    """Return (delay in seconds, result) for each build that turned bad while live with no other fault, by delay."""
+    """Return the simulations in which the only failure was that the new revision's metrics turned bad while live.
+
+    Each entry is (seconds from the traffic switch until the metrics turned bad, result), sorted by that delay.
+    """
     by_delay = [
         (result.scenario.build.live_metrics.pieces[0].from_s, result)
         for result in evidence.starting_with("bad-after-")
@@ -98,7 +119,10 @@ def turned_bad(evidence: Evidence) -> list[tuple[float, ScenarioResult]]:
 
 
 def _late_failures(evidence: Evidence) -> Iterator[Answer]:
-    """Warn about the delay after which a build that turns bad goes undetected."""
+    """Yield a warning if a failure that starts long enough after the traffic switch is never detected.
+
+    The warning gives the earliest start time that was missed, and the last one before it that was detected.
+    """
     late = [(after_s, result) for after_s, result in turned_bad(evidence) if result.outcome.keeps_traffic]
     known = [after_s for after_s, _ in rolled_back(evidence)]
     if not late:
@@ -116,7 +140,10 @@ def _late_failures(evidence: Evidence) -> Iterator[Answer]:
 
 
 def _dying_builds(evidence: Evidence) -> Iterator[Answer]:
-    """Report how fast a build that loses all replicas is rolled back. This needs the previous build, but no metric."""
+    """Yield a finding on how fast the engine rolls back if all replicas of the new revision crash.
+
+    Such a rollback does not depend on any metric, but the previous revision must still be running.
+    """
     deaths = evidence.starting_with("dies-")
     back = [result for result in deaths if not result.outcome.keeps_traffic]
     worst = worst_of(back, lambda result: result.outcome.dark_s)
@@ -131,7 +158,10 @@ def _dying_builds(evidence: Evidence) -> Iterator[Answer]:
 
 
 def check_rollback_time(evidence: Evidence) -> Iterator[Answer]:
-    """Report the time from an operator's command until the new build has no traffic, before and after scale-down."""
+    """Yield findings on how long a manual rollback takes, from the command until the new revision has no traffic.
+
+    They cover two cases: the previous revision is still running, or it has already been scaled down.
+    """
     aborts = [result for result in evidence.starting_with("abort-when-") if result.outcome.live_at_s is not None]
     worst = worst_of(aborts, rollback_s)
     if worst is not None and rollback_s(worst) == FOREVER:
@@ -152,7 +182,11 @@ def check_rollback_time(evidence: Evidence) -> Iterator[Answer]:
 def _abort_with_faults(
     evidence: Evidence, message: str, aborts: list[ScenarioResult], baseline: ScenarioResult
 ) -> Answer:
-    """Extend the answer about aborts with the worst case in which another failure comes just before the abort."""
+    """Return the finding on how long an abort takes, including the worst case during an outage or engine crash.
+
+    `message` is the finding's text for aborts with no other failure, and a sentence on the worst case is appended to
+    it. `aborts` holds the simulations with no other failure, and `baseline` is the slowest of them.
+    """
     faulty = [result for result in evidence.starting_with("abort-despite-") if result.outcome.live_at_s is not None]
     worst = worst_of(faulty, rollback_s)
     if worst is None:
@@ -188,7 +222,10 @@ def _after_scale_down(evidence: Evidence) -> Iterator[Answer]:
 
 
 def rollback_s(result: ScenarioResult) -> float:
-    """Return the seconds from the operator's first command until the new build had no live traffic."""
+    """Return how long a simulated manual rollback took, in seconds, or infinity if traffic never moved back.
+
+    The time runs from the user's first command until the new revision has no live traffic.
+    """
     command_s = min(happening.at_s for happening in result.scenario.happenings if isinstance(happening, Ask))
     if result.outcome.keeps_traffic:
         return FOREVER
@@ -196,7 +233,7 @@ def rollback_s(result: ScenarioResult) -> float:
 
 
 def check_retention(evidence: Evidence) -> Iterator[Answer]:
-    """Report whether the previous build is still running when an operator or a gate needs to roll back to it."""
+    """Yield findings on whether the previous revision keeps running long enough to allow a fast rollback."""
     good = evidence.results["good"]
     if good.outcome.live_at_s is None:
         return
@@ -257,7 +294,10 @@ def _retention_settings(evidence: Evidence) -> Iterator[Answer]:
 
 
 def check_router_disagreement(evidence: Evidence) -> Iterator[Answer]:
-    """Report how long several routers can point to different revisions, and which of them have no probe."""
+    """Yield findings on how long a rollout's routers can point to different revisions, if it has more than one.
+
+    Also warn about routers that have no probe to confirm that a route change has propagated.
+    """
     routers = evidence.rollout.policy.routers
     if len(routers) < 2:
         return
