@@ -1,4 +1,6 @@
-"""Bounded model checking: searches every interleaving of engines, faults and operator commands.
+"""Bounded model checking: searches every interleaving of engines, faults and user commands.
+
+A "world" is the state that all engines share: the workloads, the routers and the stored record.
 
     result = explore(rollout, crashes=1, outsiders=1, limit_states=50_000)
     if result.violation:

@@ -1,4 +1,7 @@
-"""The bounds of a search (which events may happen, how often, and which guarantees hold), and a stand-in gate."""
+"""The model checker's settings: which faults and commands may occur, how often, and which safeguards are on.
+
+Also defines `Check`, the simplified gate that replaces each analysis during a search.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +33,7 @@ class Check:
     on_deadline: OnDeadline = field(default=OnDeadline.HOLD, init=False)
 
     def answer(self, release: Release, now: datetime) -> Answer:
-        """Return the gate's verdict. It is a pure function of this attempt's outcomes."""
+        """Pass or fail the gate on this attempt's measurement, or request the measurement if there is none yet."""
         key = Key(release.revision, release.attempt, self.name, number=release.again)
         outcome = next((candidate for candidate in release.outcomes if candidate.key == key), None)
         if outcome is None:
@@ -55,13 +58,13 @@ def replace_analyses(rollout: Rollout) -> Rollout:
 
 
 COMMANDS: Final = ("abort", "promote", "promote-full", "retry", "apply", "undo")
-"""The operator commands that a search can use. `apply` declares the next template, and `undo` the previous one."""
+"""The user commands that the model checker can try. `apply` deploys the next template, `undo` the previous one."""
 
 BEGINS: Final = ("applied", "promoting", "promoted")
-"""The possible starting points of a search. See `Scope`."""
+"""The points in a release at which the model checker can start. `Scope` describes each one."""
 
 CACHES: Final = ("", "marked", "live")
-"""The kinds of cache that an observation may read from. See `Guards`."""
+"""The values of `Guards.caches`: no cache, stale reads flagged as cached, or stale reads that look current."""
 
 FAULTS: Final = ("crashes", "refusals", "given_up", "blind", "outsiders", "pod_failures")
 """The names of the `Scope` fields that limit how often each kind of fault occurs."""
@@ -75,31 +78,37 @@ class Guards:
     cas_workloads: bool = True
     cas_record: bool = True
     tokens_are_unique: bool = True
-    """If False, a router's version is a hash of its content, so an earlier version can recur."""
+    """If False, a router's concurrency token is a hash of its content, so an old token can become valid again."""
     record_first: bool = True
-    """If False, an observation reads the world before it loads the record."""
+    """If False, an engine reads the routers and workloads before it loads the record, instead of after."""
     caches: str = ""
-    """Lets observations be older than the record. They are flagged as cached with `marked`, but not with `live`."""
+    """Whether reads may come from a cache that is older than the record. Empty means never.
+
+    With `marked`, such reads are flagged as cached. With `live`, they wrongly appear to be uncached.
+    """
     drafts_are_followed: bool = True
-    """If False, an engine keeps deciding from its cache after another engine has saved."""
+    """If False, an engine keeps using its watch cache even after another engine has saved the record."""
 
 
 @frozen
 class Scope:
-    """The bounds of a search. Raises `ValueError` for invalid values.
+    """The limits of a model-checking search. Raises `ValueError` for invalid values.
 
     Each analysis of the rollout is replaced by a `Check`, a single measurement that can have any result.
 
-    - `crashes`, `refusals`, `blind`, `outsiders`, `pod_failures`: how often each fault may occur on one path.
+    - `crashes`, `refusals`, `blind`, `outsiders`, `pod_failures`: how many engine crashes, rejected writes, component
+      outages, changes by other processes and pod failures may occur in one execution.
     - `given_up`: how many writes an engine may stop waiting for. Such a write can still take effect later.
-    - `commands`: the operator commands that may be run. Repeat a name to allow it several times.
+    - `commands`: the user commands that may be run. Repeat a name to allow it several times.
     - `ticks`: how often time may advance. None means no limit.
     - `templates`: the revisions after the first, `v1`. If it is empty, the search starts with nothing deployed.
-    - `begins`: the starting point otherwise. With `applied`, v1 has settled and the next template was just applied.
-      With `promoting`, the first router has been pointed at that template. With `promoted`, it is Healthy.
+    - `begins`: where the search starts if `templates` is not empty. With `applied`, v1 is Healthy and the next template
+      was just applied. With `promoting`, the first router routes to that template. With `promoted`, it is Healthy.
     - `answers`: the possible results of a measurement. For a hook, True is success, False is failure, and None means
       that it did not start.
-    - `preview`, `prepared`, `probed`: whether the routers have a preview slot, need preparing, and have a probe.
+    - `preview`: whether routers have a preview route.
+    - `prepared`: whether routers need a backend configured for a revision before they can route to it.
+    - `probed`: whether routers verify that a routing change has propagated.
     - `drafts`: whether engines also decide from a lagging cache, as the controller does.
     """
 
@@ -123,7 +132,7 @@ class Scope:
     drafts: bool = False
 
     def __attrs_post_init__(self) -> None:
-        """Validate the bounds, because a typo would silently shrink a search that still reports itself as complete."""
+        """Reject invalid settings. Otherwise a typo could skip part of the search, which would still report success."""
         _check_choices("commands", self.commands, COMMANDS)
         _check_choices("begins", (self.begins,), BEGINS)
         _check_choices("caches", (self.guards.caches,), CACHES)
@@ -151,11 +160,14 @@ class Scope:
 
     @property
     def costs(self) -> tuple[str, ...]:
-        """The names of the events that have a budget. A cost number is an index into this tuple, and 0 is free."""
+        """The names of the events that may occur only a limited number of times in one execution, such as `crash`.
+
+        A transition's `cost` is an index into this tuple. Index 0 stands for an event without a limit.
+        """
         return ("", "crash", "refuse", "give up", "hide", "outsider", "fail", "tick", *COMMANDS)
 
     def budget(self) -> tuple[int, ...]:
-        """Return how often each event in `costs` may occur."""
+        """Return the maximum number of times that each limited event, such as a crash, may occur, in `costs` order."""
         return (
             0,
             *(getattr(self, name) for name in FAULTS),

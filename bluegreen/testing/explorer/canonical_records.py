@@ -1,4 +1,4 @@
-"""Canonical records. Records that lead to the same decisions are merged, regardless of timestamps and messages."""
+"""Normalizes records, so that the model checker treats two records as one if they lead to the same decisions."""
 
 from __future__ import annotations
 
@@ -25,17 +25,18 @@ from bluegreen.testing.explorer.bounds import Check, Scope
 from bluegreen.testing.explorer.states import InternTable
 
 NOW = datetime(2026, 1, 1, 12, 0, tzinfo=UTC)
-"""The time of every decision. The search models passing time by making the record's timestamps older."""
+"""The fixed current time of the model checker. It simulates passing time by making the record's timestamps older."""
 HOLD_S = 30
 """The longest delay, in seconds, that is built into `decide` rather than set on the rollout."""
 HEALS_S = 120
-"""Seconds that a router must go without drifting before its drift count is reset."""
+"""Seconds for which a router must keep the expected route before the engine resets its count of corrections."""
 
 
 class RecordTable:
-    """Interns records, without the data that affects no decision: history, messages, requesters and start times.
+    """Normalizes records and gives each distinct result an integer ID, which keeps the model checker's state small.
 
-    Timestamps are stored as ages. Each age is capped at the longest delay that it is ever compared with.
+    Data that affects no decision is dropped: history, messages, requesters and start times. A timestamp that is older
+    than every delay it is compared with is moved forward to that limit, since any older value behaves the same.
     """
 
     def __init__(self, scope: Scope) -> None:
@@ -56,14 +57,14 @@ class RecordTable:
         self._asked_s = max([strategy.auto_promotion_seconds, *(gate.deadline_seconds or 0 for gate in gates)])
         self._run_s = max((_outcome_lifetime_s(gate) for gate in gates), default=0.0)
         self.life_s = float(max(HOLD_S, policy.layer_deadline_seconds, self._progress_s))
-        """The process age, in seconds, beyond which every deadline counts in full."""
+        """The engine uptime, in seconds, beyond which more uptime changes no decision. The model caps uptime here."""
 
     def record(self, number: int) -> Record | None:
-        """Return the record with this number. Number 0 stands for no record."""
+        """Return the record whose ID in this table is `number`. ID 0 stands for no record and returns None."""
         return self._records.values[number]
 
     def intern(self, record: Record | None) -> int:
-        """Return the number of the record's canonical form."""
+        """Return an integer ID for the record, or 0 for None. Records that lead to the same decisions share an ID."""
         if record is None:
             return 0
         record_id = self._numbers.get(record)
@@ -74,7 +75,7 @@ class RecordTable:
         return record_id
 
     def older(self, number: int, seconds: float) -> int:
-        """Return the number of the same record after `seconds` have passed."""
+        """Return the ID of the record that results from moving all timestamps of record `number` back by `seconds`."""
         if not number:
             return 0
         record_id = self._older.get((number, seconds))
@@ -135,7 +136,10 @@ class RecordTable:
 
 
 def _outcome_lifetime_s(gate: Gate) -> float:
-    """Return the seconds for which a gate's outcomes can affect decisions. Unknown gate types get an hour."""
+    """Return for how many seconds the age of a gate's measurement or hook result can still affect decisions.
+
+    For an unknown type of gate, assume one hour.
+    """
     if isinstance(gate, Check | ManualGate | ClockGate):
         return 0.0
     return LAST_RETRY_S if isinstance(gate, HookGate) else 3600.0

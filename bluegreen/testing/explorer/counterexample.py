@@ -18,10 +18,10 @@ LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
 @frozen
 class Counterexample:
-    """The shortest path found to an invariant violation. `harm` describes the violation.
+    """The shortest sequence of events that the model checker found to violate an invariant.
 
-    `settings` are the trace script's opening settings. `notes` describe the initial state, and what happens after the
-    faults stop.
+    `harm` describes the violation. `lines` are the events as trace script commands, and `settings` are that script's
+    header. `notes` describe the initial state, and what happens after the faults stop.
     """
 
     harm: str
@@ -30,16 +30,17 @@ class Counterexample:
     notes: tuple[str, ...] = ()
 
     def script(self) -> str:
-        """Return the path as a trace script that replays it on real engines and ends by reporting the violation.
+        """Return a trace script that replays these events on real engines and then checks the invariants.
 
-        The script language cannot express drafts, or the results that the search chose (`check of A says yes`).
+        Two kinds of event have no script command and cannot be replayed: a decision made from a watch cache, and a
+        measurement result that the model checker chose (written as `check of A says yes`).
         """
         head = [f"# {line}" for line in (f"A search found: {self.harm}", *self.notes)]
         return "\n".join([*head, *self.settings, "", *(f"> {line}" for line in (*self.lines, "check"))]) + "\n"
 
 
 def counterexample(graph: StateGraph, states: Sequence[int]) -> Counterexample:
-    """Return the counterexample for a path of states whose last state has a violation."""
+    """Build a replayable `Counterexample` from the sequence of search states that led to an invariant violation."""
     engines = graph.groups.values[states[0] >> GROUP_SHIFT & GROUP_MASK]
     writer = _ScriptWriter(graph)
     for before, after in pairwise(states):
@@ -76,13 +77,16 @@ def _without_faults(graph: StateGraph, world: int) -> Iterator[str]:
 
 
 def _settings(scope: Scope) -> tuple[str, ...]:
-    """Return the script settings that reproduce the scope."""
+    """Return the header lines of a trace script that sets up the same rollout and initial deployment as the search."""
     begin = "v1 is live" if scope.templates else "nothing is deployed"
     return (f"rollout: {fields_text(scope.rollout)}", f"begin: {begin}", "pods: ready when told")
 
 
 class _ScriptWriter:
-    """Writes transitions as trace script lines. An engine that replaces a crashed one gets a new letter."""
+    """Converts the model checker's transitions into trace script commands.
+
+    Engines are named A, B and so on. An engine that replaces a crashed one gets the next letter.
+    """
 
     def __init__(self, graph: StateGraph) -> None:
         scope = graph.scope
@@ -129,7 +133,10 @@ class _ScriptWriter:
         return label.replace(LATE, owner)
 
     def _observe(self, name: str, before: EngineState, after: EngineState) -> None:
-        """Add a line for the parts that another engine read just before they change."""
+        """Add a script line such as `B looks at edge` if the engine `name` read a component just before it changed.
+
+        `before` and `after` are that engine's states on either side of the transition.
+        """
         if after.observed is None:
             return
         old = before.observed or (None,) * len(after.observed)
@@ -141,7 +148,10 @@ class _ScriptWriter:
         return "workloads" if number == WORKLOADS else self._space.scope.layers[number - 1]
 
     def _add_conflicts(self, name: str, before: EngineState, after: EngineState) -> None:
-        """Add lines for another engine's save or actions that fail because the record or the object has changed."""
+        """Add script lines for any save or action of the engine `name` that another actor's change has made fail.
+
+        `before` and `after` are that engine's states on either side of the change.
+        """
         if before.observed is not None and after.observed is None:
             self.lines.append(f"{name} saves")
         lost = [action for action in before.pending if action not in after.pending]

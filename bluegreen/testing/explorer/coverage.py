@@ -1,4 +1,7 @@
-"""Counts the situations that a search reached. A search without scale-downs, for example, proves nothing about them."""
+"""Counts which kinds of event the model checker exercised, so that tests can detect a search that proves nothing.
+
+For example, a search in which no revision is scaled down does not show that scale-downs are safe.
+"""
 
 from __future__ import annotations
 
@@ -36,14 +39,14 @@ JUDGED: Final = (
     "invariant 7: left alone",
     "invariant 8: decided",
 )
-"""The coverage keys that count the decisions, or fault-free runs, to which each invariant applied."""
+"""One coverage counter name per invariant. Each counts the cases in which that invariant had something to check."""
 
 
 def coverage(space: StateSpace, steps: Iterable[WorldTransition], unfaulted: int) -> Mapping[str, int]:
-    """Return the number of distinct situations in which each event occurred, including events with a count of 0.
+    """Return how often the search exercised each kind of event, such as a crash or a scale-down, including zeros.
 
-    `steps` holds every transition found, once for each situation that it starts from. `unfaulted` is the number of
-    worlds from which a single engine was run without faults.
+    `steps` holds every transition found, once for each state that it starts from. `unfaulted` is the number of states
+    from which the search checked that the rollout finishes once faults stop.
     """
     counts = Counter(dict.fromkeys((*LANDED, *(f"saved: {phase}" for phase in PHASES), *HAPPENED, *JUDGED), 0))
     for step in steps:

@@ -50,13 +50,15 @@ from bluegreen.testing.trace import Turn
 
 SEEN = "seen"
 EARLIER = "earlier"
-"""Stand-ins for object versions: the version that an observation returned, and any other version."""
+"""Placeholder concurrency tokens: `SEEN` is the token in the engine's snapshot, and `EARLIER` is any other."""
 
 
 class DecisionInput(NamedTuple):
-    """The inputs of a decision: the record, the observation, and the pending writes relative to the observed versions.
+    """The inputs of one `decide` call, in a compact, hashable form that serves as a cache key.
 
-    A part is None if it could not be observed. `cached` is a bit mask of the parts that are flagged as possibly stale.
+    `workloads`, or an entry of `layers` (the routers), is None if it could not be read. `cached` is a bit mask of the
+    components that were read from a cache. `outstanding` says, for each router and revision, whether the record lists
+    unconfirmed writes to it, and whether they carry the concurrency token in the snapshot.
     """
 
     record_id: int
@@ -70,10 +72,10 @@ class DecisionInput(NamedTuple):
 
 
 class DecisionResult(NamedTuple):
-    """The result of a decision.
+    """The result of one `decide` call, in the model checker's compact form.
 
-    `outstanding` holds each object's pending-write bits, relative to the observed versions. `wake_s` is the number of
-    seconds until the next decision is due. `broken` describes the first invariant violation, if there is one.
+    `outstanding` has `FRESH` and `STALE` flags for the unconfirmed writes to each router and revision. `wake_s` is the
+    number of seconds until the next decision is due. `broken` describes the first invariant violation, if there is one.
     """
 
     record_id: int
@@ -112,12 +114,15 @@ class DecisionCache:
         return result
 
     def decided(self) -> Iterator[tuple[tuple[Shown | None, ...], Decision]]:
-        """Yield each router's observed target (None if unobserved) and the decision, for every decision so far."""
+        """Yield `(routes, decision)` for every cached decision.
+
+        `routes` says where each router sent live traffic in that decision's snapshot, or None if it could not be read.
+        """
         for inputs, result in self._results.items():
             yield tuple(layer and self.slot(layer.active) for layer in inputs.layers), result.decision
 
     def look(self, inputs: DecisionInput) -> tuple[Record | None, Snapshot]:
-        """Return the record and the snapshot that an engine observes for these inputs."""
+        """Expand the model checker's compact `inputs` into the real record and snapshot that `decide` takes."""
         record = self._records.record(inputs.record_id)
         if record is not None:
             record = evolve(record, outstanding=tuple(self._writes(inputs.outstanding)))
@@ -203,7 +208,7 @@ class DecisionCache:
         return Observed(state, NOW, live)
 
     def slot(self, number: int) -> Shown:
-        """Return the routing target that a slot's number stands for."""
+        """Convert the integer code for a route's destination to a revision ID, `NOTHING` or `EVERYTHING`."""
         return NOTHING if number == NO_REVISION else EVERYTHING if number == ALL_REVISIONS else self._names[number]
 
     def _outcome(self, key: int, status: int) -> Outcome:
@@ -253,9 +258,10 @@ class DecisionCache:
 
 
 def outstanding_as_seen(part: ObservedPart, now: tuple[int, ...]) -> tuple[int, ...]:
-    """Return the pending-write bits of a part's objects, relative to the versions that were observed.
+    """Return the `FRESH` and `STALE` flags of unconfirmed writes as they appear to an engine that read `part` earlier.
 
-    `now` holds the bits relative to the current versions.
+    `part` is a read of one router or of the workloads. A write is `FRESH` if it carries the concurrency token that this
+    read returned. `now` holds the same flags, but compared with the objects' current tokens.
     """
     if part.outstanding is not None and part.value is not None:
         return part.outstanding

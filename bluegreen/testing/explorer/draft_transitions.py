@@ -17,7 +17,10 @@ from bluegreen.testing.explorer.engine_transitions import SAVES, EngineTransitio
 from bluegreen.testing.explorer.states import WORKLOADS, EngineState, ObservedPart, WorldState, WorldTransition
 
 DRAFT = "{} saves a draft from its cache of "
-"""The label prefix of a save that was decided from the cache. The names of the lagging parts follow it."""
+"""The start of the description of a step in which an engine saves a decision that it made from its watch cache.
+
+`{}` is replaced by the engine's name. The names of the components that were stale in the cache are appended.
+"""
 _Parts = tuple[ObservedPart | None, ...]
 
 
@@ -54,7 +57,10 @@ class DraftTransitions(EngineTransitions):
             yield step._replace(engine=self._space.engines.intern(after))
 
     def _cache_of(self, engine: EngineState, result: DecisionResult) -> _Parts:
-        """Return the oldest possible cache: the observation itself, with the pending writes after the decision."""
+        """Return the most outdated contents that the engine's watch cache can have after this decision.
+
+        That is the snapshot that the decision was based on, plus flags for the writes that are unconfirmed after it.
+        """
 
         def outstanding(part: int) -> tuple[int, ...]:
             return result.outstanding[self._layers :] if part == WORKLOADS else result.outstanding[part - 1 : part]
@@ -69,7 +75,11 @@ class DraftTransitions(EngineTransitions):
 
 
 def _lagging_observations(cache: _Parts, hidden: int) -> Iterator[_Parts]:
-    """Yield each way the cache can lag. Any reachable part may have caught up, but at least one part must lag."""
+    """Yield every combination of stale and current reads that an engine's watch cache could return.
+
+    Each component (the workloads or a router) is either its stale value from `cache`, or None if it has caught up. At
+    least one is stale. Components in the bit mask `hidden` are unreachable and cannot catch up.
+    """
     options = [
         (cached,) if cached is None or hidden >> part & 1 else (cached, None) for part, cached in enumerate(cache)
     ]

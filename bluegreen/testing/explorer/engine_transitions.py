@@ -1,4 +1,4 @@
-"""An engine's transitions: decide and save, carry out an action, receive an outcome, or crash."""
+"""The steps that an engine can take in the model: decide and save, run an action, receive a result, or crash."""
 
 from __future__ import annotations
 
@@ -25,15 +25,21 @@ from bluegreen.testing.explorer.states import (
 SAVES = "{} saves"
 DIES = "{} dies"
 RESULT = " of {} says "
-"""The middle of the label for a finished measurement or hook. The run's name precedes it, and the result follows."""
+"""The middle of a step description such as `check of A says yes`, which reports a measurement or hook result.
+
+`{}` is replaced by the engine's name.
+"""
 GIVEN_UP = ""
-"""The label for abandoning a write. It needs no script line, because the engine's next observation implies it."""
+"""The description of a step in which an engine stops waiting for a write.
+
+It is empty because a trace script needs no command for this: starting the engine's next snapshot has that effect.
+"""
 LATE = "{late}"
-"""The placeholder for the name of the engine whose abandoned write takes effect."""
+"""A placeholder in a step description for the name of the engine whose timed-out write now takes effect."""
 
 
 class EngineTransitions:
-    """Generates an engine's transitions for any world and engine state."""
+    """Generates the steps that an engine can take from a given state of the model."""
 
     def __init__(self, space: StateSpace) -> None:
         self._space = space
@@ -41,7 +47,10 @@ class EngineTransitions:
         self._layers = len(space.scope.layers)
 
     def steps(self, world_id: int, engine_id: int) -> tuple[WorldTransition, ...]:
-        """Return every transition that the engine can take now. `{}` in a label stands for the engine's name."""
+        """Return every step that an engine in state `engine_id` can take from the shared state `world_id`.
+
+        Each step's description (`label`) is a template, such as `{} saves`, to be filled in with the engine's name.
+        """
         world = self._space.worlds.values[world_id]
         engine = self._space.engines.values[engine_id]
         return tuple(self._steps(world, engine))
@@ -116,7 +125,10 @@ class EngineTransitions:
         inputs: DecisionInput,
         fresh: tuple[bool, ...],
     ) -> tuple[int, ...]:
-        """Return the pending-write bits after a save. A write on a version that has since changed becomes `STALE`."""
+        """Return the flags that track unconfirmed writes to each router and revision, as they are after a save.
+
+        A write is flagged `STALE` if its object has changed since the engine read it, which `fresh` gives per object.
+        """
         before = engine.loaded.outstanding if engine.loaded else world.outstanding
         outstanding: list[int] = []
         for input_bits, bits, current, stored in zip(
@@ -126,7 +138,11 @@ class EngineTransitions:
         return tuple(outstanding)
 
     def _may_land(self, action: PendingAction, fresh: tuple[bool, ...]) -> bool:
-        """Return True if the action can still take effect: its version is current, or versions are not checked."""
+        """Return True if the action would pass the backend's optimistic concurrency check.
+
+        `fresh` says, for each router and revision, whether it is unchanged since the engine read it. An action that
+        carries no concurrency token always passes, as does any action if the search has disabled the check.
+        """
         guards = self._scope.guards
         if action.kind in ("point", "preview"):
             return fresh[action.on] or not (guards.cas_layers and guards.tokens_are_unique)
@@ -156,7 +172,7 @@ class EngineTransitions:
             yield self._landed(world, remaining, action, label)
 
     def late(self, world: WorldState) -> Iterator[WorldTransition]:
-        """Yield a transition for each abandoned write. It can take effect at any time, even if its engine is dead."""
+        """Yield a step for each timed-out write in which it finally takes effect, even if its engine has died."""
         for index, action in enumerate(world.late):
             before = world._replace(late=(*world.late[:index], *world.late[index + 1 :]))
             yield self._landed(before, -1, action, f"{LATE} does {describe_action(action, self._space)}")
@@ -176,7 +192,7 @@ class EngineTransitions:
         return self._step(label, after, engine, change, violation=violation)
 
     def _applied(self, world: WorldState, action: PendingAction) -> WorldState | None:
-        """Return the world after the action has taken effect, or None if the action is rejected."""
+        """Return the state of the workloads and routers after the action, or None if the backend would reject it."""
         if action.kind in ("point", "preview", "prepare"):
             return self._applied_to_layer(world, action)
         counts = world.workloads[action.on]
@@ -244,7 +260,7 @@ class EngineTransitions:
     # Time.
 
     def later(self, world: WorldState, engine: EngineState | None, seconds: float) -> WorldTransition:
-        """Return the transition that advances time by `seconds`, which ages the record and the engine."""
+        """Return the step in which `seconds` pass: the record's timestamps get older and the engine's uptime grows."""
         after = world._replace(record_id=self._space.records.older(world.record_id, seconds))
         change = self._space.changes.intern(Change(TIME, seconds=seconds))
         older = -1
@@ -254,7 +270,10 @@ class EngineTransitions:
 
 
 def describe_action(action: PendingAction, space: StateSpace, *, call: bool = False) -> str:
-    """Return the script text for an action. With `call`, return the name of its backend call instead."""
+    """Return the action in trace script wording, such as `point edge at v2`.
+
+    With `call`, return the shorter form that the script command `refuse` takes, such as `point edge`.
+    """
     scope = space.scope
     match action.kind:
         case "point":

@@ -1,4 +1,4 @@
-"""The environment's transitions: pods, router propagation, time, operator commands, external changes and outages."""
+"""The model's steps that no engine takes: pod and router changes, passing time, user commands and outages."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _COMMANDS: dict[str, Callable[..., Record]] = {
 
 
 class EnvironmentTransitions:
-    """Generates the transitions that no engine takes, for any world."""
+    """Generates the model's steps that happen outside the engines, such as a pod failing or a user aborting."""
 
     def __init__(self, space: StateSpace, engines: EngineTransitions) -> None:
         self._space = space
@@ -31,7 +31,7 @@ class EnvironmentTransitions:
         self._engines = engines
 
     def steps(self, number: int) -> tuple[WorldTransition, ...]:
-        """Return every environment transition from the world with this number."""
+        """Return every event outside the engines, such as a pod failure, that can follow the state with ID `number`."""
         world = self._space.worlds.values[number]
         return tuple(self._steps(world))
 

@@ -1,4 +1,4 @@
-"""The liveness check: once faults stop, a single engine must settle with all routers on an available revision."""
+"""The liveness check: once faults stop, one engine must finish with all routers on an available revision."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ STEPS_MAX = 2000
 
 
 class LivenessCheck:
-    """Checks that each world settles correctly once the faults stop.
+    """Checks that, from any state of the model, a single engine brings the rollout to rest correctly if faults stop.
 
-    `answer` selects the result of every measurement from then on. It is a 1-based index into `Scope.answers`.
+    All measurements return the same result during this check. `answer` is its 1-based index in `Scope.answers`.
     """
 
     def __init__(self, space: StateSpace, engines: EngineTransitions, *, answer: int = 1) -> None:
@@ -30,7 +30,7 @@ class LivenessCheck:
         self._results: dict[tuple[int, int], str] = {}
 
     def violation(self, number: int) -> str:
-        """Return why a single engine fails to settle correctly from this world, or an empty string if it settles."""
+        """Run one engine without faults from the state with ID `number`, and return the invariant violation, or ""."""
         state = (self._without_faults(number), self._space.engines.intern(self._space.idle))
         visited: dict[tuple[int, int], None] = {}
         violation = ""
@@ -53,7 +53,7 @@ class LivenessCheck:
         return violation
 
     def worlds(self, number: int) -> Iterator[int]:
-        """Yield the worlds that a single engine passes through from this world until it settles."""
+        """Run one engine without faults from the state with ID `number`, and yield each state's ID until it is idle."""
         state = (self._without_faults(number), self._space.engines.intern(self._space.idle))
         for _ in range(STEPS_MAX):
             yield state[0]
@@ -63,7 +63,10 @@ class LivenessCheck:
             state = (self._without_faults(step.world), step.engine)
 
     def labels(self, number: int) -> list[str]:
-        """Return the labels of the steps that a single engine takes from this world, up to the first repeated state."""
+        """Run one engine without faults from the state with ID `number`, and return a description of each step.
+
+        The list ends when the engine is idle, violates an invariant or repeats a state.
+        """
         state = (self._without_faults(number), self._space.engines.intern(self._space.idle))
         labels = list[str]()
         visited = set[tuple[int, int]]()
@@ -76,7 +79,10 @@ class LivenessCheck:
         return labels
 
     def _without_faults(self, number: int) -> int:
-        """Return the world with all parts reachable, no writes in flight, all pods ready and all routers converged."""
+        """Return the ID of a copy of state `number` in which all faults have ended.
+
+        Every component is reachable, no write is in flight, all pods are ready and all routing changes have propagated.
+        """
         world = self._space.worlds.values[number]
         workloads = tuple(counts and (counts[0], counts[0]) for counts in world.workloads)
         layers = tuple(layer._replace(converged=True) for layer in world.layers)

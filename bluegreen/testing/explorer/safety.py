@@ -20,10 +20,10 @@ from bluegreen.testing.trace import Landed, Moment, Trace, TrueLayer, TrueRevisi
 BY_TURN: Final = (1, 2, 3, 4, 5, 6, 8)
 """The invariants that a single observation and its decision can violate, regardless of history."""
 AT_THE_END: Final = (5, 6, 7)
-"""The invariants that a settled world can violate."""
+"""The numbers of the invariants that are checked on the final state, once the engine has nothing left to do."""
 
 REMEDIES: Final = ("promote --full", "retry", "apply")
-"""An operator's remedies when traffic cannot be rolled back. The message of such a final phase must name one."""
+"""Commands that a user can run if traffic cannot be rolled back. The status message must then suggest one."""
 
 
 class InvariantChecker:
@@ -34,7 +34,7 @@ class InvariantChecker:
         self._empty = Trace(self._world)
 
     def check_decision(self, turn: Turn) -> str:
-        """Return the first violation in the decision, given its own observation, or an empty string."""
+        """Check one decision against the snapshot that it was based on. Return the first invariant violation, or ""."""
         truth = truth_as_observed(turn)
         landed = list[Landed]()
         for action in turn.decision.actions:
@@ -49,7 +49,10 @@ class InvariantChecker:
         return ""
 
     def check_end(self, turn: Turn, truth: Truth) -> str:
-        """Return why the world has not settled correctly after this final turn, or an empty string if it has."""
+        """Check the final state of a rollout. Return the first invariant violation, or "" if there is none.
+
+        `turn` is the engine's last snapshot and decision. `truth` is the actual state of the routers and revisions.
+        """
         record = turn.decision.record
         empty = any(not isinstance(layer.active, str) for layer in truth.layers.values())
         if empty and record.stable not in truth.revisions:
@@ -58,7 +61,7 @@ class InvariantChecker:
             held = "holding still" in message and not any(truth.available(revision) for revision in truth.revisions)
             if record.stable is None or held or any(remedy in message for remedy in REMEDIES):
                 return ""
-            problem = f"{record.stable} no longer exists and a router has no target"
+            problem = f"{record.stable} no longer exists and a router routes to no revision"
             return f"invariant 5: {problem}, but the message suggests no remedy: {message}"
         if not truth.available(record.stable):
             # Without a rollback target the engine rewrites nothing, because an operator must decide what to do first.
@@ -76,7 +79,7 @@ class InvariantChecker:
 
 
 def truth_as_observed(turn: Turn) -> Truth:
-    """Return the state of the world, assuming that nothing has changed since the turn's observation."""
+    """Return the state of the routers and revisions, assuming that the snapshot in `turn` is still accurate."""
     layers = {name: TrueLayer(state.active, state.version) for name, state in turn.layers.items()}
     observed = turn.revisions or {}
     revisions = {name: TrueRevision(state.replicas, state.available, state.version) for name, state in observed.items()}
@@ -84,9 +87,10 @@ def truth_as_observed(turn: Turn) -> Truth:
 
 
 def _is_excused_by_record(broken: Broken, facts: Facts) -> bool:
-    """Return True if the record shows that a reported violation is not real.
+    """Return True if a reported invariant violation is a false positive caused by checking one decision in isolation.
 
-    A single turn does not show how long a rollback has been waiting, or which revisions were stable earlier.
+    Without earlier events, the checks cannot know how long a rollback has been waiting, or which revisions were stable
+    before. This function looks up both in the record.
     """
     turn = facts.turns[0]
     record = turn.look.record
@@ -109,7 +113,10 @@ def check_landing(
     names: tuple[RevisionId, ...],
     layers: tuple[str, ...],
 ) -> str:
-    """Return the violation caused by the action taking effect in `world`, or an empty string if there is none."""
+    """Return the invariant violation that applying `action` to the state `world` would cause, or "" if none.
+
+    `names` and `layers` are the revision IDs and router names, which the model refers to by index.
+    """
     if action.kind == "point" and world.layers[action.on].active != action.revision:  # otherwise it only fences a write
         counts = world.workloads[action.revision]
         name = names[action.revision]

@@ -20,7 +20,12 @@ from bluegreen.testing.explorer.successors import WORLD_SHIFT, StateGraph
 
 @frozen
 class SearchProgress:
-    """The progress of a search: states found, states expanded (`done`), worlds, depth and elapsed seconds."""
+    """A progress report of the model checker.
+
+    `states` counts the states found, and `done` those whose successors have been computed. `worlds` counts the distinct
+    states of the workloads, routers and record, ignoring the engines. `depth` is the current number of steps from the
+    start, and `seconds` the elapsed time.
+    """
 
     states: int
     done: int
@@ -31,7 +36,7 @@ class SearchProgress:
 
 @frozen
 class Explored:
-    """The result of a search.
+    """The result of a model-checking search. A "world" is one state of the workloads, routers and record.
 
     - `states`: the number of states found.
     - `worlds`: the number of distinct worlds, including their records, among the expanded states.
@@ -55,7 +60,10 @@ class Explored:
 
 
 class Search:
-    """A search of one `Scope`. With `liveness`, it also checks that a single engine can settle every world."""
+    """One run of the model checker, within the limits of `scope`.
+
+    With `liveness`, it also checks that a single engine can finish the rollout from every state once faults stop.
+    """
 
     def __init__(self, scope: Scope, *, liveness: bool = True) -> None:
         self._graph = StateGraph(scope, liveness=liveness)
@@ -116,7 +124,10 @@ class Search:
         )
 
     def worlds(self) -> frozenset[tuple[WorldState, Record | None]]:
-        """Return the world and the record of every state found, independent of this search's record numbering."""
+        """Return every state of the workloads and routers that the search found, each paired with its record.
+
+        Records are returned by value rather than by ID, so that the results of two searches can be compared.
+        """
         space = self._graph.space
         worlds = (space.worlds.values[number] for number in {state >> WORLD_SHIFT for state in self._states})
         return frozenset((world._replace(record_id=0), space.records.record(world.record_id)) for world in worlds)

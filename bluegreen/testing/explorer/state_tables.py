@@ -1,4 +1,4 @@
-"""The state space of a search: the interned worlds and engine states, and how a change affects other engines."""
+"""Stores the model checker's states under integer IDs, and computes how a change affects each running engine."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from bluegreen.testing.explorer.states import (
 
 
 class StateSpace:
-    """The interning tables of one search. `observe_change` computes how a change affects an engine."""
+    """The tables that map one search's states, records and changes to integer IDs, and the operations on them."""
 
     def __init__(self, scope: Scope) -> None:
         self.scope = scope
@@ -44,7 +44,7 @@ class StateSpace:
         self._states_after_change: dict[tuple[int, int], tuple[int, ...]] = {}
 
     def empty(self) -> WorldState:
-        """Return the world with nothing deployed and no record."""
+        """Return the model's state before the first deployment: no revisions, no routes and no record."""
         layer = LayerState(-1, -1 if self.scope.preview else NO_SLOT, True, 0 if self.scope.prepared else NOT_NEEDED)
         count = self._layer_count
         return WorldState(
@@ -54,7 +54,7 @@ class StateSpace:
     # Reading.
 
     def part(self, world: WorldState, number: int) -> ObservedPart:
-        """Return the result of observing this part of the world now."""
+        """Return what an engine would read now from one component: the workloads (`number` 0) or a router (from 1)."""
         hidden = world.hidden >> number & 1
         if number == WORKLOADS:
             fresh = (1 << len(world.workloads)) - 1
@@ -63,9 +63,10 @@ class StateSpace:
         return ObservedPart(value, 1, world.outstanding[number - 1 : number])
 
     def decision_input(self, world: WorldState, engine: EngineState) -> tuple[DecisionInput, tuple[bool, ...]]:
-        """Return the input to `decide` once the engine has read all remaining parts.
+        """Complete the engine's snapshot from the current state `world`, and return it as the input to `decide`.
 
-        Also return, for each object, whether it still has the version that the engine observed.
+        Also return a flag for each router and revision, which is True if it has not been written since the engine read
+        it.
         """
         record_id, outstanding, declared = engine.loaded or (world.record_id, world.outstanding, world.declared)
         if engine.observed is None:
@@ -102,13 +103,16 @@ class StateSpace:
         return tuple(None if world.hidden >> number + 1 & 1 else layer for number, layer in enumerate(world.layers))
 
     def decide(self, world: WorldState) -> DecisionResult:
-        """Return the decision of an idle engine that observes the whole world now."""
+        """Return the decision that an idle engine would make from a new, complete snapshot of the state `world`."""
         return self.decisions.decide(self.decision_input(world, self.idle)[0])
 
     # Changing.
 
     def rewritten(self, world: WorldState, number: int) -> WorldState:
-        """Return the world after object `number` gets a new version, dropping in-flight writes on the old one."""
+        """Return the state after a write changes the concurrency token of the router or revision at index `number`.
+
+        In-flight writes that carry the old token can no longer succeed, so they are removed.
+        """
         outstanding = tuple(STALE if bits and index == number else bits for index, bits in enumerate(world.outstanding))
         if not world.late:
             return world._replace(outstanding=outstanding)
@@ -118,7 +122,10 @@ class StateSpace:
         return world._replace(outstanding=outstanding, late=late)
 
     def changed(self, before: WorldState, after: WorldState, part: int, rewritten: int = 0) -> int:
-        """Intern the change to a part that other engines can notice, and return its number (0 for no change)."""
+        """Register a change to one component (the workloads or a router), and return its ID, or 0 if nothing changed.
+
+        `part` is the component's index. `rewritten` is a bit mask of its objects that got a new concurrency token.
+        """
         old = self.part(before, part)
         new = self.part(after, part)
         if old == new and not rewritten:
@@ -126,7 +133,10 @@ class StateSpace:
         return self.changes.intern(Change(part, old, new, rewritten))
 
     def recorded(self, before: WorldState, *, decided: bool = False) -> int:
-        """Intern a change of the record and return its number. `decided` means that an engine saved it."""
+        """Register a change to the stored record, and return the change's ID.
+
+        `before` is the state before the change. `decided` is True if an engine saved the record, rather than a user.
+        """
         loaded = None
         if not self.scope.guards.cas_record:
             loaded = LoadedRecord(before.record_id, before.outstanding, before.declared)
@@ -135,7 +145,11 @@ class StateSpace:
     # Effects on other engines.
 
     def observe_change(self, engine: int, change: int) -> tuple[int, ...]:
-        """Return the engine's possible states after a change. It may or may not have read the part just before."""
+        """Return the IDs of the states that an engine can be in after another actor changes something.
+
+        There can be several, because the engine may or may not have read the old value just before the change. `engine`
+        and `change` are IDs too.
+        """
         if not change:
             return (engine,)
         numbers = self._states_after_change.get((engine, change))
@@ -148,7 +162,11 @@ class StateSpace:
         return numbers
 
     def lagging(self, engine: EngineState, number: int) -> list[EngineState]:
-        """Return the engine's possible cache states after a change: unchanged, or caught up to just before it."""
+        """Return the engine's possible states after the change with ID `number`, one for each way its cache can lag.
+
+        The watch cache either keeps its old value of the changed component, or has the value from just before the
+        change.
+        """
         cache = engine.cache
         change = self.changes.values[number]
         if cache is None or change is None:
@@ -198,7 +216,12 @@ class StateSpace:
         return [engine, _with_observed_part(engine, observed, change.part, fresh)]
 
     def _after_record_change(self, engine: EngineState, change: Change) -> list[EngineState]:
-        """Return the engine's states after the record changed. It starts over, unless a disabled guard hides that."""
+        """Return the states that an engine can be in after another actor has saved the record.
+
+        An engine that is running actions continues. Any other engine discards its snapshot and starts again, because
+        its own save would conflict. If the search disables a safeguard (`Guards`), it may keep the outdated data
+        instead.
+        """
         if engine.pending:
             return [engine]
         guards = self.scope.guards
@@ -222,7 +245,10 @@ class StateSpace:
         return engine.loaded._replace(outstanding=outstanding)
 
     def _is_fenced(self, action: PendingAction, part: int, rewritten: int) -> bool:
-        """Return True if the action carries an outdated version of its object, so that it can never take effect."""
+        """Return True if a change has invalidated the action's concurrency token, so that the backend will reject it.
+
+        `part` is the index of the changed component. `rewritten` is a bit mask of its objects that got a new token.
+        """
         guards = self.scope.guards
         if action.kind in ("point", "preview"):
             return part == action.on + 1 and bool(rewritten) and guards.cas_layers and guards.tokens_are_unique

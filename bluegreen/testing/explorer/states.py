@@ -1,9 +1,9 @@
-"""The states of the search. They are small and immutable, and equal situations have equal states.
+"""The model checker's state types. They are small and immutable, so that duplicate states are cheap to detect.
 
-`InternTable` gives each state a number. Objects are numbered too: first the routers, then the revisions.
+`InternTable` gives each state an integer ID. Routers and revisions are referred to by index, routers first.
 
-Object versions are never stored. Whatever holds a version (an observation, an action about to start, or a write in
-flight) holds one bit instead, which is set if the object has not been written since.
+Concurrency tokens (like resourceVersion) are never stored. A snapshot or a write that would carry a token has one bit
+instead, which is set if the object has not been written since it was read.
 """
 
 from __future__ import annotations
@@ -15,17 +15,20 @@ T = TypeVar("T")
 NO_REVISION = -1
 ALL_REVISIONS = -2
 NO_SLOT = -3
-"""The values that a slot can have other than a revision number."""
+"""Codes for a route that does not lead to one revision: it leads to no pods, to all pods, or does not exist."""
 NOT_NEEDED = -1
-"""The `prepared` value of a router that needs no preparing. Other values are bit masks of prepared revisions."""
+"""The value of `LayerState.prepared` for a router that can route to any revision without configuring a backend.
+
+Any other value is a bit mask of the revisions for which the router has a backend.
+"""
 FRESH = 1
 STALE = 2
-"""An object's pending-write bits: `FRESH` for writes on its current version, `STALE` for writes on earlier ones."""
+"""Flags for unconfirmed writes to an object: `FRESH` if one carries its current concurrency token, else `STALE`."""
 WORKLOADS = 0
-"""The part number of the workloads in an observation. The routers follow, from 1."""
+"""The index of the workloads among the components that a snapshot reads. The routers follow, from index 1."""
 RUNNING = 0
 CANCELLED = -1
-"""The status of a measurement or hook. Values from 1 are the 1-based index of its result in `Scope.answers`."""
+"""Status codes of a measurement or hook. A finished one has the 1-based index of its result in `Scope.answers`."""
 
 ReplicaCounts: TypeAlias = tuple[int, int] | None
 """A revision's desired and available replica counts, or None if the revision does not exist."""
@@ -44,13 +47,13 @@ class LayerState(NamedTuple):
 class WorldState(NamedTuple):
     """The state that all engines share: the workloads, the routers and the stored record.
 
-    - `outstanding`: the pending-write bits of each object.
-    - `hidden`: a bit mask of the parts that cannot be observed.
-    - `declared`: the revision number of the declared template.
-    - `record_id`: the number of the stored record.
+    - `outstanding`: for each router and revision, `FRESH` and `STALE` flags for its unconfirmed writes.
+    - `hidden`: a bit mask of the components (the workloads and each router) that are unreachable.
+    - `declared`: the index of the revision that the rollout's pod template specifies.
+    - `record_id`: the ID of the stored record.
     - `emptied`: a bit mask of the revisions that an engine scaled down.
-    - `engine_routed`: a bit mask of the routers whose target was set by an engine.
-    - `late`: the actions that an engine has abandoned and that may still take effect.
+    - `engine_routed`: a bit mask of the routers whose active route was last changed by an engine.
+    - `late`: the writes that an engine has stopped waiting for and that may still take effect.
     """
 
     workloads: Workloads
@@ -65,10 +68,10 @@ class WorldState(NamedTuple):
 
 
 class PendingAction(NamedTuple):
-    """An action whose decision is saved but that has not started.
+    """An action that an engine has decided on, but that has not taken effect yet.
 
-    - `on`: the number of the router, the revision or the key.
-    - `amount`: the replica count, or a bit mask of the targets to prepare.
+    - `on`: the index of the router, revision, measurement or hook that it acts on.
+    - `amount`: the replica count, or a bit mask of the revisions to configure router backends for.
     - `attempt`: the attempt number of a write that promotes a revision, otherwise 0.
     - `seen`: the router's state when the action was decided.
     """
@@ -82,11 +85,11 @@ class PendingAction(NamedTuple):
 
 
 class ObservedPart(NamedTuple):
-    """One part of an observation, as it was when it was read.
+    """The result of an engine's read of one component: a router, or the workloads (all revisions).
 
-    `fresh` is a bit mask of the part's objects (a router is one object) that have not been written since.
-    `outstanding` holds each object's pending-write bits at the time of the read. It is None if they must be taken from
-    the record that the engine eventually loads.
+    `value` is None if the read failed. `fresh` has one bit for the router, or for each revision, which is set if that
+    object has not been written since the read. `outstanding` has flags for each object's unconfirmed writes at the time
+    of the read. It is None if they must be taken from the record that the engine loads later.
     """
 
     value: LayerState | Workloads | None
@@ -95,7 +98,7 @@ class ObservedPart(NamedTuple):
 
 
 class LoadedRecord(NamedTuple):
-    """A record as an engine loaded it. Used only when saves do not detect concurrent changes (`Guards.cas_record`)."""
+    """An engine's outdated copy of the record. It is only needed if the search disables conflict checks on saves."""
 
     record_id: int
     outstanding: tuple[int, ...]
@@ -103,7 +106,7 @@ class LoadedRecord(NamedTuple):
 
 
 class EngineState(NamedTuple):
-    """The unsaved, in-memory state of one engine.
+    """The in-memory state of one engine, which is lost in a crash. A "part" is a router or the workloads.
 
     - `age`: the uptime of its process, in seconds.
     - `tasks`: its measurements and hooks.
@@ -121,11 +124,14 @@ class EngineState(NamedTuple):
 
 
 class Change(NamedTuple):
-    """A change as another engine can notice it. That engine may have read `part` just before the change.
+    """A change to the shared state, described so that its effect on each running engine can be computed.
 
-    `rewritten` is a bit mask of the part's objects whose versions changed. If `part` is `RECORD`, the record changed
-    from `loaded`; an engine saved it if `decided` is set, and an operator otherwise. If `part` is `TIME`, time advanced
-    by `seconds`.
+    `part` says what changed:
+
+    - The index of a router or of the workloads: its value went from `before` to `after`. `rewritten` is a bit mask of
+      its objects that got a new concurrency token.
+    - `RECORD`: the record, which was `loaded` before. `decided` is set if an engine saved it rather than a user.
+    - `TIME`: time advanced by `seconds`.
     """
 
     part: int
@@ -142,11 +148,13 @@ TIME = -2
 
 
 class WorldTransition(NamedTuple):
-    """A step from one world to another.
+    """One step of the model, such as an engine saving the record or a pod failing.
 
-    - `engine`: the new state of the engine that took the step, or -1 if no engine did.
-    - `change`: the number of the change that other engines can notice, or 0 for none.
-    - `cost`: the number of the budget entry that the step uses, or 0 for none.
+    - `label`: a description of the step, in trace script wording.
+    - `world`: the ID of the resulting state of the workloads, routers and record.
+    - `engine`: the ID of the new state of the engine that took the step, or -1 if no engine did.
+    - `change`: the ID of the `Change` that other engines can notice, or 0 for none.
+    - `cost`: the index in `Scope.costs` of the limit that the step counts against, or 0 for none.
     - `violation`: a description of the invariant that the step violates, if any.
     """
 
@@ -166,7 +174,7 @@ class InternTable(Generic[T]):
         self.values: list[T] = []
 
     def intern(self, value: T) -> int:
-        """Return the value's number. Numbers start at 0, in the order in which values are first interned."""
+        """Return the value's integer ID. A value that is not in the table yet gets the next free ID, from 0."""
         number = self._numbers.get(value)
         if number is None:
             number = self._numbers[value] = len(self.values)

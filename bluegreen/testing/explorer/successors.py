@@ -1,6 +1,7 @@
-"""The state graph of a search, which computes the successors of each state.
+"""The model checker's state graph, which computes the states that can follow each state.
 
-Expensive results are computed once for each world, engine group or budget, and then cached.
+A state has three parts: the shared workloads, routers and record ("world"), the states of all engines ("group"), and
+how many faults and commands are still allowed ("budget"). Expensive results are cached for each part.
 """
 
 from __future__ import annotations
@@ -22,14 +23,21 @@ from bluegreen.testing.explorer.states import InternTable, WorldState, WorldTran
 
 WORLD_SHIFT = 40
 GROUP_SHIFT = 16
-"""A state packs three numbers into one integer, from high bits to low: the world, the engine group and the budget."""
+"""Bit offsets for packing a search state into one integer.
+
+From high bits to low, it holds the IDs of the shared state, the engines' states and the remaining fault allowance.
+"""
 GROUP_MASK = (1 << WORLD_SHIFT - GROUP_SHIFT) - 1
 BUDGET_MASK = (1 << GROUP_SHIFT) - 1
 
 
 @frozen
 class StateTransition:
-    """A step from a state, the index of the engine that takes it (None for no engine), and each engine's new state."""
+    """One edge of the model checker's state graph.
+
+    `step` is what happens. `who` is the index of the engine that does it, or None for an outside event. `engines` holds
+    the ID of each engine's state afterwards.
+    """
 
     step: WorldTransition
     who: int | None
@@ -37,14 +45,20 @@ class StateTransition:
 
 
 class StateGraph:
-    """The state graph of one scope. Engines are interchangeable, so their states are stored as a sorted group."""
+    """The graph of all states that the model checker can reach within the limits of `scope`.
+
+    Engines are interchangeable, so their states are sorted. Swapping two engines then gives the same state.
+    """
 
     def __init__(self, scope: Scope, *, liveness: bool) -> None:
         self.scope = scope
         self.space = StateSpace(scope)
         self._engine_transitions = EngineTransitions(self.space)
         self._searched = DraftTransitions(self.space) if scope.drafts else self._engine_transitions
-        """The engine transitions that are searched. Liveness omits drafts: a lone engine eventually reads uncached."""
+        """Generates the engine steps for the main search, including decisions from a watch cache if those are enabled.
+
+        The liveness check does not use the cache, because an engine that runs alone eventually makes an uncached read.
+        """
         self._environment = EnvironmentTransitions(self.space, self._engine_transitions)
         good = [number for number, answer in enumerate(scope.answers, 1) if answer is True] or [1]
         bad = [number for number, answer in enumerate(scope.answers, 1) if answer is False] or good
@@ -64,11 +78,11 @@ class StateGraph:
 
     @property
     def worlds(self) -> int:
-        """The number of worlds that have been expanded."""
+        """The number of distinct states of the workloads, routers and record that the search has explored so far."""
         return len(self._by_world)
 
     def steps(self) -> Iterator[WorldTransition]:
-        """Yield every transition found so far, once for each world and engine state that it starts from."""
+        """Yield every transition computed so far. The same event appears once for each state in which it can occur."""
         for table in (self._by_world.values(), self._by_engine.values()):
             for steps in table:
                 yield from steps
@@ -131,7 +145,11 @@ class StateGraph:
         return steps
 
     def _pay(self, budget: int, cost: int) -> int:
-        """Return the number of the budget that remains after paying `cost`, or -1 if the budget is used up."""
+        """Count one event, such as a crash, against its limit. Return the ID of the remaining allowances.
+
+        `budget` is the ID of the current allowances, and `cost` is the event's index in `Scope.costs`. Return -1 if the
+        event has already reached its limit.
+        """
         budget_id = self._paid.get((budget, cost))
         if budget_id is None:
             remaining = list(self._budgets.values[budget])
@@ -164,7 +182,10 @@ class StateGraph:
     # For counterexamples.
 
     def transitions(self, state: int, engines: tuple[int, ...]) -> Iterator[StateTransition]:
-        """Yield every transition from a state, with every effect on the other engines, without sorting the engines."""
+        """Yield every transition from `state`, keeping the engines in the order given by `engines`.
+
+        The search itself sorts the engines. A counterexample needs a fixed order, to say which engine took each step.
+        """
         world = state >> WORLD_SHIFT
         for step in self._by_world.get(world) or self._expand_world(world):
             for combination in product(*(self.space.observe_change(other, step.change) for other in engines)):
@@ -177,7 +198,7 @@ class StateGraph:
                     yield StateTransition(step, index, combination)
 
     def target(self, before: int, transition: StateTransition) -> int:
-        """Return the state that a transition leads to, or -1 if the budget does not allow the transition."""
+        """Return the state that the transition leads to from `before`, or -1 if it would exceed a search limit."""
         budget = before & BUDGET_MASK
         remaining = self._pay(budget, transition.step.cost) if transition.step.cost else budget
         return (
@@ -188,9 +209,9 @@ class StateGraph:
 
 
 def pack(world: int, group: int, budget: int) -> int:
-    """Pack a world, an engine group and a budget number into one state number."""
-    assert group <= GROUP_MASK, "too many engine groups to pack into a state number"
-    assert budget <= BUDGET_MASK, "too many budgets to pack into a state number"
+    """Pack the IDs of the shared state, the engines' states and the remaining fault allowance into one integer."""
+    assert group <= GROUP_MASK, "search too large: the ID of the engines' states overflows its bit field"
+    assert budget <= BUDGET_MASK, "search too large: the ID of the fault allowance overflows its bit field"
     return world << WORLD_SHIFT | group << GROUP_SHIFT | budget
 
 
@@ -211,9 +232,10 @@ _BEGINS: Final[Mapping[str, Callable[[StateSpace, WorldState], bool]]] = {
 
 
 def _initial_world(space: StateSpace, engines: EngineTransitions) -> int:
-    """Return the number of the world in which the search starts.
+    """Return the ID of the state of the workloads, routers and record from which the search starts.
 
-    Raises `ValueError` if a fault-free run does not reach that world.
+    It is found by running one engine without faults up to the point that `Scope.begins` names. Raises `ValueError` if
+    the rollout does not get there.
     """
     empty = space.worlds.intern(space.empty())
     if not space.scope.templates:

@@ -41,7 +41,10 @@ INVARIANTS: Final[dict[int, tuple[str, Invariant]]] = {
 
 
 class Violation(AssertionError):
-    """A trace violates an invariant. The message names the invariant, moment and objects, and shows earlier events."""
+    """A trace violates an invariant.
+
+    The message says which invariant, when, and for which routers or revisions. It also shows the preceding events.
+    """
 
 
 def violations(trace: Trace, *numbers: int) -> Iterator[str]:
@@ -62,7 +65,7 @@ def check(trace: Trace) -> None:
 
 
 def _violations_with_moments(trace: Trace, *numbers: int) -> Iterator[tuple[int, str]]:
-    """Yield the moment number and the message of each violation."""
+    """Yield the position in the trace and the message of each violation of the invariants `numbers` (default: all)."""
     facts = Facts.of(trace)
     for number in numbers or INVARIANTS:
         name, invariant = INVARIANTS[number]

@@ -25,7 +25,12 @@ from bluegreen.testing.trace import Moment, Truth, Turn
 
 
 def check_abort_rolls_back(facts: Facts) -> Iterator[Broken]:
-    """Check that each turn after an abort rolls back what it can or explains why not, and that the rollback ends."""
+    """Check invariant 5: an abort always rolls traffic back.
+
+    After an abort, each decision must point every router that it safely can at the stable revision, or its status
+    message must explain why not. At the end of the trace, all routers must route to the stable revision if it is
+    available.
+    """
     for turn in facts.turns:
         record = turn.decision.record
         if not has_failed(record) or record.stable is None:
@@ -62,7 +67,10 @@ def _check_aborted_not_stable(before: Record | None, moment: Moment) -> Iterator
 
 
 def _routers_not_rolled_back(turn: Turn, stable: RevisionId) -> Iterator[tuple[str, RouterState]]:
-    """Yield the routers that the turn left on another target, although invariant 1 allows an immediate rollback."""
+    """Yield each router that this decision could have pointed back at the stable revision, but did not.
+
+    Nothing is yielded if an immediate rollback is unsafe, for example because too few stable replicas are available.
+    """
     record = turn.decision.record
     desired = max(turn.look.rollout.replicas, 1)
     if (
@@ -102,7 +110,12 @@ def _check_degraded_message(turn: Turn, stable: RevisionId) -> Iterator[Broken]:
 
 
 def check_routers_agree(facts: Facts) -> Iterator[Broken]:
-    """Check that Healthy needs all routers observed in agreement, that drift is reverted, and that they end agreed."""
+    """Check invariant 6: all routers route to the same revision, or are converging on it.
+
+    - A rollout may become Healthy only after every router was observed routing to the stable revision.
+    - While it is Healthy, the engine must correct any router that routes elsewhere.
+    - At the end of the trace, the routers must agree, unless the rollout's status reports a problem.
+    """
     for turn in facts.turns:
         before = turn.look.record
         record = turn.decision.record
@@ -115,7 +128,7 @@ def check_routers_agree(facts: Facts) -> Iterator[Broken]:
                     problem = (
                         "was not observed"
                         if state is None
-                        else f"routes to {state.active}, converged: {state.converged}"
+                        else f"routes to {state.active} (change propagated: {state.converged})"
                     )
                     yield Broken(
                         turn.number, f"{turn.who} reports {record.stable} as Healthy, but router {layer.name} {problem}"
@@ -139,7 +152,11 @@ def check_routers_agree(facts: Facts) -> Iterator[Broken]:
 
 
 def check_rollout_finishes(facts: Facts) -> Iterator[Broken]:
-    """Check that the rollout ends settled: no actions, no pending writes, and a phase that matches the actual state."""
+    """Check invariant 7: the rollout finishes once faults stop.
+
+    At the end of the trace, the engine must have no actions left and no unconfirmed writes. The rollout's phase must
+    match the actual state of the routers and replicas.
+    """
     if facts.trace.runaway is not None:
         yield Broken(facts.trace.runaway, "an engine was stuck in a busy loop and had to be killed")
         return
@@ -156,7 +173,7 @@ def check_rollout_finishes(facts: Facts) -> Iterator[Broken]:
     after = f"{last.at_s - faults_ended_s:.0f} s after the faults stopped"
     if turns[-1].decision.actions:
         actions = ", ".join(str(action) for action in turns[-1].decision.actions)
-        yield Broken(last.number, f"{after}, the engine still has actions: {actions}")
+        yield Broken(last.number, f"{after}, the engine still wants to run these actions: {actions}")
     if record.outstanding:
         pending = ", ".join(write.object for write in record.outstanding)
         yield Broken(last.number, f"{after}, writes are still pending: {pending}")
@@ -209,7 +226,11 @@ def _reports_stable_unavailable(truth: Truth, record: Record) -> bool:
 
 
 def _final_state(facts: Facts) -> tuple[Truth, Record] | None:
-    """Return the final actual state and stored record, or None if the faults never stopped or no record exists."""
+    """Return the actual state and the stored record at the end of the trace.
+
+    Return None if there is no record, or if `Trace.end_faults` was never called, because the rollout then need not have
+    finished.
+    """
     truth = facts.trace.moments[-1].truth if facts.trace.moments else None
     if facts.trace.calm_at_s is None or truth is None or truth.record is None:
         return None

@@ -1,4 +1,4 @@
-"""Invariant 8: the same inputs produce the same decision, and a settled rollout stays settled until `wake_at`."""
+"""Invariant 8: the same inputs give the same decision, and an idle engine has no work before its next wake-up."""
 
 from __future__ import annotations
 
@@ -15,13 +15,14 @@ from bluegreen.testing.invariants.trace_queries import Broken, Facts
 from bluegreen.testing.trace import Turn, format_action
 
 DEFAULT_HORIZON = timedelta(days=1)
-"""How far ahead a settled decision without a `wake_at` is checked."""
+"""How far into the future to check that an idle engine stays idle, if it has scheduled no wake-up time."""
 
 
 def check_decisions_deterministic(facts: Facts) -> Iterator[Broken]:
-    """Check that each decision is reproducible, and that a decision to do nothing also holds at later times.
+    """Check invariant 8: calling `decide` again with the same inputs gives the same decision.
 
-    An idle turn with the same inputs as the previous idle turn is skipped, because the earlier result applies to it.
+    A decision to do nothing must also stay the same until the engine's next scheduled wake-up. To save time, such a
+    decision is skipped if its inputs equal those of the last one that was checked.
     """
     settled: Turn | None = None
     for turn in facts.turns:
@@ -43,7 +44,7 @@ def check_decisions_deterministic(facts: Facts) -> Iterator[Broken]:
 
 
 def _same_inputs(earlier: Turn, turn: Turn) -> bool:
-    """Return True if the two turns differ only in their time, so that the earlier turn's result applies to both."""
+    """Return True if two decisions had the same inputs and wake-up time, ignoring when their snapshots were taken."""
     before = earlier.look.snapshot
     now = turn.look.snapshot
     return (
@@ -62,9 +63,10 @@ def _without_timestamp(observation: Observed[Any] | Unobserved) -> object:
 
 
 def _check_stays_settled(turn: Turn) -> Iterator[Broken]:
-    """Check that time alone changes nothing before `wake_at`, by deciding again halfway there and just before it.
+    """Check that an engine that decided to do nothing would not have had work before its scheduled wake-up time.
 
-    Rollouts with a `must_hold` gate are skipped, because such a gate can close at a time that only the gate knows.
+    `decide` is called again with the same snapshot, halfway to the wake-up time and just before it. Rollouts with a
+    `must_hold` gate, such as a time window, are skipped: that gate can stop passing at a time that only it knows.
     """
     inputs = turn.look
     wake_at = turn.decision.wake_at

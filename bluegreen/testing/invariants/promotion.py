@@ -15,13 +15,20 @@ from bluegreen.testing.invariants.trace_queries import Broken, Facts, has_failed
 from bluegreen.testing.trace import Turn
 
 BEFORE_STABLE = (Stage.PRE_PREVIEW, Stage.PRE_PROMOTION, Stage.POST_PROMOTION)
-"""The stages whose gates must pass before a revision becomes stable."""
+"""The points in a release whose gates must pass before a revision becomes stable."""
 UNPROVEN_FAST_TRACK = "it was never stable, or has been rolled back since"
-"""Part of the violation message for an unjustified fast track. The explorer matches on it."""
+"""Part of the violation message for skipping gates as if rolling back to a known good revision, when it is not.
+
+`explorer.safety` looks for this exact text.
+"""
 
 
 def check_all_gates_passed(facts: Facts) -> Iterator[Broken]:
-    """Check the gates for each traffic write to a non-stable revision, each completed promotion and each waiver."""
+    """Check invariant 4: no revision is promoted unless every gate passed in the same attempt.
+
+    Gates are checked whenever live traffic moves to a new revision, and whenever a revision becomes stable. If an
+    attempt skipped its gates, the reason must be valid.
+    """
     for landed in facts.landed:
         action = landed.action
         if not isinstance(action, Point) or not is_active_point(action):
@@ -51,7 +58,10 @@ def check_all_gates_passed(facts: Facts) -> Iterator[Broken]:
 def _gates_not_passed(
     rollout: Rollout, record: Record, revision: RevisionId | Nothing, *stages: Stage
 ) -> Iterator[str]:
-    """Yield a description of each gate of these stages that has not passed for the revision in the current attempt."""
+    """Yield a message for each gate that has not passed for the revision in the current attempt.
+
+    Only gates that run at the given points of the release (`stages`), such as pre-promotion, are checked.
+    """
     attempt_key = (revision, record.attempt)
     if record.current != revision:
         yield f"the attempt is for {record.current}"
@@ -70,7 +80,10 @@ def _gates_not_passed(
 
 
 def _check_passes_justified(turn: Turn) -> Iterator[Broken]:
-    """Check that each gate that this turn recorded as passed does pass on this attempt's approvals and outcomes."""
+    """Check that each gate that this decision recorded as passed really passes.
+
+    The gate is evaluated again, using only the approvals, measurements and hook results of the same attempt.
+    """
     before = turn.look.record
     record = turn.decision.record
     rollout = turn.look.rollout
@@ -122,15 +135,19 @@ def _check_new_stable(turn: Turn) -> Iterator[Broken]:
 
 
 def skipped_gates_text(revision: RevisionId) -> str:
-    """Return the part of a waiver's violation message that names the revision. The explorer matches on it."""
+    """Return the words that name the revision in a violation message about wrongly skipped gates.
+
+    `explorer.safety` looks for this text to tell which revision a violation is about.
+    """
     return f"skips the gates for {revision} in attempt"
 
 
 def _check_waivers(facts: Facts) -> Iterator[Broken]:
-    """Check that gates are skipped only for a valid reason.
+    """Check that an attempt skips its gates only for one of three valid reasons.
 
-    A first deployment must have no stable revision. The fast track is only for a revision that was stable and has not
-    been rolled back. A full promotion must have been requested.
+    - It is the first deployment, so there is no stable revision yet.
+    - It returns to a revision that was stable before and has not been rolled back since (the "fast track").
+    - A user requested `promote --full`.
     """
     proven: set[RevisionId] = set()
     for turn in facts.turns:

@@ -24,7 +24,11 @@ GRACE_S = 30
 
 
 def check_needed_replicas_kept(facts: Facts) -> Iterator[Broken]:
-    """Check each scale-down against its observation and the actual state, and that lost replicas are restored."""
+    """Check invariant 3: a revision that has traffic, or is needed for a rollback, is never scaled down.
+
+    Each scale-down is checked against both the engine's snapshot and the actual state. If such a revision was scaled
+    down by another process, the engine must scale it up again.
+    """
     emptied: dict[RevisionId, int] = {}  # the moment number at which an engine scaled each revision down
     for landed in facts.landed:
         action = landed.action
@@ -73,7 +77,7 @@ def _check_scale_down(facts: Facts, landed: Landed) -> Iterator[Broken]:
 
 
 def _needed_by_layers(turn: Turn, stable: RevisionId | None, revision: RevisionId) -> Iterator[str]:
-    """Yield each reason, from the turn's router observations, why the revision must not be scaled down."""
+    """Yield each reason why the routers, as the engine observed them, still need the revision's replicas."""
     for name, state in turn.layers.items():
         if stable is None:  # the first deployment was aborted
             reached = isinstance(state.active, Everything) and available(turn, revision)
@@ -86,7 +90,10 @@ def _needed_by_layers(turn: Turn, stable: RevisionId | None, revision: RevisionI
 
 
 def _check_scale_down_delay(facts: Facts, landed: Landed) -> Iterator[Broken]:
-    """Check that the scale-down delay, or at least 30 s of it, elapsed after an engine moved live traffic away."""
+    """Check that a revision was not scaled down too soon after an engine moved live traffic away from it.
+
+    The minimum wait is the shortest applicable scale-down delay, or `GRACE_S` seconds if that is shorter.
+    """
     revision = landed.action.revision  # type: ignore[union-attr]
     turn = landed.turn
     strategy = turn.look.rollout.strategy
@@ -101,7 +108,9 @@ def _check_scale_down_delay(facts: Facts, landed: Landed) -> Iterator[Broken]:
         if other.before.shows(point.layer) != revision or point.revision == revision:
             continue
         if (passed_s := turn.at_s - other.at_s) < min(delays) - SKEW_S:
-            event = f"{turn.who} scaled {revision} down {passed_s:.1f} s after router {point.layer} left it"
+            event = (
+                f"{turn.who} scaled {revision} down {passed_s:.1f} s after router {point.layer} stopped routing to it"
+            )
             yield Broken(landed.number, f"{event}; the minimum is {min(delays)} s")
         return
 

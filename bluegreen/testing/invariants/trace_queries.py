@@ -1,4 +1,4 @@
-"""Helpers shared by the invariant checks: a trace's turns and accepted actions, and who set each router's target."""
+"""Helpers that the invariant checks share, to query what engines observed, decided and did in a trace."""
 
 from __future__ import annotations
 
@@ -11,14 +11,17 @@ from bluegreen.core.spec import RevisionId
 from bluegreen.testing.trace import Landed, Trace, Turn
 
 HEAL_LIMIT_S = 60
-"""The maximum delay, in seconds, before repeated external edits are reverted."""
+"""The maximum number of seconds that an engine may wait to correct a router that another process keeps changing."""
 SKEW_S = 1.0
-"""The tolerated clock skew between two engines, in seconds. One engine may count from the other's timestamp."""
+"""The tolerated clock skew between two engines, in seconds.
+
+It matters because an engine may measure a delay from a timestamp that another engine saved.
+"""
 
 
 @frozen
 class Broken:
-    """An invariant violation: the number of the moment, and a message that names the objects involved."""
+    """An invariant violation: its position in the trace (`number`) and a message that describes it (`sentence`)."""
 
     number: int
     sentence: str
@@ -26,9 +29,11 @@ class Broken:
 
 @frozen
 class Facts:
-    """Data derived once from a trace and shared by all checks.
+    """The data that all invariant checks need, computed once from a trace.
 
-    `engine_routed[number][layer]` is True if, at that moment, the router's target was set by an engine's write.
+    `turns` lists each decision with its snapshot, and `landed` each action that took effect. `engine_routed[i][name]`
+    is True if, at trace entry `i`, the active route of the router `name` was last changed by an engine rather than by
+    another process.
     """
 
     trace: Trace
@@ -38,7 +43,7 @@ class Facts:
 
     @staticmethod
     def of(trace: Trace) -> Facts:
-        """Derive the facts from a trace."""
+        """Extract the decisions, the successful actions and the routing history that the invariant checks need."""
         landed = trace.landed()
         points = {write.number: write.action for write in landed if is_active_point(write.action)}
         engine_routed: list[dict[str, bool]] = []
@@ -59,41 +64,47 @@ class Facts:
 
 
 def is_active_point(action: object) -> bool:
-    """Return True if the action writes a router's active slot."""
+    """Return True if the action sets a router's active route, which decides where live traffic goes."""
     return isinstance(action, Point) and action.slot is Slot.ACTIVE
 
 
 def all_live(turn: Turn) -> bool:
-    """Return True if the turn observed every router and the workloads with uncached reads."""
+    """Return True if the engine's snapshot has a successful, uncached read of every router and of the workloads."""
     return turn.revisions is not None and len(turn.layers) == len(turn.look.snapshot.layers)
 
 
 def none_cached(turn: Turn) -> bool:
-    """Return True if none of the turn's observations came from a cache."""
+    """Return True if no part of the engine's snapshot came from a cache. Failed reads are ignored."""
     parts = [turn.look.snapshot.workloads, *(layer.seen for layer in turn.look.snapshot.layers)]
     return all_live(turn) or all(part.live for part in parts if isinstance(part, Observed))
 
 
 def available(turn: Turn, revision: RevisionId | Nothing | None) -> int:
-    """Return the number of available replicas that the turn observed for the revision."""
+    """Return the revision's available replica count in the engine's snapshot, or 0 if there is no uncached read."""
     state = (turn.revisions or {}).get(revision) if isinstance(revision, str) else None
     return state.available if state else 0
 
 
 def available_behind(turn: Turn, target: Shown, besides: RevisionId | None = None) -> int:
-    """Return the number of available replicas that the turn observed behind a target, excluding revision `besides`."""
+    """Return how many available replicas a route to `target` would reach, according to the engine's snapshot.
+
+    `target` may be one revision or all revisions. Replicas of the revision `besides` are not counted.
+    """
     if isinstance(target, Everything):
         return sum(state.available for state in (turn.revisions or {}).values() if state.id != besides)
     return available(turn, target) if isinstance(target, str) and target != besides else 0
 
 
 def traffic_writes(turn: Turn) -> list[Point]:
-    """Return the turn's actions that write an active slot."""
+    """Return the actions of this decision that set a router's active route."""
     return [action for action in turn.decision.actions if isinstance(action, Point) and action.slot is Slot.ACTIVE]
 
 
 def has_address(turn: Turn, state: RouterState, revision: RevisionId | Nothing) -> bool:
-    """Return True if the router has the address of an observed replica of the revision, or needs no addresses."""
+    """Return True if the router knows the address of at least one of the revision's replicas in the snapshot.
+
+    Also return True for a router that needs no addresses, such as one that selects pods by label.
+    """
     observed = (turn.revisions or {}).get(revision) if isinstance(revision, str) else None
     replica_addresses = set(observed.addresses) if observed else set[str]()
     prepared = [set(target.addresses) for target in state.prepared or () if target.revision == revision]
@@ -103,7 +114,10 @@ def has_address(turn: Turn, state: RouterState, revision: RevisionId | Nothing) 
 
 
 def has_failed(record: Record) -> bool:
-    """Return True if the attempt was aborted or failed and must roll back, rather than recovering or being frozen."""
+    """Return True if the attempt was aborted or has failed, so that traffic must be rolled back.
+
+    Return False if the rollout is Degraded but may still recover, or if `onFailure: freeze` keeps traffic in place.
+    """
     phase = record.phase
     return isinstance(phase, Degraded) and phase.reason not in RECOVERING | {Reason.FROZEN}
 

@@ -30,7 +30,10 @@ EARLY_ROLLBACK = "too early for a rollback"
 
 
 def check_traffic_needs_availability(facts: Facts) -> Iterator[Broken]:
-    """Check each accepted write of an active slot against its observation. Rewriting the same target is allowed."""
+    """Check invariant 1: live traffic moves only to a revision that the engine's snapshot showed as available.
+
+    A write that points a router at the revision that it already routes to is allowed, because it moves no traffic.
+    """
     for landed in facts.landed:
         action = landed.action
         if not isinstance(action, Point) or not is_active_point(action):
@@ -48,7 +51,7 @@ def check_traffic_needs_availability(facts: Facts) -> Iterator[Broken]:
 
 
 def _availability_problem(facts: Facts, turn: Turn, state: RouterState, action: Point) -> str:
-    """Return why the revision has too few available replicas for this write, or an empty string if it has enough."""
+    """Return why the revision has too few available replicas to receive live traffic, or "" if it has enough."""
     revision = action.revision
     desired = turn.look.rollout.replicas
     count = available(turn, revision)
@@ -62,11 +65,14 @@ def _availability_problem(facts: Facts, turn: Turn, state: RouterState, action: 
     waited_s = _rollback_wait_s(facts, turn, action.layer, revision)
     if waited_s >= BACK_AFTER_S - SKEW_S:
         return ""
-    return f"{EARLY_ROLLBACK} {observed}, only {waited_s:.0f} s after traffic was due to leave {state.active}"
+    return f"{EARLY_ROLLBACK} {observed}, only {waited_s:.0f} s after the rollback from {state.active} became due"
 
 
 def _rollback_wait_s(facts: Facts, turn: Turn, layer: str, revision: RevisionId) -> float:
-    """Return the seconds for which the router's rollback has been due, by the world's or the engine's clock."""
+    """Return how many seconds the router `layer` has been waiting to be rolled back to `revision`.
+
+    The wait is measured on both the simulation's clock and the engine's clock, and the longer result is returned.
+    """
     first = turn
     for earlier in reversed([other for other in facts.turns if other.number < turn.number]):
         record = earlier.decision.record
@@ -80,7 +86,11 @@ def _rollback_wait_s(facts: Facts, turn: Turn, layer: str, revision: RevisionId)
 
 
 def check_no_router_left_empty(facts: Facts) -> Iterator[Broken]:
-    """Check that no write leaves a router without a backend, and that an uncached read of an empty one repairs it."""
+    """Check invariant 2: no decision leaves a router without an available replica to send traffic to.
+
+    In addition, an engine that finds such a router in an uncached read must point it at the stable revision, if that
+    revision is available.
+    """
     for landed in facts.landed:
         action = landed.action
         if not isinstance(action, Point) or not is_active_point(action):

@@ -1,4 +1,4 @@
-"""Controls when an engine's backend calls run, for engines that a script steps through or stalls."""
+"""Holds back an engine's backend calls, so that a trace script can stall the engine or run it one call at a time."""
 
 from __future__ import annotations
 
@@ -26,7 +26,10 @@ async def settle() -> None:
 
 
 def call_named(text: str) -> str:
-    """Translate a script's name for a call, such as `point edge`, into a substring of its `backends.memory` name."""
+    """Translate a trace script's name for a backend call into the name that fault injection matches on.
+
+    For example, `point edge` becomes `layer edge point`. Raises `ValueError` for an unknown call.
+    """
     verb, _, argument = text.partition(" ")
     match verb:
         case "point" | "prepare":
@@ -50,7 +53,7 @@ def call_named(text: str) -> str:
 
 
 def _call_text(call: str, action: Action | None) -> str:
-    """Return the name that scripts use for a call."""
+    """Return the trace script wording for a backend call, such as `look at edge` for `layer edge observe`."""
     if action is not None:
         return action_text(action)
     target, _, verb = call.rpartition(" ")
@@ -88,7 +91,7 @@ class PendingCall:
 
     @property
     def is_action(self) -> bool:
-        """Whether the call carries out an action, as opposed to reading or saving the record."""
+        """Whether the call performs an action, such as scaling or routing, rather than a read or a record save."""
         return not self.is_read and self.name != "records save"
 
 
@@ -109,7 +112,7 @@ class CallScheduler:
         proxy.scheduler = self.call
 
     async def call(self, name: str, operation: Operation) -> Any:
-        """Run the call, first waiting for permission if the engine is stepped or stalled."""
+        """Run the backend call `operation`. If the script is holding back this engine's calls, wait for it first."""
         action = None
         if name.endswith((" point", " prepare", " ensure", " retire", " forget")):
             action = self._transcript.actions.get(self._who)
@@ -139,7 +142,10 @@ class CallScheduler:
         self._transcript.note(text, self._who)
 
     async def permit(self, call: PendingCall) -> None:
-        """Run a pending call now. If the engine has abandoned it, it takes effect late and its reply is discarded."""
+        """Let a held-back backend call run now.
+
+        If the engine has stopped waiting for the call, it still takes effect, but the engine never sees the reply.
+        """
         self.pending.remove(call)
         if call.awaited:
             call.permit.set()
@@ -154,7 +160,7 @@ class CallScheduler:
         await settle()
 
     async def time_out(self) -> None:
-        """Time out the engine's pending writes. They may still take effect later."""
+        """Make the engine's held-back writes fail with a timeout. The script can still let them take effect later."""
         for call in [call for call in self.pending if call.awaited and call.action is not None]:
             call.timed_out = True
             call.awaited = False

@@ -25,7 +25,10 @@ from bluegreen.testing.simulator.metric_series import Silence
 
 
 def _command(name: str) -> Callable[..., Awaitable[None]]:
-    """Return a handler that runs the operator command `name` on a build (default: the one in progress)."""
+    """Return the script handler for a user command such as `promote` or `abort`.
+
+    The handler acts on the application version that the script names, or else on the one being released.
+    """
 
     async def command(run: ScriptRuntime, build: str = "", **options: str) -> None:
         await run.command(name, run.revision(build) if build else None, **options)
@@ -39,7 +42,7 @@ async def _apply(run: ScriptRuntime, build: str) -> None:
 
 
 async def _undo(run: ScriptRuntime, build: str = "") -> None:
-    """Apply the previous template, or that of an earlier build that still exists."""
+    """Roll back to the previous pod template, or to the application version `build` if its revision still exists."""
 
     async def apply_undo() -> None:
         record = run.world.record
@@ -72,13 +75,16 @@ def _hook(result: str) -> Callable[[ScriptRuntime, str], None]:
 
 
 def _pods_fail(run: ScriptRuntime, build: str, count: int | None = None, duration: float = NEVER) -> None:
-    """Make `count` pods of a build (default: all) unready for `duration` seconds, or until the faults end."""
+    """Make `count` pods (default: all) of the application version `build` unready.
+
+    They recover after `duration` seconds, or when the script ends all faults.
+    """
     pods = run.pods(build)
     run.outsider(f"fails pods of {build}", lambda: run.world.fail(pods.id, count, for_s=duration))
 
 
 def _set_startup_time(run: ScriptRuntime, build: str, duration: float = NEVER) -> None:
-    """Set the number of seconds that the build's pods take to become ready."""
+    """Set how many seconds the pods of the application version `build` take to become ready (default: never)."""
     revision = run.revision(build)
     run.world.set_ready_after(revision, duration)
     if pods := run.world.revisions.get(revision):
@@ -86,7 +92,7 @@ def _set_startup_time(run: ScriptRuntime, build: str, duration: float = NEVER) -
 
 
 def _pods_ready(run: ScriptRuntime, build: str, count: int | None = None) -> None:
-    """Make `count` unready pods of a build (default: all) ready now."""
+    """Make `count` unready pods (default: all) of the application version `build` ready now."""
     pods = run.pods(build)
     now_s = run.world.time()
     waiting = [replica for replica in pods.replicas if not replica.ready(now_s)]
@@ -109,7 +115,10 @@ def _show(run: ScriptRuntime, part: str) -> None:
 
 
 def _refuse(run: ScriptRuntime, call: str = "save", about: str = "", count: int = 1) -> None:
-    """Refuse the next `count` matching calls."""
+    """Make the next `count` backend calls of one kind fail.
+
+    `call` is the verb and `about` its object, as in the script line `refuse point edge`.
+    """
     name = call_named(f"{call} {about}".strip())
     if name.startswith("layer"):
         run.part(name.split()[1])
@@ -117,7 +126,7 @@ def _refuse(run: ScriptRuntime, call: str = "save", about: str = "", count: int 
 
 
 def _configure_layer(**fields: Any) -> Callable[[ScriptRuntime, str], None]:
-    """Return a handler that sets these fields on a router. The fields are those of `backends.memory`."""
+    """Return a script command handler that sets the given attributes, such as `probed`, on an in-memory router."""
 
     def change(run: ScriptRuntime, layer: str) -> None:
         for name, value in fields.items():
@@ -133,7 +142,7 @@ def _converge(run: ScriptRuntime, layer: str) -> None:
 
 
 def _needs_no_preparing(run: ScriptRuntime, layer: str) -> None:
-    """Make the router address revisions by name, so that it needs no `prepare` call before it routes to one."""
+    """Make the simulated router able to route to any revision without first having a backend configured for it."""
     _configure_layer(needs_preparing=False)(run, layer)
     run.world.touch(layer)
 

@@ -1,4 +1,4 @@
-"""Script commands for engines: faults for free-running engines, and single steps for stepped engines."""
+"""Trace script commands that inject faults into an engine, or advance it by one read, save or action at a time."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ async def kill(run: ScriptRuntime, who: str) -> None:
 
 
 def crash_at(run: ScriptRuntime, when: str, call: str, about: str = "") -> None:
-    """Kill engine A before or after its next matching call. The call `act` matches its next action."""
+    """Make the default engine, A, crash `before` or `after` (`when`) its next backend call of one kind.
+
+    `call` is the verb and `about` its object, as in `crash before point edge`. The verb `act` matches any action.
+    """
     process = run.process("A")
     if when not in ("before", "after"):
         raise ValueError(f"expected `crash before` or `crash after`, got `crash {when}`")
@@ -32,17 +35,24 @@ async def jump_clock(run: ScriptRuntime, duration: float) -> None:
 
 
 def lose_reply(run: ScriptRuntime, call: str, about: str) -> None:
-    """Let engine A's next matching call take effect, but lose its reply."""
+    """Make a backend call of the default engine, A, take effect but appear to fail because the reply is lost.
+
+    This affects the next call with the verb `call` and the object `about`, as in `point edge`.
+    """
     run.process("A").proxy.lost_replies.append((call_named(f"{call} {about}"), 1))
 
 
 def read_from_cache(run: ScriptRuntime, count: int = 3) -> None:
-    """Make engine A's next `count` observations return the previous observation's state, as a cache would."""
+    """Give the default engine, A, stale data in its next `count` snapshots, as a lagging cache would."""
     run.process("A").reader.stale_looks = count
 
 
 def stall(run: ScriptRuntime, who: str, call: str, about: str = "", duration: float | None = None) -> None:
-    """Stall the engine before its next matching call, for `duration` seconds or until a `goes on` command."""
+    """Pause the engine `who` just before its next backend call of one kind, such as `point edge`.
+
+    `call` is the verb and `about` its object. The engine resumes after `duration` seconds, or when the script says `A
+    goes on` (for engine A).
+    """
     run.process(who)
     scheduler = run.schedulers[who]
     scheduler.stall_before = call_named(f"{call} {about}".strip())
@@ -51,7 +61,7 @@ def stall(run: ScriptRuntime, who: str, call: str, about: str = "", duration: fl
 
 
 def partition(run: ScriptRuntime, who: str, part: str) -> None:
-    """Make a component unreachable for this engine only."""
+    """Make the component `part` (a router, `workloads` or `records`) unreachable for the engine `who` only."""
     run.process(who)
     run.partition(run.part(part), who)
 
@@ -69,14 +79,15 @@ async def stop(run: ScriptRuntime, who: str) -> None:
 
 def _scheduler(run: ScriptRuntime, who: str) -> CallScheduler:
     if who not in run.transcript.stepped:
-        raise ValueError(f"{who} is not a stepped engine; start it with `engine {who}` first")
+        raise ValueError(f"the script cannot run engine {who} step by step; start it with `engine {who}` first")
     return run.schedulers[who]
 
 
 async def observe(run: ScriptRuntime, who: str, rest: str = "") -> None:
-    """Let the engine read the components named in `rest`, or all that remain in this turn.
+    """Let the script-controlled engine `who` read the components listed in `rest`, such as `edge and workloads`.
 
-    The engine first loads the record, unless it has already done so in this turn.
+    If `rest` is empty, the engine reads everything that its snapshot still lacks. It first loads the record, unless it
+    has already done so for this snapshot.
     """
     await _begin_turn(run, who)
     requested = [f"look at {part}" for part in rest.replace(",", " and ").split(" and ") if part.strip()]
@@ -90,7 +101,10 @@ async def observe(run: ScriptRuntime, who: str, rest: str = "") -> None:
 
 
 async def save(run: ScriptRuntime, who: str) -> None:
-    """Let the engine finish its reads, decide and save. With nothing to save, it proceeds to its actions."""
+    """Let the script-controlled engine `who` complete its snapshot, make a decision and save the record.
+
+    If the record is unchanged, the engine skips the save and waits to run its actions.
+    """
     scheduler = _scheduler(run, who)
     if who not in run.transcript.decided:
         await observe(run, who)
@@ -103,9 +117,10 @@ async def save(run: ScriptRuntime, who: str) -> None:
 
 
 async def act(run: ScriptRuntime, who: str, rest: str = "") -> None:
-    """Let the engine run the action named in `rest`, or all of them. Abandoned writes take effect late.
+    """Let the script-controlled engine `who` run the waiting action `rest`, such as `point edge at v2`.
 
-    A write is abandoned if the engine stopped waiting for it or was killed.
+    If `rest` is empty, all waiting actions run. A write takes effect even if the engine has since timed out on it or
+    been killed, which simulates a delayed request.
     """
     scheduler = _scheduler(run, who)
     waiting = [call for call in scheduler.pending if call.is_action]
@@ -129,10 +144,12 @@ async def _begin_turn(run: ScriptRuntime, who: str) -> None:
     if _pending_reads(run, who):
         return
     if any(call.name == "records save" and call.awaited for call in scheduler.pending):
-        raise ValueError(f"{who} has already observed and must save first")
+        raise ValueError(
+            f"engine {who} cannot take a new snapshot until it saves its decision; add `{who} saves` first"
+        )
     await scheduler.time_out()
     await run.wake(who)
     for call in [call for call in scheduler.pending if call.name == "records load" and call.awaited]:
         await scheduler.permit(call)
     if not _pending_reads(run, who):
-        raise ValueError(f"{who} cannot observe now: it is dead, or the record cannot be loaded")
+        raise ValueError(f"engine {who} cannot take a snapshot: it is not running, or the record cannot be loaded")

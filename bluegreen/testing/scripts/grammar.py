@@ -48,7 +48,7 @@ FORMS: Final = tuple(Form(usage, do) for usage, do in COMMANDS.items())
 
 @frozen
 class ScriptCommand:
-    """A parsed script step, with the function that runs it."""
+    """One command line of a trace script (`step`), with the function that executes it (`do`)."""
 
     step: ScriptStep
     do: Callable[[ScriptRuntime], Awaitable[None]]
@@ -60,7 +60,7 @@ def parse_commands(script: Script, rollout: Rollout) -> list[ScriptCommand]:
 
 
 def is_stepped(script: Script) -> bool:
-    """Return True if the script starts a stepped engine, which runs only when a command tells it to."""
+    """Return True if the script has a line such as `engine A`, which starts an engine that it runs call by call."""
     return any(re.fullmatch(r"engine [A-Z]", step.words) for step in script.steps)
 
 

@@ -1,4 +1,4 @@
-"""Parses a script's settings into the rollout and the initial state of the world."""
+"""Parses the settings at the top of a trace script into the rollout and the state in which the test starts."""
 
 from __future__ import annotations
 
@@ -86,7 +86,10 @@ def _apply_setting(initial: Scene, setting: ScriptSetting, script: Script) -> Sc
 
 
 def _with_metric(strategy: BlueGreen, key: str, source: str) -> BlueGreen:
-    """Return the strategy with a metric added to its pre-promotion or post-promotion analysis, depending on `key`."""
+    """Parse the metric definition `source`, and return the strategy with that metric added to an analysis.
+
+    `key` selects the analysis: `prePromotionAnalysis` or `postPromotionAnalysis`.
+    """
     before = strategy.pre_promotion_analysis if key.startswith("pre") else strategy.post_promotion_analysis
     analysis = Analysis((*(before.metrics if before else ()), _parse_metric(source)))
     if key.startswith("pre"):
@@ -135,7 +138,10 @@ def with_fields(rollout: Rollout, source: str) -> Rollout:
 
 
 def fields_text(rollout: Rollout) -> str:
-    """Return the `with_fields` text that reproduces the rollout, except for its template, gates, hooks and analyses."""
+    """Format the rollout's settings as a script's `rollout:` value, such as `layers edge, replicas 4`.
+
+    `with_fields` parses this format. Default values, the pod template, gates, hooks and analyses are left out.
+    """
     owners = ((Rollout, rollout, DEFAULT), (BlueGreen, rollout.strategy, DEFAULT.strategy))
     items = ["layers " + " ".join(router.name for router in rollout.policy.routers)]
     for owner, actual, default in (*owners, (RolloutPolicy, rollout.policy, DEFAULT.policy)):
@@ -154,7 +160,7 @@ def _format_value(value: Any) -> str:
 
 
 def _settable_fields(owner: type) -> dict[str, tuple[str, Any]]:
-    """Return the attribute name and the type of each field of the class that scripts can set, by manifest name."""
+    """Return the fields of the class `owner` that a script can set, as `{camelCaseName: (attribute name, type)}`."""
     hints = typing.get_type_hints(owner, None, {"Gate": Gate})
     names = [field.name for field in attrs.fields(owner) if field.name not in _NOT_SETTABLE and field.init]
     return {re.sub(r"_(\w)", lambda match: match[1].upper(), name): (name, hints[name]) for name in names}
@@ -181,7 +187,11 @@ def _parse_value(name: str, text: str, kind: Any) -> Any:
 
 
 def _parse_options(owner: type, source: str) -> tuple[str, dict[str, Any]]:
-    """Split a setting into its leading text and its fields. Split only at field names, as conditions contain commas."""
+    """Split a setting such as `errors < 0.05, count 3` into its first part and a dict of the options after it.
+
+    The options are fields of the class `owner`. A comma separates items only if a field name follows it, because metric
+    conditions can contain commas too.
+    """
     fields = _settable_fields(owner)
     head, *items = re.split(rf", *(?=(?:{'|'.join(fields)}|comparison) )", source)
     options: dict[str, Any] = {}

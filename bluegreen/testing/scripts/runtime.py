@@ -1,4 +1,4 @@
-"""Runs a script on the real engine in an in-memory world, in virtual time, and writes a transcript of the changes."""
+"""Runs a trace script on real engines with an in-memory backend, in virtual time, and logs each change as output."""
 
 from __future__ import annotations
 
@@ -29,7 +29,10 @@ _FINAL_UPDATE_S: Final = 15.0
 
 
 class ScriptRuntime(Harness):
-    """One run of a script, bound to one event loop. If `stepped` is set, no engine is started automatically."""
+    """The test environment for one run of a trace script. It is bound to one event loop.
+
+    If `stepped` is set, no engine starts automatically, because the script starts its own and runs them call by call.
+    """
 
     def __init__(self, scene: Scene, *, stepped: bool = False) -> None:
         rollout = with_simulated_queries(scene.rollout)
@@ -64,24 +67,31 @@ class ScriptRuntime(Harness):
     # Names.
 
     def template(self, build: str) -> dict[str, JSON]:
-        """Return the pod template of a build."""
+        """Return the pod template for an application version that the script names, such as `v2`."""
         return dict(self.rollout.template) if build == self.first_build else with_build(self.rollout.template, build)
 
     def revision(self, build: str) -> RevisionId:
-        """Return a build's revision ID, and register the build's name with the transcript."""
+        """Return the revision ID of an application version such as `v2`, and make the output show it by that name."""
         revision = revision_of(self.template(build))
         self.transcript.builds[revision] = build
         return revision
 
     def pods(self, build: str) -> MemoryRevision:
-        """Return the in-memory revision that holds a build's pods. Raises `ValueError` if it does not exist."""
+        """Return the in-memory revision, with its pods, of an application version such as `v2`.
+
+        Raises `ValueError` if that version is not deployed.
+        """
         if pods := self.world.revisions.get(self.revision(build)):
             return pods
         known = [self.transcript.builds.get(revision, revision) for revision in self.world.revisions]
         raise ValueError(unknown("deployed build", build, known))
 
     def part(self, name: str) -> str:
-        """Return the call-name prefix of a router, `workloads` or `records`. Raises `ValueError` for other names."""
+        """Translate a script's name for a component into the name that fault injection uses.
+
+        The router `edge` becomes `layer edge`. `workloads` and `records` stay as they are. Any other name raises
+        `ValueError`.
+        """
         if name in self.world.layers:
             return f"layer {name}"
         if name in ("workloads", "records"):
@@ -91,7 +101,7 @@ class ScriptRuntime(Harness):
     # Engines.
 
     async def start(self, who: str = "A", *, clock_s: float = 0.0, stepped: bool = False) -> EngineProcess:
-        """Start an engine. If `stepped` is set, each of its calls waits for the script's permission."""
+        """Start an engine. If `stepped` is set, each of its backend calls waits until a script command runs it."""
         process = await super().start(who, clock_s=clock_s)
         scheduler = CallScheduler(who, self.transcript, process.proxy, stepped=stepped)
         if previous := self.schedulers.get(who):
@@ -118,7 +128,10 @@ class ScriptRuntime(Harness):
     # Time and operator commands.
 
     async def tick(self, seconds: float, update_s: float = _UPDATE_S) -> None:
-        """Advance time by `seconds`. Every `update_s` seconds, print the changes that time alone has caused."""
+        """Advance virtual time by `seconds`.
+
+        Every `update_s` seconds, print any changes that happened without an engine event, such as pods becoming ready.
+        """
         loop = asyncio.get_running_loop()
         end_s = loop.time() + seconds
         while (remaining_s := end_s - loop.time()) > 1e-9:
@@ -138,7 +151,7 @@ class ScriptRuntime(Harness):
         task.add_done_callback(self._scheduled.discard)
 
     async def ask(self, what: str, command: Callable[[], Awaitable[object]]) -> None:
-        """Run an operator command. If it is refused, print the reason in the transcript."""
+        """Run a user's command, such as an abort. If it is rejected, print the reason in the script's output."""
 
         async def run_and_print() -> None:
             try:
@@ -152,7 +165,10 @@ class ScriptRuntime(Harness):
     # Finishing.
 
     async def end_faults(self) -> None:
-        """End all faults: kill stepped engines, release stalled engines, and let pods become ready."""
+        """End all injected faults, so that the rollout can finish.
+
+        Engines that the script runs call by call are killed, stalled engines resume, and pods can become ready again.
+        """
         await self._cancel_scheduled()
         for who, scheduler in self.schedulers.items():
             if who in self.transcript.stepped:

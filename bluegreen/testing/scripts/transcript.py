@@ -1,4 +1,4 @@
-"""A script's transcript, with one line for each change in the world.
+"""Produces a trace script's output: one line for each change of phase, traffic, replicas or gates.
 
 Users keep transcripts in files as expected output, so rewording the fixed text in this module breaks their tests.
 """
@@ -23,16 +23,22 @@ from bluegreen.testing.trace.events import TraceEvent
 from bluegreen.testing.trace.timeline import format_clock, with_names
 
 _PRINTED_NOTES = ("stalls before", "does ", "comes too late")
-"""The prefixes of the trace notes that are printed. `CallScheduler` and `FaultProxy` write these notes."""
+"""Trace notes that start with one of these prefixes, such as "stalls before", appear in the script's output.
+
+`CallScheduler` and `FaultProxy` write these notes.
+"""
 
 
 class Transcript(Trace):
-    """A trace that also prints each change after `begin_at` as a line such as `0:30  text`.
+    """A trace that also produces a script's output, one line per change, such as `0:30  v2: no replicas any more`.
 
-    - `builds`: the display name of each revision.
-    - `stepped`: the engines whose decisions are printed too, because nothing else shows which actions they can run.
+    Output starts when `begin_at` is called.
+
+    - `builds`: the display name of each revision, such as `v2`.
+    - `stepped`: the engines that the script runs call by call. Their decisions are printed too, so that the script's
+      author can see which actions are waiting.
     - `actions`: the last action that each engine started.
-    - `decided`: the engines that have made a decision since they were last removed from this set.
+    - `decided`: the engines that have made a decision since the script last told them to save or restarted them.
     """
 
     def __init__(self, world: World) -> None:
@@ -48,7 +54,7 @@ class Transcript(Trace):
         self._failures: dict[str, str] = {}
 
     def begin_at(self, seconds: float) -> None:
-        """Start printing changes. The time `seconds` on the world's clock becomes 0:00 in the script."""
+        """Start producing output. Timestamps are shown relative to the simulated time `seconds`, which becomes 0:00."""
         self._base_s = seconds
         self._last_values = {}
         self._changes()
@@ -68,13 +74,13 @@ class Transcript(Trace):
             self._lines.append(f"{now:>4}  {self.translate(text)}")
 
     def update(self) -> None:
-        """Print the changes in the world since the last update."""
+        """Print a line for each change of phase, traffic, replicas, gates or measurements since the last call."""
         if self._base_s is not None:
             for line in self._changes():
                 self.write(line)
 
     def translate(self, text: str) -> str:
-        """Return the text with revision IDs replaced by build names, and UTC times by times since the script began."""
+        """Make `text` readable in script output: show revisions by names such as `v2`, and times as elapsed time."""
         text = with_names(text, self.builds).replace("revision v", "v")
         return re.sub(r"\d\d:\d\d:\d\d UTC", lambda match: self._script_time(match[0]), text)
 

@@ -1,4 +1,6 @@
-"""The simulator: runs the real engine in virtual time, in a simulated world where any component can be made to fail.
+"""The simulator: runs the real engine in virtual time, on in-memory pods and routers that can be made to fail.
+
+A `Build` is an application version with scripted behaviour. The "world" is the simulated environment.
 
     world = SimulatedWorld.of(rollout, Build("v2", live_metrics=step(120)))
     trace = simulate(rollout, world, Faults((Crash(30),)))

@@ -25,11 +25,11 @@ from bluegreen.testing.trace import Trace
 START: Final = datetime(2026, 1, 1, 12, 0, tzinfo=UTC)
 """The wall-clock time at which a simulation starts."""
 IDLE_POLL_S: Final = 3600.0
-"""The polling interval, in seconds, of an engine whose watches cannot fail."""
+"""Seconds between an engine's polls once no more faults can make it miss a change notification."""
 RUNAWAY: Final = 3000
-"""An engine that produces this many trace moments within one simulated second is in a busy loop, and is killed."""
+"""The number of trace events in one simulated second at which an engine counts as busy-looping and is killed."""
 KILLED_NOTE: Final = "is killed"
-"""The trace note for a killed engine. Script transcripts match on it."""
+"""The text added to the trace when an engine is killed. `scripts.transcript` looks for this exact text."""
 
 
 def simulated_clock(offset_s: float = 0.0, begins_at: datetime = START) -> Clock:
@@ -109,10 +109,10 @@ class EngineProcess:
 
 
 class SimulatedReader(WorldReader):
-    """A `WorldReader` that can return stale observations and deliver outcomes again.
+    """A reader for the engine that can return stale snapshots, and repeat measurement and hook results.
 
-    The next `stale_looks` observations return the state from `age` observations ago, marked as cached. The next
-    `repeats` observations include all earlier outcomes again.
+    The next `stale_looks` snapshots show the routers and workloads as they were `age` snapshots ago, flagged as cached.
+    The next `repeats` snapshots include every result that was already reported.
     """
 
     stale_looks = 0
@@ -125,7 +125,10 @@ class SimulatedReader(WorldReader):
         self._outcomes: list[Outcome] = []
 
     async def observe(self, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
-        """Observe the current record, together with the current state of the world or a stale one."""
+        """Read the record and take a snapshot, then make it stale or repeat old results if such a fault is active.
+
+        `troubles` are the engine's recently failed actions, which are included in the snapshot.
+        """
         observation = await super().observe(troubles)
         if self.repeats > 0:
             self.repeats -= 1

@@ -1,4 +1,4 @@
-"""Applies faults and operator commands to the harness."""
+"""Applies scheduled faults and manual commands, such as `abort`, to a running simulation."""
 
 from __future__ import annotations
 
@@ -36,7 +36,10 @@ _TARGETS: dict[str, Shown] = {"nothing": NOTHING, "everything": EVERYTHING, "for
 
 
 class FaultInjector:
-    """Injects faults into a harness. Build names are looked up in `spec`."""
+    """Applies faults to the engines, pods and routers of a running simulation.
+
+    `harness` is the running test environment. `spec` defines the application versions that faults refer to by name.
+    """
 
     def __init__(self, harness: Harness, spec: SimulatedWorld) -> None:
         self._harness = harness
@@ -44,7 +47,10 @@ class FaultInjector:
         self._scheduled: set[asyncio.Task[None]] = set()
 
     async def inject(self, fault: Happening) -> None:
-        """Inject a fault now, and schedule its end if it is temporary. A fault that does not apply is ignored."""
+        """Inject a fault now, and schedule its end if it is temporary.
+
+        The fault is ignored if the engine, router or revision that it names does not exist at this time.
+        """
         match fault:
             case Twin():
                 await self._harness.start(fault.who, clock_s=fault.clock_s)
@@ -68,7 +74,7 @@ class FaultInjector:
                 assert_never(fault)
 
     async def stop(self) -> None:
-        """Cancel the scheduled ends of faults and the scheduled engine restarts."""
+        """Cancel all timers that would later end a temporary fault or restart a crashed engine."""
         for task in self._scheduled:
             task.cancel()
         await asyncio.gather(*self._scheduled, return_exceptions=True)
@@ -120,7 +126,7 @@ class FaultInjector:
             await self._harness.start(fault.who, clock_s=process.clock_s + fault.clock_s)
 
     def _revision(self, name: str) -> RevisionId | None:
-        """Return the revision of the named build, or None if it does not exist."""
+        """Return the revision ID of the application version `name`, or None if it is not currently deployed."""
         build = self._spec.build(name)
         revision = self._spec.revision(build) if build else None
         return revision if revision in self._harness.world.revisions else None
@@ -155,7 +161,7 @@ class FaultInjector:
     # Operator commands.
 
     async def release(self, build: Build) -> None:
-        """Apply the build's pod template, as an operator would."""
+        """Start a release of the application version `build` by applying its pod template, as a user would."""
         template = self._spec.template_of(build)
         await self._harness.declare(f"applies {build.name}", lambda rollout: rollout.with_template(template))
 

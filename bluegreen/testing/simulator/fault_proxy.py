@@ -53,7 +53,10 @@ class FaultProxy:
     _late: set[asyncio.Task[None]] = field(factory=set[asyncio.Task[None]])
 
     async def call(self, name: str, operation: Callable[[], Awaitable[T]]) -> T:
-        """Make one call and return its result. Raises the call's own error, or `BackendError` for an injected fault."""
+        """Run the backend call `operation`, applying any faults that match its `name`, and return its result.
+
+        Raises the call's own error, or `BackendError` for an injected fault.
+        """
         if self.dead:  # a killed process makes no calls, even if it has not reached an await since it was killed
             await asyncio.sleep(NEVER)
         if self.scheduler is not None:
@@ -131,7 +134,11 @@ class FaultProxy:
 
 
 def is_nth(countdowns: list[tuple[str, int]], name: str) -> bool:
-    """Count down the `(text, n)` entries whose text is in `name`. If one runs out, remove it and return True."""
+    """Count one occurrence of the call or event `name`, and return True if a fault is due on this occurrence.
+
+    Each entry of `countdowns` is `(substring, n)`. For example, `("save", 3)` is due on the third name that contains
+    "save". The entry is then removed.
+    """
     for index, (part, times) in enumerate(countdowns):
         if part in name:
             if times <= 1:
@@ -142,7 +149,11 @@ def is_nth(countdowns: list[tuple[str, int]], name: str) -> bool:
 
 
 def _consume_match(countdowns: list[tuple[str, int]], name: str) -> bool:
-    """Return True if a `(text, n)` entry matches the call `name`, and use up one of that entry's calls."""
+    """Return True if a fault applies to the call `name`, and decrement that fault's remaining count.
+
+    Each entry of `countdowns` is `(substring, n)`. For example, `("save", 3)` applies to the next three calls whose
+    name contains "save".
+    """
     for index, (part, times) in enumerate(countdowns):
         if part in name:
             countdowns[index : index + 1] = [(part, times - 1)] if times > 1 else []
@@ -151,7 +162,7 @@ def _consume_match(countdowns: list[tuple[str, int]], name: str) -> bool:
 
 
 def with_faults(backend: Backend, proxy: FaultProxy) -> Backend:
-    """Return a copy of the backend whose port calls all go through the proxy."""
+    """Return a copy of the backend in which every call goes through `proxy`, so that faults can be injected."""
 
     def port(inner: P, name: str) -> P:
         return cast("P", PortProxy(inner, proxy, name))
@@ -167,7 +178,10 @@ def with_faults(backend: Backend, proxy: FaultProxy) -> Backend:
 
 
 class PortProxy:
-    """Wraps a port so that its methods go through a `FaultProxy`. Other attributes, such as `name`, pass through."""
+    """Wraps one backend component, such as a router, so that a `FaultProxy` can inject faults into its method calls.
+
+    Attributes that are not methods, such as `name`, are returned unchanged.
+    """
 
     def __init__(self, port: Any, proxy: FaultProxy, name: str) -> None:
         self.port = port
@@ -185,5 +199,8 @@ class PortProxy:
         return call
 
     async def changed(self) -> None:
-        """Wait until the port reports a change. Defined explicitly because engines look this method up on the class."""
+        """Wait until the wrapped backend component reports a change.
+
+        Engines look this method up on the class, so `__getattr__` cannot provide it.
+        """
         await self._proxy.call(f"{self._name} changed", self.port.changed)

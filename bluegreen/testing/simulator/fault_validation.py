@@ -1,4 +1,4 @@
-"""Validates a fault plan. A fault that could never occur for the given rollout and world is an error."""
+"""Validates the faults of a simulation before it runs, so that a misspelled name cannot silently disable one."""
 
 from __future__ import annotations
 
@@ -31,11 +31,14 @@ _TARGETS: Final = ("nothing", "everything", "foreign")
 
 
 class MisfitFaults(BluegreenError, ValueError):
-    """A fault plan refers to names that do not exist. The message lists each problem and suggests a close match."""
+    """A simulated fault is invalid, for example because it names a router that does not exist.
+
+    The message lists each problem and suggests a close match.
+    """
 
 
 def validate_faults(faults: Faults, rollout: Rollout, world: SimulatedWorld) -> None:
-    """Raise `MisfitFaults` if any fault could never occur for this rollout in this world."""
+    """Raise `MisfitFaults` if a fault could never occur, for example because it names a router that does not exist."""
     known = _known_names(rollout, world)
     problems = [f"{fault}: {problem}" for fault in faults.happenings for problem in _problems(fault, known)]
     if problems:
@@ -60,7 +63,7 @@ def _known_names(rollout: Rollout, world: SimulatedWorld) -> dict[str, list[str]
 
 
 def _problems(fault: Happening, known: Mapping[str, list[str]]) -> Iterator[str]:
-    """Yield a message for each unknown name and each non-finite time in the fault."""
+    """Yield an error message for each name in the fault that is not in `known`, and each infinite or NaN time."""
     values: dict[str, Any] = {field.name: getattr(fault, field.name) for field in attrs.fields(type(fault))}
     for name in ("at_s", "for_s", "back_after_s", "clock_s", "converge_after_s"):
         if not math.isfinite(values.get(name, 0.0)) and (name != "for_s" or "what" in values or "before" in values):

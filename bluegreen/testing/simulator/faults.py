@@ -1,4 +1,4 @@
-"""Faults and operator commands, as data. Each occurs `at_s` seconds after the release starts.
+"""The faults and user commands that a simulation can include. Each occurs `at_s` seconds after the release starts.
 
 Engines are identified by name. Engine `A` runs from the start, and any other engine is an unwanted duplicate.
 Routers are identified by name, or as `first` and `last`.
@@ -23,6 +23,8 @@ class Crash:
     engine event instead, such as `Saved` or `Acting`.
 
     The replacement's wall clock is offset by `clock_s` seconds.
+
+    `times` selects which matching call or event kills the engine: 1 is the next one, 2 the one after that.
     """
 
     at_s: float
@@ -47,7 +49,10 @@ class Twin:
 
 @frozen
 class Stall:
-    """A fault that delays the engine's next call whose name contains `before` by `for_s` seconds."""
+    """A fault that delays one backend call of the engine `who` by `for_s` seconds.
+
+    `before` selects the call: it is the next one whose name contains that string, such as `records save`.
+    """
 
     at_s: float
     before: str
@@ -70,7 +75,10 @@ class Partition:
 
 @frozen
 class Refuse:
-    """A fault that refuses the next `times` calls whose name contains `call`."""
+    """A fault that makes the next `times` matching backend calls fail without taking effect.
+
+    A call matches if its name contains the string `call`, such as `records save`.
+    """
 
     at_s: float
     call: str
@@ -92,7 +100,10 @@ class Lose:
 
 @frozen
 class StaleLooks:
-    """A fault that makes an engine's next `looks` observations stale: `age` observations old, and marked as cached."""
+    """A fault that gives the engine `who` stale snapshots, as a lagging cache would.
+
+    It affects the next `looks` snapshots. Each shows the state from `age` snapshots earlier and is flagged as cached.
+    """
 
     at_s: float
     looks: int = 3
@@ -102,7 +113,10 @@ class StaleLooks:
 
 @frozen
 class RepeatedOutcomes:
-    """A fault that delivers earlier outcomes again in an engine's next `looks` observations."""
+    """A fault that delivers old measurement and hook results to the engine `who` a second time.
+
+    The duplicates appear in the engine's next `looks` snapshots.
+    """
 
     at_s: float
     looks: int = 3
@@ -111,7 +125,7 @@ class RepeatedOutcomes:
 
 @frozen
 class PodsFail:
-    """A fault that makes `count` replicas of a build unready for `for_s` seconds."""
+    """A fault that makes `count` pods of the application version named `build` unready for `for_s` seconds."""
 
     at_s: float
     build: str
@@ -130,7 +144,11 @@ class Slow:
 
 @frozen
 class PointElsewhere:
-    """An external change that points a router's slot at a build, or at `nothing`, `everything` or `foreign`."""
+    """A fault in which another process changes where the router `layer` sends traffic.
+
+    `slot` selects the active or the preview route. `at` is the new destination: the name of an application version,
+    `nothing` (no pods), `everything` (the pods of all revisions) or `foreign` (a backend outside this rollout).
+    """
 
     at_s: float
     layer: str
@@ -140,7 +158,7 @@ class PointElsewhere:
 
 @frozen
 class ScaleElsewhere:
-    """An external change that scales a build to `replicas`."""
+    """A fault in which another process scales the application version named `build` to `replicas` pods."""
 
     at_s: float
     build: str
@@ -149,7 +167,7 @@ class ScaleElsewhere:
 
 @frozen
 class DeleteElsewhere:
-    """An external change that deletes a build's revision and all its replicas."""
+    """A fault in which another process deletes the revision of the application version `build`, with all its pods."""
 
     at_s: float
     build: str
@@ -157,10 +175,10 @@ class DeleteElsewhere:
 
 @frozen
 class Ask:
-    """An operator command.
+    """A command that a human operator runs `at_s` seconds into the simulated release.
 
-    `what` is `promote`, `promote-full`, `abort`, `retry`, `approve GATE`, `pause`, `resume`, `scale N` or
-    `apply BUILD`. BUILD is any build of the simulated world, including `stable`.
+    `what` is `promote`, `promote-full`, `abort`, `retry`, `approve GATE`, `pause`, `resume`, `scale N` or `apply
+    BUILD`. BUILD is the name of any application version in the simulation, including `stable`.
     """
 
     at_s: float
@@ -194,7 +212,7 @@ def waits_for_call(fault: Happening) -> bool:
 
 @frozen
 class Faults:
-    """A fault plan: the faults and operator commands of a simulation, in any order. Each has its own time."""
+    """The faults and user commands of one simulation. Their order does not matter, as each has its own time."""
 
     happenings: tuple[Happening, ...] = ()
 

@@ -1,4 +1,4 @@
-"""The test harness: runs engines on one rollout in an in-memory world, with operator commands and external changes."""
+"""A test environment that runs engines on in-memory pods and routers, and lets tests intervene in the rollout."""
 
 from __future__ import annotations
 
@@ -28,14 +28,14 @@ MISSED_S: Final = 300.0
 
 
 class NotHealthy(BluegreenError, ValueError):
-    """The initial template does not become Healthy without intervention, so no release can be simulated on top."""
+    """The rollout's initial pod template never becomes Healthy on its own, so a release cannot be simulated."""
 
 
 class Harness:
-    """Runs engines against one world and records all events in `trace`. Needs a running virtual-time loop.
+    """A test environment that runs engines on in-memory pods and routers (`world`) and logs all events in `trace`.
 
-    `metrics` and `hooks` serve the engines' measurements and hooks. `refused` lists `(call, count)` pairs: the calls
-    that the world refuses, whichever engine makes them.
+    It must be created inside a running virtual-time event loop. `metrics` and `hooks` run the engines' measurements and
+    hooks. Add `(call name, count)` to `refused` to make that many matching backend calls fail, for any engine.
     """
 
     def __init__(
@@ -59,7 +59,7 @@ class Harness:
         self.person = Engine(rollout, self.backend(), clock=simulated_clock(begins_at=self.trace.begins_at or START))
 
     def backend(self) -> Backend:
-        """Return a backend for this world that injects no faults."""
+        """Return a backend that accesses the in-memory pods, routers and record directly, without fault injection."""
         return backend_for(self.world, metrics=self._metrics, hooks=self._hooks)
 
     # Engines.
@@ -80,7 +80,10 @@ class Harness:
         return process
 
     async def first_deployment(self) -> EngineProcess:
-        """Start engine A and wait until the initial template is live. Raises `NotHealthy`."""
+        """Start the first engine, named A, and wait until the rollout's initial pod template is Healthy.
+
+        Raises `NotHealthy` if the rollout degrades or times out instead.
+        """
         process = await self.start("A")
         try:
             await process.engine.wait_for(Healthy, FIRST_DEPLOYMENT_S)
@@ -109,7 +112,10 @@ class Harness:
     # Operator commands and external changes.
 
     async def ask(self, what: str, command: Callable[[], Awaitable[object]]) -> None:
-        """Run an operator command and note it. An illegal, stale or unsaved command changes nothing."""
+        """Run a user's command, such as an abort, and log it in the trace with the description `what`.
+
+        If the command is rejected or cannot be saved, the error's type is logged and the error is not raised.
+        """
         try:
             await command()
         except BluegreenError as error:
@@ -117,7 +123,7 @@ class Harness:
         self.trace.note(what, "a person")
 
     async def declare(self, note: str, change: Callable[[Rollout], Rollout]) -> None:
-        """Apply `change` to the currently declared rollout, as an operator would."""
+        """Edit the rollout as a user would: pass it to `change` and apply the result. Log `note` in the trace."""
 
         async def apply() -> None:
             await self.person.apply(change(self.world.stored.rollout or self.rollout))
@@ -125,7 +131,7 @@ class Harness:
         await self.ask(note, apply)
 
     async def command(self, name: str, revision: RevisionId | None = None, **options: Any) -> None:
-        """Run an operator command on a revision (default: the one in progress).
+        """Run a user's command, such as `promote` or `abort`, on a revision (default: the one being released).
 
         `name` is a method of `Engine`, or `pause` or `resume`.
         """
@@ -138,23 +144,29 @@ class Harness:
         await self.ask(f"requests {name}{gate}", lambda: method(target, by="ann", **options))
 
     def outsider(self, what: str, edit: Callable[[], object]) -> None:
-        """Call `edit` to change the world, and note it in the trace as an external change."""
+        """Simulate a change by another process: call `edit`, and log the description `what` in the trace."""
         edit()
         self.trace.note(what, "an outsider")
 
     def nth(self, index: int) -> MemoryRevision | None:
-        """Return the existing revision at `index`, which wraps around, or None if there are no revisions."""
+        """Return the existing revision at position `index`, oldest first, or None if there are no revisions.
+
+        `index` is taken modulo the number of revisions, so any integer is valid.
+        """
         revisions = sorted(self.world.revisions.values(), key=lambda revision: revision.ordinal)
         return revisions[index % len(revisions)] if revisions else None
 
     def partition(self, part: str, who: str = "") -> None:
-        """Make a component unreachable for all engines, or only for `who`. Each call needs its own `heal` call."""
+        """Simulate a network partition: make the backend component `part` unreachable for the engine `who`.
+
+        An empty `who` means all engines. Partitions are counted, so each call must be undone by its own `heal` call.
+        """
         self._partitions[who, part] += 1
         self._apply_partitions()
         self.trace.note(f"cannot reach {part}" if who else f"can reach {part}", who or "nobody")
 
     def heal(self, part: str, who: str = "") -> None:
-        """Undo one `partition` call."""
+        """End one network partition between the component `part` and the engine `who` (empty: all engines)."""
         self._partitions[who, part] -= 1
         self._apply_partitions()
         if self._partitions[who, part] <= 0:
@@ -182,7 +194,10 @@ class Harness:
         return self.trace
 
     async def mend(self) -> None:
-        """Clear the faults of all engines, including stalled calls of dead ones. Start an engine if none is running."""
+        """Clear all injected engine faults, and start an engine if none is running.
+
+        Stalled calls are allowed to continue, including those of engines that have since been killed.
+        """
         self._partitions.clear()
         self.refused.clear()
         for process in (*self.processes.values(), *self._dead):

@@ -1,4 +1,4 @@
-"""Metric series: how bad a simulated build's metrics are over time, and when they have no value."""
+"""Describes how the metrics of a simulated application version change over time, including gaps in the data."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class Silence(StrEnum):
 
 
 Reading: TypeAlias = float | Silence
-"""How bad a build's metrics are, from 0 (perfect) to 1 (fails every condition), or a `Silence`."""
+"""A simulated metric level, from 0 (perfect) to 1 (fails every condition), or a `Silence` if there is no value."""
 
 GOOD: Final = 0.0
 BAD: Final = 1.0
@@ -27,9 +27,9 @@ BAD: Final = 1.0
 
 @frozen
 class Piece:
-    """One segment of a `Series`, from `from_s` seconds until the next segment.
+    """One segment of a simulated metric's time series. It lasts from `from_s` seconds until the next segment.
 
-    The reading starts at `says` and gets worse by `per_s` each second.
+    The metric's level runs from 0 (good) to 1 (bad). It starts at `says` and rises by `per_s` each second.
     """
 
     from_s: float
@@ -39,17 +39,18 @@ class Piece:
 
 @frozen
 class Series:
-    """A build's metric readings over time.
+    """The metric level of a simulated application version over time, from 0 (good) to 1 (bad).
 
-    Time is counted in seconds from when the build first has replicas, or traffic. Readings before that are good.
-    If `every_s` is set, the series repeats with that period.
+    Time is counted in seconds from when the version first has an available replica (`Build.metrics`) or live traffic
+    (`Build.live_metrics`). The level is good before the first piece. If `every_s` is set, the series repeats with that
+    period.
     """
 
     pieces: tuple[Piece, ...] = ()
     every_s: float | None = None
 
     def at(self, seconds: float) -> Reading:
-        """Return the reading at `seconds` after the start of the series."""
+        """Return the metric's level `seconds` into the series, from 0 (good) to 1 (bad), or a `Silence`."""
         now_s = seconds % self.every_s if self.every_s else seconds
         reading: Reading = GOOD
         for piece in self.pieces:
@@ -62,7 +63,7 @@ class Series:
 
     @property
     def bad_from_s(self) -> float | None:
-        """The time in seconds at which the reading first reaches its worst value, or None if it never does."""
+        """The time in seconds at which the simulated metric first reaches its worst level, or None if it never does."""
         ends = [*(next_piece.from_s for next_piece in self.pieces[1:]), math.inf]
         for piece, end_s in zip(self.pieces, ends, strict=False):
             if isinstance(piece.says, Silence):
@@ -74,27 +75,27 @@ class Series:
 
     @property
     def bad(self) -> bool:
-        """Whether the series ever reaches the worst reading."""
+        """Whether the simulated metric ever reaches its worst level, at which it fails every condition."""
         return any(piece.says == BAD or piece.per_s > 0 for piece in self.pieces)
 
 
 def steady(says: Reading = GOOD) -> Series:
-    """Return a series with a constant reading."""
+    """Return a simulated metric that stays at the level `says`, from 0 (good) to 1 (bad)."""
     return Series((Piece(0.0, says),))
 
 
 def step(at_s: float, says: Reading = BAD) -> Series:
-    """Return a series that is good until `at_s` seconds and then changes to the reading `says`."""
+    """Return a simulated metric that is good until `at_s` seconds, then jumps to the level `says` (default: bad)."""
     return Series((Piece(at_s, says),))
 
 
 def ramp(from_s: float, for_s: float) -> Series:
-    """Return a series that is good until `from_s` and then degrades linearly to the worst reading over `for_s`."""
+    """Return a simulated metric that is good until `from_s`, then worsens linearly to bad over `for_s` seconds."""
     return Series((Piece(from_s, GOOD, 1.0 / for_s),))
 
 
 def spike(at_s: float, for_s: float, says: Reading = BAD) -> Series:
-    """Return a series that is good except for `for_s` seconds from `at_s`, when the reading is `says`.
+    """Return a simulated metric that is good, except that it has the level `says` for `for_s` seconds from `at_s`.
 
     Use it for a spike of errors, a gap in the data (`Silence.NO_DATA`) or a provider outage.
     """
@@ -102,5 +103,5 @@ def spike(at_s: float, for_s: float, says: Reading = BAD) -> Series:
 
 
 def flapping(every_s: float, says: Reading = BAD) -> Series:
-    """Return a series that alternates between good and `says`, each for half of `every_s` seconds."""
+    """Return a simulated metric that alternates between good and the level `says`, with a period of `every_s`."""
     return Series((Piece(0.0, GOOD), Piece(every_s / 2, says)), every_s)

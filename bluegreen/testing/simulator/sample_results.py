@@ -41,7 +41,10 @@ class SampleResults:
     bad: JSON = None
 
     def at(self, badness: float) -> JSON:
-        """Return the result for a `badness` from 0 to 1, interpolated where `good` and `bad` have the same shape."""
+        """Return a metric result between the passing example (`badness` 0) and the failing example (`badness` 1).
+
+        Numbers are interpolated linearly. For other values, the nearer example is used.
+        """
         if self.bad is None or badness <= GOOD:
             return self.good
         if self.good is None or badness >= BAD:
@@ -71,7 +74,11 @@ def _find_samples(success: str, failure: str, both: bool, direction: Direction |
 
 
 def _without_conditions(both: bool, direction: Direction | None) -> SampleResults:
-    """Return samples for a metric without conditions. Any value passes, but a far worse preview fails a comparison."""
+    """Return example results for a metric that has no success or failure condition.
+
+    Any value passes such a metric, so there is normally no failing example. The exception is a metric that compares
+    preview with active (`both` and `direction` are set): it fails if the preview's value is far worse.
+    """
     if not both:
         return SampleResults(1.0)
     worse = 0.0 if direction is Direction.LOWER else 100.0
@@ -80,7 +87,11 @@ def _without_conditions(both: bool, direction: Direction | None) -> SampleResult
 
 
 def _candidate_results(sources: tuple[str, ...], both: bool) -> Iterator[JSON]:
-    """Yield candidate results in the shape that the conditions read, with numbers close to their thresholds."""
+    """Yield metric results to try against the condition expressions in `sources`, to find one that passes or fails.
+
+    Each result has the fields that the conditions read, with numbers close to their thresholds. With `both`, it has the
+    keys `preview` and `active`.
+    """
     nodes = [node for source in sources if source for node in _nodes(source)]
     unique_paths = {path for node in nodes if (path := _result_path(node)) is not None}
     paths: list[Path] = sorted(unique_paths, key=str)
@@ -107,7 +118,10 @@ def _nodes(source: str) -> list[Node]:
 
 
 def _result_path(node: Node) -> Path | None:
-    """Return the path in the result that a condition node reads, or None. For a loop, use the list's first item."""
+    """Return the keys through which an expression reads the metric result, or None if it does not read it.
+
+    For example, `result.errors[0]` gives `("errors", 0)`. A loop over a list counts as reading its first item.
+    """
     if node.op == "name":
         return () if node.value == "result" else None
     if node.op == "loop":
@@ -126,7 +140,11 @@ def _result_path(node: Node) -> Path | None:
 
 
 def _candidate_values(nodes: list[Node], *, few: bool) -> list[JSON]:
-    """Return the values to try: first the conditions' literals and numbers close to them, then common values."""
+    """Return values that are likely to make a metric condition pass or fail.
+
+    The literals in the condition's syntax `nodes` come first, with numbers just above and below them. Common values
+    such as 0 and 1 follow. `few` shortens that second list.
+    """
     literals: list[JSON] = []
     subscripts = [node.args[1] for node in nodes if node.op == "index" or node.value == "lookup"]
     for node in nodes:

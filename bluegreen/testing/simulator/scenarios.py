@@ -29,7 +29,7 @@ from bluegreen.testing.simulator.metric_series import Silence, flapping, ramp, s
 from bluegreen.testing.simulator.world_spec import Build, LayerBehaviour, SimulatedWorld
 
 NEXT: Final = "next"
-"""The name of the build that is released."""
+"""The name of the new application version that every scenario releases."""
 _UNITS: Final = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 
@@ -39,7 +39,7 @@ class UnknownScenario(CommandError):
 
 @frozen
 class ScenarioDraft:
-    """A scenario under construction. Each `+`-separated part of the scenario's name modifies it."""
+    """A simulation scenario that is being assembled from a name such as `crash+no-data`, one part at a time."""
 
     rollout: Rollout
     build: Build
@@ -48,7 +48,7 @@ class ScenarioDraft:
     random: Random
 
     def with_build(self, **build: Any) -> ScenarioDraft:
-        """Return a copy with the given fields changed on the build that is released."""
+        """Return a copy of the scenario in which the new application version has these `Build` fields changed."""
         return evolve(self, build=evolve(self.build, **build))
 
     def with_faults(self, *happenings: Happening) -> ScenarioDraft:
@@ -82,7 +82,7 @@ def _pods_fail(draft: ScenarioDraft, build: str) -> ScenarioDraft:
 
 
 def _random(draft: ScenarioDraft) -> ScenarioDraft:
-    """Add a random kind of build and up to four random faults, chosen by the seed."""
+    """Give the new application version a random behaviour, such as bad metrics, and add up to four random faults."""
     random = draft.random
     kind = random.choice(["good", "bad", "bad-after-TIME", "no-data", "never-ready", "dies-after-TIME", "nan"])
     draft = SCENARIOS[kind][1](draft, float(random.choice([1, 10, 30, 120, 600])))
@@ -166,7 +166,7 @@ SCENARIOS: Final[dict[str, tuple[str, Change]]] = {
 
 
 def scenario(name: str, rollout: Rollout, seed: int = 0) -> tuple[SimulatedWorld, Faults]:
-    """Return the world and the faults of a named scenario. Several names may be joined with `+`.
+    """Return the simulated environment and the faults for a scenario name, such as `no-data` or `crash+no-data`.
 
     The seed determines what the name leaves open: how long replicas take to start, when an operator promotes, and when
     faults occur. Raises `UnknownScenario`.

@@ -43,10 +43,10 @@ def with_simulated_queries(rollout: Rollout) -> Rollout:
 
 @define
 class SimulatedProviders:
-    """A metric provider and hook runner whose results follow the behaviour of the builds in `spec`.
+    """A fake metric provider and hook runner. Results depend on how `spec` says each application version behaves.
 
-    Scripts override that behaviour by metric or hook name. `metric_results` holds an exact result or a `Silence`.
-    `hook_results` holds `succeeds`, `fails` or `never ends`.
+    Trace scripts can override the result of a metric or hook by name. `metric_results` holds an exact result, or a
+    `Silence` for no value. `hook_results` holds `succeeds`, `fails` or `never ends`.
     """
 
     rollout: Rollout
@@ -60,7 +60,7 @@ class SimulatedProviders:
 
     @property
     def by_name(self) -> dict[str, SimulatedProviders]:
-        """A mapping from every provider name that the rollout uses to this object."""
+        """This fake provider under each provider name that the rollout's metrics use, so that it serves all of them."""
         return {metric.provider: self for metric in self.rollout.strategy.metrics}
 
     def update(self) -> None:
@@ -75,7 +75,10 @@ class SimulatedProviders:
                 self._live_at[RevisionId(layer.active)] = world.time()
 
     def turned_bad(self) -> dict[RevisionId, float]:
-        """Return the time at which each build turned bad: its metrics reached the worst value, or its replicas died."""
+        """Return the simulated time, in seconds, at which each revision became faulty. Good revisions are omitted.
+
+        A revision becomes faulty when its metrics reach their worst level or its replicas die.
+        """
         bad_since = dict[RevisionId, float]()
         for revision, build in self.spec.builds.items():
             available_s = self._available_at.get(revision, NEVER)
@@ -94,7 +97,11 @@ class SimulatedProviders:
     # Metrics.
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON | NoData:
-        """Return the result of a query from `with_simulated_queries`. In a comparison, the stable revision is good."""
+        """Return the simulated value of the metric that `query` names.
+
+        `query` must come from a rollout rewritten by `with_simulated_queries`. If the metric compares two revisions,
+        the stable revision's value is good.
+        """
         metric = next(candidate for candidate in self.rollout.strategy.metrics if candidate.name == query["metric"])
         await asyncio.sleep(self.spec.measures.get(metric.name, self.spec.measure_s))
         samples = self.spec.samples.get(metric.name) or sample_results_of(metric)
@@ -113,7 +120,11 @@ class SimulatedProviders:
         return result
 
     def _badness(self, revision: RevisionId | None) -> Reading:
-        """Return the current reading of a revision (default: the one in progress), from its time available or live."""
+        """Return the revision's simulated metric level now, from 0 (good) to 1 (bad), or a `Silence` for no value.
+
+        None means the revision being released. The level depends on how long the revision has been available, or has
+        had live traffic.
+        """
         revision = revision or (self.world.record.current if self.world.record else None)
         build = self.spec.builds.get(revision) if revision else None
         if build is None or revision is None:
@@ -131,7 +142,7 @@ class SimulatedProviders:
         self._started.setdefault(key, (asyncio.get_running_loop().time(), str(hook.get("name", ""))))
 
     async def poll(self, key: Key) -> Outcome | None:
-        """Return the hook's outcome, or None while it is still running."""
+        """Return the hook's result, or None while it is still running."""
         if key not in self._started:
             return Outcome(key, START, START, error="it never began")
         at_s, name = self._started[key]

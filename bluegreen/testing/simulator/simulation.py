@@ -1,4 +1,4 @@
-"""The `simulate` function, which runs a release with injected faults in a simulated world, in virtual time."""
+"""The `simulate` function, which runs a release with injected faults on in-memory pods and routers, in virtual time."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ PATIENCE_S = 300.0
 def simulate(
     rollout: Rollout, world: SimulatedWorld | None = None, faults: Faults = NO_FAULTS, *, for_s: float | None = None
 ) -> Trace:
-    """Simulate the release of the world's builds in virtual time, and return the trace.
+    """Simulate releasing the application versions (`Build`) listed in `world`, and return a trace of all events.
 
     The rollout's own template is deployed first and becomes Healthy. Each build is then applied, and each fault
     injected, at its scheduled time. After the last fault has ended, the rollout has `for_s` seconds to finish. The
@@ -95,7 +95,10 @@ class _Simulation:
             layer.probed = behaviour.probed
 
     async def run(self, for_s: float | None) -> Trace:
-        """Run the first deployment, then the releases and faults, then give the rollout `for_s` seconds to finish."""
+        """Deploy the initial version, run the scheduled releases and faults, and return the trace.
+
+        After the last fault, the rollout has `for_s` seconds to finish. None derives that time from its deadlines.
+        """
         trace = self.harness.trace
         trace.listeners += [
             lambda _: self.providers.update(),
@@ -132,7 +135,11 @@ class _Simulation:
         await asyncio.sleep(max(began_s + last_s - asyncio.get_running_loop().time(), 0.0))
 
     def _duration_s(self, fault: Happening) -> float:
-        """Return the fault's duration in seconds. A fault triggered by a call gets the length of a whole release."""
+        """Return how many seconds the simulation must keep running after the fault starts, to let it take effect.
+
+        A fault that waits for a particular call may fire at any point, so it gets the duration of a whole release, up
+        to `WAITS_FOR_CALL_S`.
+        """
         if waits_for_call(fault):
             return min(long_enough_s(self.rollout), WAITS_FOR_CALL_S)
         return fault.back_after_s if isinstance(fault, Crash) else getattr(fault, "for_s", 0.0)
@@ -144,7 +151,7 @@ _WaitingGate: TypeAlias = tuple[int, str]
 
 @define
 class _Approver:
-    """A simulated operator who approves each gate after it has waited `after_s` seconds. None stops the approvals."""
+    """Simulates a person who approves each manual gate after `after_s` seconds, or never if `after_s` is None."""
 
     harness: Harness
     after_s: float | None

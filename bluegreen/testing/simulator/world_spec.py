@@ -1,4 +1,7 @@
-"""The simulated world as plain data (builds, routers and operators), which Hypothesis can generate and shrink."""
+"""Describes a simulated environment: how application versions, routers and human approvers behave.
+
+The descriptions are plain data, so that Hypothesis can generate and shrink them.
+"""
 
 from __future__ import annotations
 
@@ -14,12 +17,12 @@ from bluegreen.testing.simulator.metric_series import Series, steady
 from bluegreen.testing.simulator.sample_results import SampleResults
 
 BUILD_LABEL: Final = "bluegreen.dev/build"
-"""The label that holds the build's name in a pod template without containers."""
+"""The pod label that distinguishes simulated application versions if the template has no image to tag."""
 
 
 @frozen
 class Build:
-    """A build of the service, and the simulated behaviour of its replicas.
+    """A simulated application version, and how its replicas, metrics and hooks behave.
 
     - `ready_after_s`: seconds until a replica is ready. With `NEVER`, it never becomes ready.
     - `dies_after_s`: seconds after becoming ready until a replica fails permanently.
@@ -40,19 +43,19 @@ class Build:
     gives_up_after_s: float = NEVER
 
     def fails(self, hook: str) -> bool:
-        """Return True if the named hook fails for this build."""
+        """Return True if the hook with this name is set to fail when this application version is released."""
         return self.hooks_fail if isinstance(self.hooks_fail, bool) else hook in self.hooks_fail
 
     @property
     def bad(self) -> bool:
-        """Whether the build is faulty (bad metrics, failing hooks or failing replicas) and should not stay live."""
+        """Whether this application version has bad metrics, failing hooks or failing pods, and should not stay live."""
         measured = self.metrics.bad or (self.live_metrics is not None and self.live_metrics.bad)
         return measured or bool(self.hooks_fail) or self.ready_after_s == NEVER or self.dies_after_s < NEVER
 
 
 @frozen
 class ScheduledRelease:
-    """A build that is applied `at_s` seconds after the first release starts."""
+    """A simulated release of the application version `build`, `at_s` seconds after the first release starts."""
 
     build: Build
     at_s: float = 0.0
@@ -74,7 +77,7 @@ class LayerBehaviour:
 
 @frozen
 class SimulatedWorld:
-    """The inputs of a simulation other than the rollout and the faults.
+    """The environment of a simulation: the application versions (builds) to release, and how everything behaves.
 
     At the start, the rollout's own pod template is live and Healthy, as the build `stable`.
 
@@ -98,16 +101,17 @@ class SimulatedWorld:
     begins_at: datetime | None = None
 
     def __attrs_post_init__(self) -> None:
-        """Raise `ValueError` if two different builds share a name, because they would have the same revision."""
+        """Raise `ValueError` if two different `Build` objects share a name, which would give them one revision ID."""
         known: dict[str, Build] = {self.stable.name: self.stable}
         for release in self.releases:
             if known.setdefault(release.build.name, release.build) != release.build:
                 raise ValueError(f"two different builds are named {release.build.name!r}; give each its own name")
 
     def build(self, name: str) -> Build | None:
-        """Return the named build, or None.
+        """Return the simulated application version with this name, or None.
 
-        Three aliases also work: `stable` (the initial build), `next` (the first release) and `later` (the last one).
+        Three aliases also work: `stable` (the initial version), `next` (the first one released) and `later` (the last
+        one released).
         """
         by_name = {build.name: build for build in (self.stable, *(release.build for release in self.releases))}
         aliases = {"stable": self.stable}
@@ -117,30 +121,33 @@ class SimulatedWorld:
 
     @staticmethod
     def of(rollout: Rollout, *builds: Build, **more: Any) -> SimulatedWorld:
-        """Return a world for the rollout that releases the first build immediately and another every 30 minutes.
+        """Return a simulated environment that releases the application versions `builds` in order, 30 minutes apart.
 
-        Keyword arguments set the world's other fields.
+        The first is released immediately. Keyword arguments set the other fields of `SimulatedWorld`.
         """
         releases = tuple(ScheduledRelease(build, 1800.0 * number) for number, build in enumerate(builds))
         world = SimulatedWorld(rollout.template, **more)
         return evolve(world, releases=releases) if releases else world
 
     def template_of(self, build: Build) -> dict[str, JSON]:
-        """Return the build's pod template: the rollout's template with the build's name as the image tag."""
+        """Return the pod template of an application version: the rollout's, with `build.name` as the image tag.
+
+        The initial version uses the rollout's template unchanged.
+        """
         return dict(self.template) if build == self.stable else with_build(self.template, build.name)
 
     def revision(self, build: Build) -> RevisionId:
-        """Return the revision ID of the build."""
+        """Return the revision ID that this application version gets when it is deployed."""
         return revision_of(self.template_of(build))
 
     @property
     def builds(self) -> dict[RevisionId, Build]:
-        """All builds, by revision ID."""
+        """All application versions in the simulation, including the initial one, by revision ID."""
         return {self.revision(build): build for build in (self.stable, *(release.build for release in self.releases))}
 
     @property
     def bad(self) -> RevisionId | None:
-        """The revision of the first bad build that is released, or None if all builds are good."""
+        """The revision ID of the first faulty application version that is released, or None if none is faulty."""
         return next((self.revision(release.build) for release in self.releases if release.build.bad), None)
 
 

@@ -1,4 +1,4 @@
-"""Traces: what engines observed, decided, saved and did, along with the actual state of the world at each step.
+"""Traces: logs of what engines observed, decided and did in a test, with the actual state after each event.
 
     trace = Trace(world)
     engine = Engine(rollout, backend, observers=[trace.observer("A")])

@@ -1,4 +1,4 @@
-"""The data types of a trace: moments, and the actual state of the world at each moment."""
+"""The data types of a trace: logged events, and the actual state of routers, revisions and the record after each."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ TraceEvent: TypeAlias = Event | str
 
 @frozen
 class TrueLayer:
-    """The actual state of a router: the target of its active slot, and its version."""
+    """The actual state of a simulated router: where it sends live traffic, and its concurrency token (`version`)."""
 
     active: Shown
     version: str
@@ -29,7 +29,7 @@ class TrueLayer:
 
 @frozen
 class TrueRevision:
-    """The actual state of a revision: its desired replicas, its available replicas and its version."""
+    """The actual state of a simulated revision: desired and available replicas, and its concurrency token."""
 
     replicas: int
     available: int
@@ -38,14 +38,14 @@ class TrueRevision:
 
 @frozen
 class Truth:
-    """The actual state of the simulated world at one moment, regardless of what any engine has observed."""
+    """The actual state of the simulated routers, revisions and record, which may differ from what an engine saw."""
 
     layers: Mapping[str, TrueLayer]
     revisions: Mapping[RevisionId, TrueRevision]
     record: Record | None
 
     def shows(self, layer: str) -> Shown:
-        """Return the target of the router's active slot."""
+        """Return where the router named `layer` sends live traffic, which is usually a revision ID."""
         return self.layers[layer].active
 
     def replicas(self, revision: RevisionId) -> int:
@@ -59,7 +59,7 @@ class Truth:
 
 @frozen
 class Moment:
-    """One event in a trace, with its time on the world's clock (`at_s`) and the actual state right after it."""
+    """One entry of a trace: an event, who caused it, its simulated time in seconds, and the actual state after it."""
 
     number: int
     at_s: float
@@ -70,7 +70,10 @@ class Moment:
 
 @frozen
 class Turn:
-    """One observation by an engine and the decision made from it. `number` is the decision's moment number."""
+    """One reconcile pass of the engine `who`: the snapshot that it took (`look`) and the decision that it made.
+
+    `number` is the position of the decision in the trace.
+    """
 
     number: int
     at_s: float
@@ -80,20 +83,23 @@ class Turn:
 
     @cached_property
     def layers(self) -> dict[str, RouterState]:
-        """The routers that this turn observed with an uncached read, by name."""
+        """The state of each router in this snapshot, by name. Routers whose read failed or was cached are omitted."""
         observations = [(layer.name, layer.seen) for layer in self.look.snapshot.layers]
         return {name: read.value for name, read in observations if isinstance(read, Observed) and read.live}
 
     @cached_property
     def revisions(self) -> dict[RevisionId, RevisionState] | None:
-        """The revisions that this turn observed with an uncached read, or None if the read failed or was cached."""
+        """The state of each revision in this snapshot, or None if the workloads read failed or came from a cache."""
         read = self.look.snapshot.workloads
         return {state.id: state for state in read.value.revisions} if isinstance(read, Observed) and read.live else None
 
 
 @frozen
 class Landed:
-    """An action that took effect, possibly late, with the turn that decided it and the state before and after."""
+    """An engine's action that took effect, with the actual state before and after it.
+
+    `turn` holds the snapshot and the decision that led to the action. `number` is its position in the trace.
+    """
 
     number: int
     at_s: float

@@ -1,4 +1,4 @@
-"""Queries over a trace's moments for testing policies: time with live traffic, promotions and phases."""
+"""Computes figures from a trace that tests can assert on, such as downtime and a revision's time with traffic."""
 
 from __future__ import annotations
 
@@ -28,15 +28,19 @@ class Promotion:
 
 
 def live(moments: Sequence[Moment], revision: RevisionId | None, *, since_s: float = 0.0) -> timedelta:
-    """Return how long any router routed to the revision, either alone or together with all other revisions.
+    """Return the total time for which the revision received live traffic from at least one router.
 
-    Only time after `since_s` seconds on the world's clock is counted.
+    This includes time in which a router sent traffic to all revisions at once. Only time after `since_s` seconds of
+    simulated time is counted.
     """
     return _time_while(moments, lambda truth: revision is not None and _has_traffic(truth, revision), since_s)
 
 
 def downtime(moments: Sequence[Moment]) -> timedelta:
-    """Return how long any router that had served traffic before had no available replica behind it."""
+    """Return the total time for which at least one router sent live traffic to no available replica.
+
+    A router is ignored until it first serves traffic, so the first deployment does not count as downtime.
+    """
     served: set[str] = set()
 
     def any_router_down(truth: Truth) -> bool:
@@ -86,7 +90,10 @@ def promotions(moments: Sequence[Moment]) -> list[Promotion]:
 
 
 def phases(moments: Sequence[Moment]) -> list[tuple[timedelta, Phase]]:
-    """Return each change of the phase's type, revision or reason, with its time since the first moment."""
+    """Return the rollout's phases in order, each with its start time relative to the first event in `moments`.
+
+    A new entry starts when the phase's type, revision or reason changes, but not when only its message does.
+    """
     changes: list[tuple[timedelta, Phase]] = []
     for moment in moments:
         record = moment.truth.record
@@ -100,7 +107,10 @@ def _phase_key(phase: Phase) -> tuple[object, ...]:
 
 
 def rollback_time(moments: Sequence[Moment]) -> timedelta | None:
-    """Return the longest rollback of an aborted or superseded attempt that had live traffic, or None."""
+    """Return the duration of the slowest rollback, or None if traffic never had to be rolled back.
+
+    A rollback lasts from when an attempt is aborted or superseded until all routers route to the stable revision.
+    """
     durations: list[float] = []
     started_s: float | None = None
     for moment in moments:
@@ -143,7 +153,10 @@ def _serves(truth: Truth, layer: str) -> bool:
 
 
 def _time_while(moments: Sequence[Moment], holds: Callable[[Truth], bool], since_s: float = 0.0) -> timedelta:
-    """Return the total time after `since_s` for which `holds` was true. Each moment's state lasts until the next."""
+    """Return the total time for which the predicate `holds` was true of the simulated state, after `since_s` seconds.
+
+    The state logged with each event is assumed to last until the next event.
+    """
     seconds = 0.0
     for moment, following in pairwise(moments):
         if holds(moment.truth):

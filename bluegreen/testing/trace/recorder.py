@@ -19,7 +19,9 @@ from bluegreen.testing.trace.timeline import format_clock, format_moment, timeli
 
 @deprecated_names.members(dark="downtime", calm="end_faults")
 class Trace:
-    """A list of moments, recorded from any number of engines that share one in-memory world.
+    """A log of the events of all engines in a test, with the actual state of the in-memory backend after each event.
+
+    Each entry is called a moment.
 
         trace = Trace(world)
         engine = Engine(rollout, backend, observers=[trace.observer("A")])
@@ -29,27 +31,30 @@ class Trace:
 
     def __init__(self, world: World, *, begins_at: datetime | None = None) -> None:
         self.begins_at = begins_at
-        """The wall-clock time at which the world started. If it is set, the timeline shows wall-clock times."""
+        """The wall-clock time at which the simulation started. If it is set, the timeline shows wall-clock times."""
         self.moments: list[Moment] = []
         self.calm_at_s: float | None = None
-        """When the faults stopped, in seconds on the world's clock, or None if they have not stopped."""
+        """The simulated time, in seconds, at which fault injection ended, or None if it has not ended."""
         self.runaway: int | None = None
-        """The number of the moment at which an engine was killed for busy-looping, or None."""
+        """The index in `moments` at which an engine was killed for busy-looping, or None if none was."""
         self.released = 0
-        """The number of the moment at which the first release started. It is 0 unless `begin` was called."""
+        """The index in `moments` at which the first release started. It is 0 unless `begin` was called."""
         self.names: Mapping[RevisionId, str] = {}
         """The display name of each revision."""
         self.turned_bad: Mapping[RevisionId, float] = {}
-        """When each simulated build turned bad, in seconds on the world's clock."""
+        """The simulated time, in seconds, at which each faulty revision's metrics became bad or its replicas died."""
         self.listeners: list[Callable[[Moment], None]] = []
-        """Callbacks that receive each new moment. They must be fast and must not change the world."""
+        """Callbacks that receive each new trace entry. They must be fast and must not change the simulated state."""
         self._world = world
         self._truth: tuple[tuple[object, ...], Truth] | None = None
         self._read_at: tuple[float, int] | None = None
-        """The time and the world's change count when its state was last read."""
+        """The simulated time and the backend's change count at the last read. Used to skip reading unchanged state."""
 
     def __str__(self) -> str:
-        """Return the timeline, after a newline so that it starts on its own line following `AssertionError:`."""
+        """Return the trace as a table of events over time.
+
+        It starts with a newline, so that the table stays aligned when it is printed after `AssertionError:`.
+        """
         lines = (
             timeline_lines(self.since_release, self.names, self.begins_at) if self.moments else ("nothing happened",)
         )
@@ -63,7 +68,7 @@ class Trace:
 
     @property
     def since_release(self) -> list[Moment]:
-        """The moments since the first release started."""
+        """The trace entries from the start of the first release, which leaves out the initial deployment."""
         return self.moments[self.released :]
 
     def observer(self, who: str) -> Observer:
@@ -134,7 +139,7 @@ class Trace:
 
     @property
     def bad_live(self) -> timedelta:
-        """The total time for which builds had live traffic after they turned bad."""
+        """The total time for which revisions had live traffic after their metrics became bad or their pods died."""
         durations = (
             queries.live(self.since_release, revision, since_s=since_s) for revision, since_s in self.turned_bad.items()
         )
@@ -176,7 +181,10 @@ class Trace:
         return queries.weakest(self.since_release)
 
     def around(self, number: int, before: int = 30, after: int = 3) -> str:
-        """Return the moments before and after moment `number` as text, one per line. Repeated lines are omitted."""
+        """Return an excerpt of the trace as text, with up to `before` lines before the entry at index `number`.
+
+        That entry is marked with `>` and is the first of up to `after` further lines. Repeated lines are omitted.
+        """
         lines: list[tuple[int, str]] = []
         for moment in self.moments[: number + after]:
             line = format_moment(moment)

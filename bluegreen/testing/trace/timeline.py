@@ -1,4 +1,4 @@
-"""Formats moments as text: a timeline of traffic, replicas and phases, and a detailed line for a single moment."""
+"""Formats a trace as text: a table of traffic, replicas and phases over time, or one detailed line per event."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ from bluegreen.engine.events import Acted, Acting, Decided, Dropped, Failed, Res
 from bluegreen.testing.trace.events import Moment, TraceEvent
 
 _STAGE_MARKERS = ("the release", "the faults", "the simulation")
-"""The `who` values of notes that mark the stages of a simulation. The timeline omits these notes."""
+"""The `who` values of the notes that mark a release's start, the end of faults and the end of a simulation.
+
+The timeline omits these notes.
+"""
 
 
 @frozen
@@ -51,7 +54,10 @@ class Row:
 
 
 def timeline_rows(moments: Sequence[Moment], names: Mapping[RevisionId, str]) -> Iterator[Row]:
-    """Yield a row for each change of the actual state and for each note, timed from the first moment."""
+    """Yield a timeline row for each note in the trace, and each change of phase, live traffic or replica counts.
+
+    Times are relative to the first entry of `moments`. `names` maps revision IDs to display names.
+    """
     last: Row | None = None
     for moment in moments:
         at = timedelta(seconds=moment.at_s - moments[0].at_s)
@@ -127,7 +133,7 @@ def _live_revision(target: Shown, names: Mapping[RevisionId, str]) -> str:
 
 
 def _traffic_text(row: Row) -> str:
-    """Return the target of live traffic if all routers agree, or else each router with its own target."""
+    """Return the "live traffic" cell of a row: `v2` if all routers agree, or else `edge: v2, service: v1`."""
     if len(set(row.live.values())) <= 1:
         return next(iter(row.live.values()), "")
     return ", ".join(f"{layer}: {target}" for layer, target in row.live.items())
@@ -141,7 +147,7 @@ def _replicas_text(row: Row) -> str:
 
 
 def format_moment(moment: Moment) -> str:
-    """Format a moment as one line: its time, actor and event, and the resulting state of each router and revision."""
+    """Format a trace entry as one line: its time, actor and event, then the state of each router and revision."""
     truth = moment.truth
     routes = ", ".join(f"{name} routes to {layer.active}" for name, layer in truth.layers.items())
     replicas = ", ".join(f"{name} {state.available}/{state.replicas}" for name, state in truth.revisions.items())
