@@ -87,7 +87,10 @@ def __dir__() -> list[str]:
 
 
 class _Package(ModuleType):
-    """Keeps `decide` the function. Importing the old module path `bluegreen.decide` would otherwise replace it."""
+    """The package's module class, which ensures that `bluegreen.decide` always refers to the `decide` function.
+
+    `bluegreen.decide` is also a deprecated module path. Importing that module would normally overwrite the function.
+    """
 
     @property
     def decide(self) -> Any:

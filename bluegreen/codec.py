@@ -105,7 +105,10 @@ def _parse(text: str, what: str) -> dict[str, Any]:
 
 
 def _is_deeper_than(value: Any, levels: int) -> bool:
-    """Return True if the value is nested more than `levels` deep. Anything that is loaded must survive a round trip."""
+    """Return True if a JSON value is nested more than `levels` deep.
+
+    Such documents are rejected on loading, because they might be too deep to serialize again.
+    """
     inner = value.values() if isinstance(value, dict) else value if isinstance(value, list) else ()
     return bool(inner) and (levels == 0 or any(_is_deeper_than(child, levels - 1) for child in inner))
 
@@ -154,7 +157,10 @@ def _make_strict(converter: Converter) -> None:
         return make_dict_structure_fn(cls, converter, _cattrs_forbid_extra_keys=True)
 
     def object_of(cls: Any) -> Callable[[Any, Any], Any]:
-        """Return a hook that compiles the class on first use. Most documents use only a few classes."""
+        """Return a cattrs hook that converts a JSON object to an instance of `cls`.
+
+        The conversion code is generated on first use, because most documents contain only a few of the classes.
+        """
         return lambda value, _: hook_of(cls)(_require_type(value, dict), cls)
 
     def list_of(cls: Any) -> Callable[[Any, Any], Any]:
@@ -174,7 +180,7 @@ def _is_tuple(cls: Any) -> bool:
 
 
 def _require_type(value: Any, *kinds: type) -> Any:
-    """Return the value if it has one of these types, or raise `ValueError`. A bool does not count as a number."""
+    """Return `value` if it is an instance of one of `kinds`, or raise `ValueError`. A bool is not a number here."""
     if not isinstance(value, kinds) or (isinstance(value, bool) and bool not in kinds):
         raise ValueError(f"expected {' or '.join(kind.__name__ for kind in kinds)}")
     return value

@@ -219,7 +219,7 @@ class _OldMember:
 
 
 class _Finder:
-    """Finds the old module paths in `RENAMED`, and the modules below them."""
+    """An import finder that handles the deprecated module paths listed in `RENAMED`, and their submodules."""
 
     def find_spec(
         self, name: str, _path: Sequence[str] | None = None, _target: ModuleType | None = None
@@ -255,7 +255,10 @@ class _Loader(Loader):
 
 
 def _warn(old: str, new: str) -> None:
-    """Warn at the line that used the old name. By default, Python shows the warning only if that is in `__main__`."""
+    """Emit a `DeprecationWarning` that `old` was renamed to `new`, attributed to the line that used the old name.
+
+    By default, Python shows the warning only if that line is in `__main__`.
+    """
     frame: FrameType = sys._getframe()
     while frame.f_back and frame.f_globals.get("__name__", "").startswith(("importlib", "_frozen_importlib", __name__)):
         frame = frame.f_back

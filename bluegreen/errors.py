@@ -125,10 +125,10 @@ class RecordDamaged(RecordError):
 
 
 class RolloutDegraded(BluegreenError):
-    """Raised by `wait_for` when the rollout is Degraded. `phase` is that phase, with its reason and next steps.
+    """Raised by `wait_for` when the rollout is Degraded. `phase` holds the reason and the suggested next steps.
 
-    `earlier` means that the revision had already failed before it was applied again, and no new attempt was made. Use
-    `retry` to start one.
+    `earlier` is True if the failure is an old one: the revision had already failed, and applying it again did not start
+    a new attempt. Use `retry` to start one.
     """
 
     def __init__(self, phase: object, *, earlier: bool = False) -> None:
@@ -158,7 +158,7 @@ def error_text(error: Exception, limit_s: float) -> str:
 
 
 def is_unexpected(error: Exception) -> bool:
-    """Return True if adapters should never raise this exception, which makes it most likely a bug."""
+    """Return True if the exception is of a type that adapters should never raise, so it is most likely a bug."""
     return not isinstance(error, BluegreenError | TimeoutError)
 
 

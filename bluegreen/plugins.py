@@ -44,7 +44,11 @@ def check_of(plugin: Any) -> Callable[[Mapping[str, Any]], Iterable[Any]] | None
 
 
 def secret_refs_of(plugin: Any, query: Mapping[str, Any]) -> Mapping[SecretKeyRef, bool]:
-    """Return the Secret keys that a provider reads for a query without `secretKeyRef`, and whether each is required."""
+    """Return the Secret keys that a metric provider plugin reads implicitly when it runs `query`.
+
+    These are the keys that the query does not name in a `secretKeyRef`. Each maps to True if it is required, and to
+    False if it is optional.
+    """
     refs = getattr(plugin, "secret_refs", None)
     return refs(query) if refs else {}
 
@@ -69,7 +73,10 @@ def entry_points(*, group: str) -> Iterable[EntryPoint]:
 
 
 def make_gate(spec: GateSpec) -> Gate:
-    """Create a gate that a policy declares. Raises `SpecError`, with paths relative to the gate's options."""
+    """Create the gate plugin that `spec`, an entry in a RolloutPolicy, describes.
+
+    Raises `SpecError` if that fails. The field paths in the error are relative to the gate's options.
+    """
     if spec.kind not in installed(GATES):
         known = ", ".join(installed(GATES)) or "none"
         raise SpecError([Problem((), f"no gate plugin named {spec.kind}", f"installed gate plugins: {known}")])

@@ -1,7 +1,10 @@
-"""Actions, each of which states the full desired state of one object and never a delta.
+"""The actions that the state machine can request, such as scaling a revision or switching a router.
 
-It is safe to run any subset of a decision's actions, in any order, any number of times. An action that moves traffic
-or removes replicas carries the object version that it was decided on, and is rejected if that version has changed.
+Each action states the full desired state of one object, never a delta. It is therefore safe to run any subset of a
+decision's actions, in any order, any number of times.
+
+An action that moves traffic or removes replicas carries the object's concurrency token (like resourceVersion) as it was
+observed. The action is rejected if the object has changed since then.
 """
 
 from __future__ import annotations
@@ -25,7 +28,10 @@ class Ensure:
 
 @frozen
 class Retire:
-    """Scale the revision down to at most `replicas` replicas, if its version is still `if_version`."""
+    """An action that scales a revision down to at most `replicas` replicas.
+
+    It is rejected unless the revision's concurrency token (like resourceVersion) still equals `if_version`.
+    """
 
     revision: RevisionId
     if_version: str
@@ -34,7 +40,10 @@ class Retire:
 
 @frozen
 class Forget:
-    """Delete a revision that has no replicas from the revision history, if its version is still `if_version`."""
+    """An action that deletes a revision with no replicas from the revision history.
+
+    It is rejected unless the revision's concurrency token (like resourceVersion) still equals `if_version`.
+    """
 
     revision: RevisionId
     if_version: str
@@ -42,7 +51,10 @@ class Forget:
 
 @frozen
 class Prepare:
-    """Make exactly these revisions addressable on the router named `layer`."""
+    """An action that configures a backend for each revision in `targets` on the router named `layer`.
+
+    Backends of other revisions are removed, unless a route still uses them. No traffic moves.
+    """
 
     layer: str
     targets: frozenset[Target]
@@ -50,9 +62,10 @@ class Prepare:
 
 @frozen
 class Point:
-    """Route a slot of the router named `layer` to the revision, if the router's version is still `if_version`.
+    """An action that switches the active or preview route (`slot`) of the router named `layer` to a revision.
 
-    Only a preview slot may be routed to nothing.
+    It is rejected unless the router's concurrency token (like resourceVersion) still equals `if_version`. Only the
+    preview route may be set to route nowhere.
     """
 
     layer: str
@@ -63,7 +76,9 @@ class Point:
 
 @frozen
 class Measure:
-    """Send `query` to the metric provider named `provider`, once per key, with a timeout of `timeout_s` seconds.
+    """An action that sends `query` to the metric provider named `provider`, with a timeout of `timeout_s` seconds.
+
+    `key` identifies the measurement, so repeating the action does not measure twice.
 
     The caller replaces each `{{args.NAME}}` in the query with the secret of that name in `secrets`.
     """
@@ -77,7 +92,10 @@ class Measure:
 
 @frozen
 class RunHook:
-    """Run a hook once per key, with a timeout of `timeout_s` seconds. Secrets work as in `Measure`.
+    """An action that runs a hook, such as a migration, with a timeout of `timeout_s` seconds.
+
+    `key` identifies the run, so repeating the action does not run the hook twice. The caller replaces each
+    `{{args.NAME}}` in `hook` with the secret of that name in `secrets`.
 
     `hook` contains `kind`, the options of that kind, and `release` (the details of the release that the hook receives).
     It also contains `resumed` if the hook was requested before, in which case an earlier engine may have started it.
@@ -106,10 +124,13 @@ PREPARE_LABEL: Final = "prepare layer"
 
 
 def revision_label(revision: RevisionId | Nothing) -> str:
-    """Return the text that identifies a revision in `ActionFailure.what`."""
+    """Return `revision ID`, the phrase that names a revision in the description of a failed action."""
     return f"revision {revision}"
 
 
 def router_label(name: str) -> str:
-    """Return the text that identifies a router in `ActionFailure.what`. It matches as whole words only."""
+    """Return `layer NAME`, the phrase that names a router in the description of a failed action.
+
+    Search for it as whole words, so that `layer edge` does not match `layer edge2`.
+    """
     return f"layer {name}"

@@ -1,8 +1,8 @@
 """Operator commands: promote, approve, abort, retry, undo and others.
 
-A command returns a changed record or a changed rollout, never both, and performs no I/O. A command on the record names
-the revision that it is meant for. It raises `StaleCommand` if that revision is no longer the current one, and
-`IllegalCommand` if the command does not apply in the current phase. Commands are idempotent.
+A command returns a changed record or a changed rollout, never both, and performs no I/O. A command that changes the
+record takes the revision that the caller means to act on. It raises `StaleCommand` if that revision is no longer the
+current one, and `IllegalCommand` if the command does not apply in the current phase. Commands are idempotent.
 """
 
 from __future__ import annotations
@@ -108,7 +108,11 @@ def terminate(record: Record, revision: RevisionId, by: str, now: datetime, *, g
 
 
 def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: str = "") -> Record:
-    """Roll traffic back to the stable revision. In Healthy, roll back to the previous revision if it is retained."""
+    """Abort the release, and roll traffic back to the stable revision.
+
+    If the release has already completed (Healthy), roll back to the previous revision, provided that it is still
+    running.
+    """
     _must_be_current(record, revision, "abort")
     phase = record.phase
     if isinstance(phase, Degraded) and phase.reason not in RECOVERING | {Reason.FROZEN}:
@@ -122,7 +126,10 @@ def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: 
 
 
 def failed(record: Record, reason: Reason, why: str, now: datetime) -> Record:
-    """Return the record with the attempt failed. If it had completed, the previous revision becomes stable again."""
+    """Return a copy of the record in which the current attempt has failed.
+
+    If the release had already completed, the previous revision becomes stable again.
+    """
     stable = record.stable
     previous = record.previous
     if isinstance(record.phase, Healthy) and previous is not None:
@@ -141,7 +148,10 @@ def failed(record: Record, reason: Reason, why: str, now: datetime) -> Record:
 
 
 def retry(record: Record, revision: RevisionId, by: str, now: datetime) -> Record:
-    """Request a new attempt of the same revision. It starts once the last attempt has no pending writes."""
+    """Request a new attempt to release the same revision.
+
+    The attempt starts once no router update from the last attempt can still take effect.
+    """
     _must_be_current(record, revision, "retry")
     if not isinstance(record.phase, Degraded):
         raise IllegalCommand(
@@ -168,7 +178,7 @@ def resume(rollout: Rollout) -> Rollout:
 
 
 def keep_pause(rollout: Rollout, stored: Rollout | None) -> Rollout:
-    """Return the rollout to store when `rollout` is applied over `stored`, preserving a manual pause.
+    """Return the rollout to store when the newly applied `rollout` replaces `stored`, keeping a manual pause.
 
     Applying a manifest does not end a manual pause. Applying a rollout returned by `resume` does.
     """

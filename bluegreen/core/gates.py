@@ -1,8 +1,8 @@
 """Gates: checks that must pass before traffic moves, or before a release is complete.
 
 A gate is an immutable object without side effects. It is evaluated in every decision until it passes or fails. Its
-result is stored, and is valid only for that revision in that attempt. The gates of a stage are evaluated in order, each
-after the previous ones have passed.
+result is stored, and is valid only for that revision in that attempt. Gates that run at the same point of a release are
+evaluated in order, each after the previous ones have passed.
 
 A gate that needs I/O returns a task (`Measure` or `RunHook`) in its answer, and later finds the result in
 `Release.outcomes`. A task that no answer lists any more is cancelled.
@@ -60,12 +60,13 @@ class Stage(StrEnum):
 
 @frozen
 class Yes:
-    """A gate's answer when it has passed. The result is final for the attempt, unless the gate sets `must_hold`.
+    """The result of a gate that has passed. It is final for the attempt, unless the gate sets `must_hold`.
 
-    In every kind of answer, `run` is the state of the gate's analysis, if it has one. The run is stored, passed back in
-    `Release.run`, and replaces the outcomes that it includes.
+    A gate with `must_hold` is checked repeatedly until the promotion. `until` is the time of its next check, by default
+    in one minute.
 
-    `until` is the time at which a `must_hold` gate is evaluated again. The default is once a minute.
+    `run` is the gate's analysis run, if it has one. The engine stores it in place of the raw measurement results, and
+    passes it back in `Release.run` at the next evaluation. The other gate result classes have the same field.
     """
 
     reason: str
@@ -75,7 +76,10 @@ class Yes:
 
 @frozen
 class No:
-    """A gate's answer when it has failed. The attempt is aborted, or frozen after promotion if `onFailure` says so."""
+    """The result of a gate that has failed, which aborts the attempt.
+
+    If the gate runs after promotion and the policy has `onFailure: freeze`, traffic is not rolled back.
+    """
 
     reason: str
     run: AnalysisRun | None = None
@@ -83,7 +87,10 @@ class No:
 
 @frozen
 class WaitUntil:
-    """A gate's answer when it is pending until `when`. It is evaluated again then, or when one of `tasks` finishes."""
+    """The result of a gate that is pending until the time `when`.
+
+    The gate is evaluated again then, or as soon as one of the measurements or hooks in `tasks` finishes.
+    """
 
     when: datetime
     reason: str
@@ -94,7 +101,10 @@ class WaitUntil:
 
 @frozen
 class CannotSay:
-    """A gate's answer when it is pending with no known end. It needs an operator, or the outcome of one of `tasks`."""
+    """The result of a gate that is pending with no known end time.
+
+    The gate is waiting for a human operator, or for one of the measurements or hooks in `tasks` to finish.
+    """
 
     reason: str
     tasks: tuple[Task, ...] = ()
@@ -111,8 +121,9 @@ class Release:
 
     - `asked_at`: when this gate was first evaluated in this attempt.
     - `approval`: an operator's approval of this gate in this attempt, if any.
-    - `outcomes`: the acknowledged task outcomes of this attempt, oldest first, except those included in a `run`.
-    - `asked`: the keys of the tasks that were requested and have not finished.
+    - `outcomes`: the results of this attempt's finished measurements and hooks, oldest first. Results that an analysis
+      run already contains are left out.
+    - `asked`: the keys of the measurements and hooks that were requested and have not finished.
     - `again`: how many times an operator has requested that this gate run again.
     - `run`: the analysis run that the gate returned with its last answer.
     """
@@ -217,12 +228,12 @@ class HookGate:
 
     @property
     def name(self) -> str:
-        """The hook point and the hook's name, such as `beforePreview/migrate`."""
+        """The gate's name, made of when the hook runs and the hook's name, such as `beforePreview/migrate`."""
         return f"{self.hook.point}/{self.hook.name}"
 
     @property
     def stage(self) -> Stage:
-        """The stage that corresponds to the hook point."""
+        """When in the release this gate is evaluated, such as `PRE_PREVIEW` for a `beforePreview` hook."""
         return _STAGES[self.hook.point]
 
     @property
@@ -232,7 +243,10 @@ class HookGate:
 
     @property
     def on_deadline(self) -> OnDeadline:
-        """The hook's deadline policy. `ABORT` becomes `CONTINUE` if a failure of the hook would not abort either."""
+        """What to do if the hook misses its deadline.
+
+        This is the hook's own setting, except that `ABORT` becomes `CONTINUE` for a hook whose failures are ignored.
+        """
         policy = self.hook.on_deadline
         return OnDeadline.CONTINUE if policy is OnDeadline.ABORT and self.harmless else policy
 
@@ -244,7 +258,7 @@ class HookGate:
         return self.hook.kind == "webhook" and self.hook.point is HookPoint.AFTER_PROMOTION
 
     def answer(self, release: Release, now: datetime) -> Answer:
-        """Pass if the hook succeeded or an operator approved it. Fail if the hook failed, unless it is `harmless`.
+        """Pass if the hook succeeded or a human operator approved it. Fail if it failed, unless failures are ignored.
 
         A hook that failed to start is retried. The hook's result stays in `Record.outcomes` until the next attempt.
         """

@@ -1,7 +1,8 @@
 """The history of a rollout: who did what, when and why.
 
-The newest entries are all kept. Older entries are kept only if they mark a release, a pause or a declaration, and only
-while their revision exists. The record is saved often, so the number and length of entries are limited.
+The newest entries are all kept. Older entries are kept only if they describe a release, a pause or a newly applied
+manifest, and only while their revision exists. The record is saved often, so the number and length of entries are
+limited.
 """
 
 from __future__ import annotations
@@ -46,7 +47,10 @@ def _shortened(text: str, limit: int) -> str:
 
 
 def without_forgotten(record: Record, known: Collection[RevisionId | None]) -> Record:
-    """Return the record without older history entries about revisions that are not in `known`."""
+    """Return the record without the history entries of deleted revisions. `known` lists the revisions that remain.
+
+    The newest `HISTORY_LIMIT` entries are always kept.
+    """
     older = record.history[:-HISTORY_LIMIT]
     newest = record.history[-HISTORY_LIMIT:]
     kept = tuple(entry for entry in older if entry.revision in known)

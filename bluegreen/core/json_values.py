@@ -47,7 +47,7 @@ def _encoded(value: object, depth: int) -> JSON:
 
 
 def decoded(value: JSON) -> JSON:
-    """Reverse `encoded`: turn tagged strings back into NaN and infinities."""
+    """Convert markers such as `{"$float": "NaN"}` in a stored value back to NaN and infinity. Reverses `encoded`."""
     if isinstance(value, list):
         return [decoded(item) for item in value]
     if isinstance(value, dict):
@@ -76,7 +76,10 @@ def printable(text: str) -> str:
 
 
 def truncated(value: JSON) -> JSON:
-    """Return an encoded value for storage: unchanged if it fits `SHOWN_MAX`, otherwise the start of its JSON text."""
+    """Shorten a measured value for storage.
+
+    If its JSON text is longer than `SHOWN_MAX` characters, return the start of that text. Otherwise return the value.
+    """
     text = json.dumps(value, separators=(",", ":"), ensure_ascii=False)
     return value if len(text) <= SHOWN_MAX else f"{text[:SHOWN_MAX]}… ({len(text)} characters)"
 

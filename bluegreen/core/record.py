@@ -1,7 +1,7 @@
 """The record: the persistent state of a rollout. It holds only what cannot be observed; the rest is in the snapshot.
 
-The record is saved with compare-and-swap before any action of its decision runs. It stores wall-clock times, never
-another process's monotonic readings. A stored time in the future is treated as the current time.
+The record is saved with compare-and-swap before any action of its decision runs. It stores wall-clock times, because
+monotonic clock readings mean nothing to another process. A stored time in the future is treated as the current time.
 """
 
 from __future__ import annotations
@@ -176,9 +176,11 @@ class Request:
 
 @frozen
 class Write:
-    """A pending traffic write or scale-down, which is conditional on `object` still having the version `token`.
+    """A traffic switch or scale-down that was requested and may still take effect.
 
-    It stays pending until an uncached read shows a different version. Several writes may be pending at once.
+    `object` names the router or revision. The write succeeds only while that object's concurrency token (like
+    resourceVersion) equals `token`. The entry is kept until an uncached read shows a different token. The record may
+    hold several entries at once.
     """
 
     object: str
@@ -199,10 +201,11 @@ class Retained:
 
 @frozen
 class LayerMemory:
-    """The stored state of one slot of one router.
+    """The state that the record keeps about one router's active or preview route.
 
-    `on` is the revision that the slot was last observed to have converged on, at `converged_at`. `off_since` is when it
-    stopped matching its target. `heals` counts how many times in a row it has drifted after converging.
+    `on` is the revision that the route was last confirmed to reach, and `converged_at` is when that was confirmed.
+    `off_since` is when the route stopped matching the desired revision. `heals` counts how many times in a row another
+    process has changed the route, and sets the backoff for reverting such changes.
     """
 
     name: str
@@ -231,9 +234,9 @@ class Record:
     - `stable`: the revision that was last promoted.
     - `current`: the revision of the latest attempt, whether running or finished.
     - `previous`: the revision that an abort after promotion rolls back to.
-    - `asked`: the keys of the tasks that gates requested and that have not finished.
+    - `asked`: the keys of the measurements and hooks that gates requested and that have not finished.
     - `runs`: the analysis runs of earlier attempts.
-    - `may_show`: the revisions that any router may route to, now or after a pending write.
+    - `may_show`: the revisions that any router may route to, now or once a requested switch takes effect.
     - `proven`: the revisions that were stable and were never aborted or undone.
     """
 
@@ -266,7 +269,7 @@ class Record:
         return Record(Progressing(None, now, "observing the current state"))
 
     def layer(self, name: str) -> LayerMemory:
-        """Return the stored state of a router slot, or an empty one if none is stored."""
+        """Return the stored state of the router's active or preview route with this name, or an empty state."""
         for memory in self.layers:
             if memory.name == name:
                 return memory
@@ -292,7 +295,7 @@ class Record:
         return sum((entry.gate, entry.revision, entry.attempt) == key and entry.again for entry in self.approvals)
 
     def waived(self) -> Waiver | None:
-        """Return the waiver if it applies to the current revision and attempt, otherwise None."""
+        """Return the reason why the current attempt skips its gates (such as promote-full), or None if it does not."""
         waiver = self.waiver
         return waiver if waiver and (waiver.revision, waiver.attempt) == (self.current, self.attempt) else None
 

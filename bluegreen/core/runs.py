@@ -32,7 +32,7 @@ class AnalysisPhase(StrEnum):
 
 
 class ResultKind(StrEnum):
-    """The kind of result that a measurement returned. The five kinds are handled differently and never conflated."""
+    """The kind of result that a metric query returned, such as a value, no data or an error."""
 
     VALUE = "Value"
     NO_DATA = "NoData"
@@ -67,11 +67,11 @@ class MetricResult:
     - `query`: the query as it was sent to the provider, without secrets.
     - `taken`: the total number of measurements.
     - `count`: the number of measurements, excluding errors and those still waiting for data.
-    - `samples`: the number of measurements with real values. `passed` is how many of those succeeded.
+    - `samples`: the number of measurements that returned data. `passed` is how many of those succeeded.
     - `error_since`: when the current series of consecutive errors started.
     - `measurements`: the newest measurements, up to the metric's retention limit.
     - `preview`, `active`: the newest values of a metric that compares the two revisions.
-    - `half`: the outcome for one of the two revisions, while the other is still being measured.
+    - `half`: for such a metric, the measurement of one revision while that of the other is still running.
     """
 
     name: str
@@ -98,7 +98,7 @@ class MetricResult:
     half: tuple[Outcome, ...] = ()
 
     def stopped(self, phase: AnalysisPhase) -> MetricResult:
-        """Return the result after its run has ended in `phase`. An unfinished metric becomes inconclusive."""
+        """Return this metric's result for a run that ended in `phase`. An unfinished metric becomes inconclusive."""
         if self.phase.is_terminal:
             return self
         message = f"metric {self.name}: stopped because the run is {phase}"
@@ -110,7 +110,8 @@ class AnalysisRun:
     """One run of an analysis. `name` is the gate's name, and `number` counts its runs within an attempt from 0.
 
     `definition` is a digest of the analysis as declared when the run started. If the declaration changes, a new run
-    starts. `again` is the number of rerun requests that this run already accounts for.
+    starts. `again` is how many reruns a human operator had requested when this run started, so that a further request
+    can be detected.
     """
 
     name: str

@@ -28,17 +28,17 @@ class Slot(StrEnum):
 
 @frozen
 class Nothing:
-    """The target of a slot that routes nowhere."""
+    """The destination of an active or preview route that sends traffic nowhere."""
 
 
 @frozen
 class Everything:
-    """The target of a slot that selects all revisions at once, such as a selector without a template hash."""
+    """The destination of a route that selects all revisions at once, such as a Service without a pod hash selector."""
 
 
 @frozen
 class Foreign:
-    """The target of a slot that routes to something other than a revision of this rollout. `what` names it."""
+    """The destination of a route that sends traffic to something other than this rollout. `what` names it."""
 
     what: str
 
@@ -62,19 +62,19 @@ class Target:
 class RouterState:
     """The observed state of one router.
 
-    - `active`, `preview`: the target of each slot. `preview` is None if the router has no preview slot.
-    - `version`: the version that a write to the active slot must carry. Every accepted write to the object changes
-      it, and it never repeats.
-    - `preview_version`: the version of the preview slot, if that slot is a separate object.
-    - `converged`: the router reports that the active slot's value is in effect.
-    - `probed`: a probe takes part in `converged`, so new connections were also seen to reach that target.
-    - `prepared`: the targets that the router can address, or None if it needs no preparing.
+    - `active`, `preview`: the destination of each route. `preview` is None if the router has no preview route.
+    - `version`: the concurrency token (like resourceVersion) for updating the active route. Every accepted write to the
+      object changes it, and it never repeats.
+    - `preview_version`: the concurrency token of the preview route, if that is stored in a separate object.
+    - `converged`: the router reports that the active route is in effect.
+    - `probed`: `converged` includes an HTTP probe's check that new connections reach the active revision.
+    - `prepared`: the revisions that the router has a backend for, or None if it needs no backends configured.
     - `drained`: no request is known to be in flight to any revision but the active one.
     - `in_flight`: the revisions with requests in flight, if the router can distinguish them.
     - `note`: text for operators, such as why the router has not converged.
-    - `preview_followed`: whether the preview slot's value is in effect, or None if the router cannot report that.
-    - `settle_s`: seconds for which the router may still use the old route after it reports convergence. None means
-      the policy's `settleSeconds`.
+    - `preview_followed`: whether the preview route is in effect, or None if the router cannot report that.
+    - `settle_s`: seconds for which the router may still use the old route after it reports convergence. None means the
+      policy's `settleSeconds`.
     """
 
     active: Shown
@@ -91,11 +91,11 @@ class RouterState:
     settle_s: float | None = None
 
     def token(self, slot: Slot) -> str:
-        """Return the version that a write to this slot must carry."""
+        """Return the concurrency token (like resourceVersion) for updating the active or preview route (`slot`)."""
         return self.preview_version if slot is Slot.PREVIEW and self.preview_version is not None else self.version
 
     def busy(self, revision: RevisionId) -> bool:
-        """Return True if requests may still be in flight to this revision, which must not be the active one."""
+        """Return True if requests may still be in flight to this revision. Do not call it for the active revision."""
         return not self.drained and (self.in_flight is None or revision in self.in_flight)
 
 
@@ -106,7 +106,7 @@ class RevisionState:
     - `ordinal`: orders revisions by creation, and never changes.
     - `replicas`: the number of replicas requested.
     - `available`: the number of replicas that have been ready for minReadySeconds.
-    - `version`: the version that a scale-down must carry.
+    - `version`: the concurrency token (like resourceVersion) that a scale-down must pass.
     - `template`: the pod template that the revision was created from.
     - `reasons`: messages that explain why replicas are not ready.
     - `cannot_start`: empty, unless replicas have exited so often without ever becoming ready that retrying is
@@ -127,7 +127,10 @@ class RevisionState:
 
 @frozen
 class WorkloadsState:
-    """The observed state of all revisions. `template` is the declared template's revision, which may not exist yet."""
+    """The observed state of all revisions of a rollout.
+
+    `template` is the revision ID of the rollout's current pod template. That revision may not have been created yet.
+    """
 
     template: RevisionId
     revisions: tuple[RevisionState, ...] = ()
@@ -147,7 +150,7 @@ class Observed(Generic[T]):
 
 @frozen
 class Unobserved:
-    """A placeholder for a router or the workloads when reads have been failing since `since`.
+    """Takes the place of a router's or the workloads' state in a snapshot if reads have been failing since `since`.
 
     `error` is a message for operators. `unexpected` means that the exception is not one that adapters should raise, so
     it is probably a bug in the adapter.
@@ -183,7 +186,7 @@ class Key:
 
 @frozen
 class Outcome:
-    """The result of a measurement or a hook. It stays in the snapshot until a saved record acknowledges it.
+    """The result of a measurement or a hook. It appears in every snapshot until it has been saved in the record.
 
     Exactly one of these is true:
 
@@ -206,10 +209,11 @@ class Outcome:
 
 @frozen
 class ActionFailure:
-    """An action that the backend rejected.
+    """An action, such as a scale-up or a traffic switch, that the backend rejected.
 
-    `what` describes the action. `decide` searches it for the labels defined in `bluegreen.core.actions`. `permanent`
-    means that the action will keep failing until an operator fixes `error`. `unexpected` is as in `Unobserved`.
+    `what` describes the action. It contains `revision ID` or `layer NAME`, from which `decide` finds the affected
+    revision or router. `permanent` means that the action will keep failing until a human operator fixes `error`.
+    `unexpected` means that the exception is probably a bug in the adapter.
     """
 
     what: str
@@ -253,7 +257,10 @@ _TYPES: Final[Mapping[type, Mapping[str, tuple[type, ...]]]] = {
 
 
 def check_types(state: object, due: type) -> None:
-    """Raise `TypeError`, naming the field and its type, unless an adapter returned a valid instance of `due`."""
+    """Check that `state`, which an adapter returned, is an instance of the class `due` with correctly typed fields.
+
+    Raises `TypeError` otherwise, naming the field and its expected type.
+    """
     if not isinstance(state, due):
         raise TypeError(f"expected a {due.__name__}, got {type(state).__name__}")
     for name, kinds in _TYPES[due].items():

@@ -46,5 +46,5 @@ NOTHING_AVAILABLE: Final = "has nothing available"
 
 
 def adopted_revision(revision: str | None) -> str:
-    """Return the text that identifies the adopted revision in the `why` of an `ADOPTED` entry."""
+    """Return the phrase that names the revision in the history entry for taking over a running deployment."""
     return f"revision {revision} "

@@ -3,8 +3,9 @@
 - The record is loaded before the backend is observed, and saved before any action runs. This makes a crash between any
   two of these stages harmless, and a second engine too.
 - Anything that cannot be read is `Unobserved` in the snapshot, never "absent". No failure stops the loop.
-- A failed action is retried with exponential backoff. An action that has not started 5 s after its save is dropped.
-- Measurements and hooks run as background tasks. Their outcomes are kept until a saved record includes them.
+- A failed action is retried with exponential backoff. An action is dropped as stale if it has not started within 5 s
+  after its decision was saved.
+- Measurements and hooks run as background tasks. Their results are kept until a saved record includes them.
 
 Modules: `engine` (the public `Engine`), `driver` (the loop), `observation`, `act` and `waiting` (its stages), `draft`
 (decisions made from a cache), `tasks` and `secrets` (measurements and hooks), `events` (for observers), `clock`,

@@ -74,9 +74,11 @@ class Actor:
         return max(left_s, 0.0) if times else None
 
     async def carry_out(self, rollout: Rollout, actions: tuple[Action, ...], saved_at_s: float) -> bool:
-        """Run the actions, concurrently if they affect different objects. Return True if one conflicted or was too old.
+        """Run the actions of a decision, concurrently if they affect different objects.
 
-        `saved_at_s` is the clock's uptime when their record was saved. Failures are listed by `troubles`, never raised.
+        Return True if the caller must observe again, because an action hit a write conflict or was dropped as stale.
+        `saved_at_s` is when the decision was saved, in seconds of engine uptime, and determines whether an action is
+        stale. Failures are never raised. Call `troubles` to list them.
         """
         groups: dict[str, list[Action]] = {}
         for action in actions:
@@ -170,7 +172,10 @@ def _target_of(action: Action) -> str:
 
 
 def action_text(action: Action) -> str:
-    """Describe an action, without its version. The text identifies the action's failures in `ActionFailure.what`."""
+    """Describe an action for logs and failure reports, such as `ensure 3 replicas of revision abc`.
+
+    The text omits the concurrency token, so that retries of the same action have the same description.
+    """
     match action:
         case Ensure(revision, replicas):
             return f"ensure {replicas} replicas of {revision_label(revision)}"

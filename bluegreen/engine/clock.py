@@ -37,7 +37,7 @@ class Clock:
 
 
 def with_uptime(clock: Any) -> Clock:
-    """Return the clock, adapting a duck-typed one that has only the deprecated `lived_s` instead of `uptime_s`."""
+    """Return a clock that has an `uptime_s` method, wrapping a custom clock that has only the deprecated `lived_s`."""
     if not hasattr(clock, "uptime_s"):
         warnings.warn("Clock.lived_s is now Clock.uptime_s", DeprecationWarning, stacklevel=3)
         clock = SimpleNamespace(started_at=clock.started_at, now=clock.now, uptime_s=clock.lived_s)

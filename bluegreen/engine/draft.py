@@ -13,11 +13,13 @@ from bluegreen.engine.observation import Observation
 
 @frozen
 class Draft:
-    """A decision that `decide` made from a cached observation at time `now`.
+    """A decision that was made at time `now` from cached data, to avoid waiting for an uncached read.
 
-    The cache must be at least as new as the observation that the stored record was decided on. Otherwise a pending
-    write could be mistaken for a finished one. Given that, the draft may be saved, and its scale-ups may run. Any other
-    action runs only if an uncached observation gives exactly the same decision.
+    Its record may be saved and its scale-ups may run at once. Any other action runs only if an uncached read leads to
+    exactly the same decision.
+
+    The cache must not be older than the data that the stored record was based on. Otherwise a traffic switch or
+    scale-down that is still in flight could be mistaken for a finished one.
     """
 
     look: Observation
@@ -30,5 +32,5 @@ class Draft:
         return not all(isinstance(action, Ensure) for action in self.decision.actions)
 
     def is_confirmed_by(self, live: Observation) -> bool:
-        """Return True if an uncached observation with the same record gives the same decision."""
+        """Return True if deciding again from the uncached observation `live`, with the same record, changes nothing."""
         return decide(live.rollout, live.stored.record, live.snapshot, self.now) == self.decision

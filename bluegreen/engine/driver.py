@@ -55,7 +55,7 @@ class Step:
     """The result of one reconcile step: the observation, the decision, and when to run the next step.
 
     `again_s` is the delay in seconds before a retry. It is 0 if the observation is already out of date. `contended`
-    means that this step saved over a record that another process had saved since this engine's last save.
+    means that another process is also writing the record: it saved between this engine's previous save and this step's.
     """
 
     look: Observation
@@ -65,14 +65,17 @@ class Step:
 
     @property
     def settled(self) -> bool:
-        """Whether the rollout is Healthy with no actions, retained revisions or pending writes."""
+        """Whether nothing is left to do: the rollout is Healthy, with no old revisions running or writes in flight."""
         record = self.decision.record
         busy = self.decision.actions or record.retained or record.outstanding
         return isinstance(record.phase, Healthy) and not busy
 
     @property
     def saw_all(self) -> bool:
-        """Whether everything was observed. A watch on an unreadable part may never fire, or may fire constantly."""
+        """Whether the workloads and all routers could be read.
+
+        If not, the caller should poll, because a watch on an unreadable object may never fire, or may fire constantly.
+        """
         snapshot = self.look.snapshot
         return all(
             isinstance(part, Observed) for part in (snapshot.workloads, *(layer.seen for layer in snapshot.layers))
@@ -94,12 +97,15 @@ class Step:
         return max(min(waits), 0.0)
 
     def due_s(self, now: datetime) -> float:
-        """Return the maximum seconds until the next step, for callers with their own queue. Earlier is always safe."""
+        """Return the maximum seconds until the next reconcile step, for callers that schedule steps themselves.
+
+        It is always safe to run the step earlier.
+        """
         return self.wait_s(now, watched=self.settled and self.saw_all)
 
     @property
     def template(self) -> RevisionId | None:
-        """The revision that was declared at the time of the observation, or None if the workloads were unobserved."""
+        """The revision ID of the rollout's pod template in this step, or None if the workloads could not be read."""
         seen = self.look.snapshot.workloads
         return seen.value.template if isinstance(seen, Observed) else None
 
@@ -134,10 +140,12 @@ class Driver:
         self._conflict_times_s: list[float] = []
 
     async def step(self, draft: Draft | None = None) -> Step:
-        """Observe, decide, save and act once. A `draft` replaces the observation and the decision.
+        """Run one reconcile step: observe, decide, save the record, and run the actions.
+
+        `draft` is a decision already made from cached data. If it is given, the step uses it instead of making its own.
 
         Raises `RecordConflict` if another process saved first, in which case no action ran. Raises `RuntimeError` if a
-        gate requests a task and `tasks` was not entered. Errors from loading the record propagate.
+        gate requests a measurement or hook outside `async with self.tasks`. Errors from loading the record propagate.
         """
         self.begun += 1
         number = self.begun
@@ -261,9 +269,9 @@ class Driver:
             raise self.failure
 
     async def included(self, seen: Callable[[Step], bool]) -> None:
-        """Wait for a step that started after this call and satisfies `seen`, or until the loop ends.
+        """Wait until a reconcile step that started after this call has completed, and `seen(step)` is true for it.
 
-        Raises the same errors as `next`.
+        Also returns if the loop ends. Raises `RecordError` if the record is unusable.
         """
         before = self.begun  # the current step may have loaded the record before this call
         self.wake.set()

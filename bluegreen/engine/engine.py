@@ -103,7 +103,9 @@ class Engine:
         self._driver.stop()
 
     async def step(self, draft: Draft | None = None) -> Step:
-        """Observe, decide, save and act once. A `draft` replaces the observation and the decision.
+        """Run one reconcile step: observe, decide, save the record, and run the actions.
+
+        `draft` is a decision already made from cached data. If it is given, the step uses it instead of making its own.
 
         Raises `RecordConflict` if another process saved first, in which case no action ran. Errors from loading the
         record propagate.
@@ -122,7 +124,10 @@ class Engine:
         return await self._declare(lambda stored: commands.keep_pause(rollout, stored), by)
 
     async def change(self, change: Callable[[Rollout], Rollout], *, by: str = "") -> RevisionId:
-        """Apply a function to the declared rollout, as in `engine.change(commands.pause)`. Otherwise like `apply`."""
+        """Modify the stored rollout with the function `change` and apply it, as in `engine.change(commands.pause)`.
+
+        Like `apply`, this returns the revision ID of the resulting pod template.
+        """
         return await self._declare(lambda stored: commands.keep_pause(change(stored or self.rollout), None), by)
 
     async def _declare(self, change: Callable[[Rollout | None], Rollout], by: str) -> RevisionId:
@@ -175,7 +180,10 @@ class Engine:
         await self._command(lambda record, now: commands.retry(record, revision, by, now))
 
     async def _command(self, command: Callable[[Record, datetime], Record]) -> None:
-        """Apply a command to the record and save it. If the loop is running, wait for a step that includes it."""
+        """Run a command, such as promote, on the record and save the result.
+
+        If the reconcile loop is running, wait until it has completed a step with the updated record.
+        """
 
         def change(stored: Stored) -> tuple[Record | None, Rollout | None]:
             if stored.record is None:
@@ -216,8 +224,9 @@ class Engine:
     async def wait_for(self, phase: Any, *others: Any, timeout_s: float | None = None) -> Any:
         """Wait until the declared revision is in one of the given phases, and return the phase.
 
-        If the rollout is Paused for manual promotion, the preview is confirmed to route to the revision. Raises
-        `RolloutDegraded` if the rollout becomes Degraded instead, and `WaitTimedOut` after `timeout_s` seconds.
+        When this returns a pause for manual promotion, the preview route already reaches the revision, so you can test
+        it. Raises `RolloutDegraded` if the rollout becomes Degraded instead, and `WaitTimedOut` after `timeout_s`
+        seconds.
         """
         phase_types = tuple(phase_type for phase_type in (phase, *others) if isinstance(phase_type, type))
         if others and not isinstance(others[-1], type):  # wait_for(Healthy, 60)
@@ -232,8 +241,8 @@ class Engine:
         """Wait until the release has succeeded or failed and all old revisions are scaled down, and return the phase.
 
         Revisions that are retained indefinitely are not waited for. The wait lasts as long as old revisions are kept
-        (`scaleDownDelaySeconds`). A newly started process first waits for that delay itself, up to 30 s. Raises
-        `WaitTimedOut` after `timeout_s` seconds.
+        (`scaleDownDelaySeconds`). After a restart, the engine scales nothing down until it has been running for that
+        delay or for 30 s, whichever is shorter. Raises `WaitTimedOut` after `timeout_s` seconds.
         """
 
         def reached(record: Record) -> Phase | None:
@@ -247,7 +256,9 @@ class Engine:
     async def wait(
         self, reached: Callable[[Record], T | None], wanted: str, timeout_s: float | None = None, *, fails: bool = True
     ) -> T:
-        """Wait until `reached` returns a value other than None for the declared revision's record, and return it.
+        """Wait until `reached(record)` returns a value other than None, and return that value.
+
+        `reached` is called only once the record describes the revision of the rollout's current pod template.
 
         `wanted` describes the condition for the timeout message. Raises the same errors as `wait_for`, except that
         `RolloutDegraded` is raised only if `fails` is true.
@@ -276,10 +287,11 @@ class Engine:
             raise WaitTimedOut(f"not {wanted} within {timeout_s:g} s", self.stands(last)) from None
 
     def _may_be_outdated(self, phase: Phase, steps_before: int) -> bool:
-        """Return True if the phase must be confirmed by a step that starts after the wait began.
+        """Return True if `phase` may be stale, so that a waiting caller should let another reconcile step confirm it.
 
-        The loop is idle in Healthy, Degraded and Paused, so it may notice late that another process ended the phase.
-        The other phases are short-lived, and waiting for another step could miss them.
+        It may be stale if no step has started and completed since the wait began, when `steps_before` steps had
+        started. This applies only to Healthy, Degraded and Paused, in which the loop is idle and may be slow to notice
+        a change by another process. The other phases are short-lived, and waiting for another step could miss them.
         """
         return self._is_running and self._driver.done <= steps_before and isinstance(phase, Healthy | Degraded | Paused)
 

@@ -65,7 +65,10 @@ class Acted:
 
 @frozen
 class Dropped:
-    """An action was skipped, because its decision is too old (`age_s` seconds) or it is backing off after a failure."""
+    """An action was skipped, either because it is in backoff after a failure, or because its decision is stale.
+
+    `age_s` is the age of the decision, in seconds.
+    """
 
     action: Action
     age_s: float
@@ -84,7 +87,7 @@ class Failed:
 
 @frozen
 class Finished:
-    """A measurement or hook finished. Its outcome is kept until a saved record acknowledges it."""
+    """A measurement or hook finished. The engine keeps its result in memory until it has been saved in the record."""
 
     outcome: Outcome
 

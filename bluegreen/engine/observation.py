@@ -55,8 +55,9 @@ class WorldReader:
     async def observe(self, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
         """Load the record, and then read the workloads and routers.
 
-        This order ensures that the snapshot is never older than the record, so a pending write is never mistaken for a
-        finished one. Errors from loading the record propagate. Any other part that cannot be read is `Unobserved`.
+        This order ensures that the snapshot is never older than the record, so a traffic switch or scale-down that is
+        still in flight is never mistaken for a finished one. Errors from loading the record propagate. Any other part
+        that cannot be read is `Unobserved`.
         """
         return await self.observe_with(await self._backend.records.load(), troubles)
 

@@ -72,20 +72,24 @@ def _forms(secret: str) -> set[str]:
 
 
 def _as_displayed(secret: str) -> str:
-    """Return the secret as `hooks.command.process.last_lines` would display it on a terminal."""
+    """Return the secret as it would appear in a command hook's output: newlines normalized, unprintables replaced."""
     lines = secret.replace("\r\n", "\n").replace("\r", "\n")
     return "".join(char if char.isprintable() or char in "\n\t" else "\ufffd" for char in lines)
 
 
 def _quoted(secret: str) -> set[str]:
-    """Return the secret as escaped in a JSON string (standard and Go style) and by `repr` with either quote."""
+    """Return the escaped forms that a secret can take inside a JSON string (from Python or Go) or a Python `repr`."""
     short = json.dumps(secret, ensure_ascii=False)[1:-1]
     either = repr(f"{secret}'\"")[1:-4]  # if a string contains both quotes, `repr` escapes one of them
     return {short, short.translate(_GO_JSON_ESCAPES), json.dumps(secret)[1:-1], repr(secret)[1:-1], either}
 
 
 def _base64(secret: str) -> set[str]:
-    """Return the base64 forms of a secret at each alignment, also without characters shared with adjacent data."""
+    """Return the substrings by which a secret can be recognized inside base64-encoded data, so they can be masked.
+
+    The encoding depends on the secret's byte offset modulo 3, so all three offsets are covered. Each form is also
+    returned without its last characters, which depend on the bytes that follow the secret.
+    """
     forms: set[str] = set()
     for before in range(3):
         data = b"\0" * before + secret.encode()
@@ -97,7 +101,10 @@ def _base64(secret: str) -> set[str]:
 
 
 def _fragments(secret: str) -> set[str]:
-    """Return what may remain of a secret in text truncated at whitespace: its lines, and their trailing words."""
+    """Return the parts of a secret that may be left when the start of some output is cut off, so they can be masked.
+
+    These are the secret's lines, and each line with one or more leading words removed.
+    """
     forms: set[str] = set()
     for line in secret.splitlines():
         fragment = line.strip()

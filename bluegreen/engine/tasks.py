@@ -30,7 +30,7 @@ MIN_RETRY_AFTER_S = 1.0
 
 
 class Tasks:
-    """The running measurements and hooks, and the outcomes that no saved record has acknowledged yet.
+    """The running measurements and hooks, and the results of finished ones that are not saved in the record yet.
 
     Use it as an async context manager. On exit it cancels the tasks that are still running, and waits for them.
     """
@@ -70,17 +70,17 @@ class Tasks:
         return frozenset(self._running)
 
     def outcomes(self) -> tuple[Outcome, ...]:
-        """Return the outcomes that have not been acknowledged, oldest first."""
+        """Return the results of finished measurements and hooks that are not saved in the record yet, oldest first."""
         return tuple(self._outcomes.values())
 
     def acknowledge(self, outcomes: tuple[Outcome, ...]) -> None:
-        """Discard outcomes that a saved record includes, or that a decision did not need."""
+        """Discard these measurement and hook results, once they are saved in the record or are no longer needed."""
         for outcome in outcomes:
             if self._outcomes.get(outcome.key) is outcome:
                 del self._outcomes[outcome.key]
 
     def start(self, task: Measure | RunHook) -> None:
-        """Start the task, unless one with the same key is running or has an unacknowledged outcome."""
+        """Start a measurement or hook, unless one with the same key is running or has an unsaved result."""
         group = self._task_group()
         if task.key in self._running or task.key in self._outcomes:
             return
@@ -114,7 +114,7 @@ class Tasks:
         self._finished(outcome)
 
     async def _work(self, task: Measure | RunHook) -> None:
-        """Run the task with its timeout, and report its outcome with secrets masked."""
+        """Run a measurement or hook with its timeout, and report its result with secrets masked."""
         started_at = self._clock.now()
         secrets = dict[str, str]()
         outcome: Outcome

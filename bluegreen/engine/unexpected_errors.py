@@ -1,4 +1,4 @@
-"""Logs exceptions that an adapter should not raise according to its port. Most are bugs in the adapter."""
+"""Logs exceptions of types that adapters are not supposed to raise. Most are bugs in the adapter."""
 
 from __future__ import annotations
 

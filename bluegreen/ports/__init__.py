@@ -1,8 +1,9 @@
 """The ports: protocols that adapters implement, and the types they need. Adapters do not inherit from anything.
 
 Every method must be safe to call again after it failed or was cancelled at any await, and safe to call from two engines
-at once. An adapter raises `Conflict` if a version is out of date, `PermanentBackendError` if an operator must act, and
-`BackendError` for transient errors. Any other exception is treated as transient.
+at once. An adapter raises `Conflict` if the concurrency token (like resourceVersion) passed to it is out of date,
+`PermanentBackendError` if an operator must act, and `BackendError` for transient errors. Any other exception is treated
+as transient.
 """
 
 from __future__ import annotations
@@ -94,50 +95,54 @@ class Workloads(Protocol):
     async def ensure(self, rollout: Rollout, revision: RevisionId, replicas: int) -> None:
         """Scale the revision up to at least `replicas` replicas, creating it from `rollout.template` if it is new.
 
-        Never scales down and never waits for readiness. Always changes the revision's version, even if nothing else
-        changes. A revision that could not start is tried again: `cannot_start` is empty until it has failed as often.
+        Never scales down and never waits for readiness. Always changes the revision's concurrency token (like
+        resourceVersion), even if nothing else changes. If the revision had failed to start, it is tried again: its
+        failure count is reset, and `cannot_start` is cleared.
         """
         ...
 
     async def retire(self, revision: RevisionId, *, if_version: str, replicas: int = 0) -> None:
         """Scale the revision down to at most `replicas` replicas. Removed replicas finish their requests first.
 
-        Changes the revision's version. Raises `Conflict` if that version is no longer `if_version`.
+        Raises `Conflict` unless the revision's concurrency token (like resourceVersion) equals `if_version`. A
+        successful call changes the token.
         """
         ...
 
     async def forget(self, revision: RevisionId, *, if_version: str) -> None:
         """Delete a revision that has no replicas. Deleting one that is already gone is not an error.
 
-        Raises `Conflict` if the revision's version is not `if_version`, or if it still has replicas.
+        Raises `Conflict` if the revision's concurrency token (like resourceVersion) is not `if_version`, or if it still
+        has replicas.
         """
         ...
 
 
 class Router(Protocol):
-    """The port for one traffic router. A router routes directly to revisions, never to another router's slot."""
+    """The interface of one traffic router. It must route directly to revisions, never through another router."""
 
     @property
     def name(self) -> str: ...
 
     async def observe(self) -> RouterState:
-        """Read both slots, bypassing any cache. Changes nothing."""
+        """Read the router's active and preview routes, bypassing any cache. Changes nothing."""
         ...
 
     async def prepare(self, targets: Collection[Target]) -> None:
-        """Make exactly these revisions addressable. A revision that a slot routes to always stays addressable.
+        """Configure a backend for each revision in `targets`, so that the router can later be switched to it.
 
-        May be slow. Moves no traffic. Does nothing if the router needs no preparing.
+        Other backends are removed, unless the active or preview route uses them. This call may be slow, and moves no
+        traffic. It does nothing on a router that needs no backends to be configured.
         """
         ...
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
-        """Route a slot to the revision, in one small write.
+        """Switch the active or preview route (`slot`) to the revision, in one small write.
 
-        Only a preview slot is ever routed to `NOTHING`, after which no replica answers its requests.
+        Only the preview route is ever set to `NOTHING`, after which no replica answers its requests.
 
-        Raises `Conflict` if the slot's version is no longer `if_version`. An accepted write always changes the version
-        to one never used before, even if the slot already routed to that revision.
+        Raises `Conflict` unless the route's concurrency token (like resourceVersion) equals `if_version`. An accepted
+        write always changes the token to a value never used before, even if the route already went to that revision.
         """
         ...
 
@@ -158,8 +163,8 @@ class Watched(Protocol):
 class Stored:
     """The result of `Records.load`. `record` is None if none was saved yet. Pass `version` to the next `save`.
 
-    `unsaved` means that the store merged an external request into the record, so it must be saved even if the
-    decision changes nothing.
+    `unsaved` is True if the store changed the record while loading it, to include a request made from outside, such as
+    a promotion. The engine must then save the record, even if it makes no changes of its own.
     """
 
     version: str
@@ -169,16 +174,16 @@ class Stored:
 
 
 class Records(Protocol):
-    """The port that stores the record. It also stores the applied Rollout, unless an API server does that."""
+    """The interface for storing the record. It also stores the applied Rollout, unless Kubernetes does that."""
 
     async def load(self) -> Stored:
         """Return the latest saved record and Rollout. Raises `RecordFromTheFuture` or `RecordDamaged`."""
         ...
 
     async def save(self, record: Record | None, rollout: Rollout | None, *, if_version: str) -> str:
-        """Save the record and the Rollout durably in one compare-and-swap, and return the new version.
+        """Save the record and the Rollout durably in one compare-and-swap, and return the new concurrency token.
 
-        Raises `RecordConflict` if the stored version is no longer `if_version`. Versions never repeat.
+        Raises `RecordConflict` unless the stored token (like resourceVersion) equals `if_version`. Tokens never repeat.
         """
         ...
 
@@ -195,7 +200,10 @@ class NoData:
 
 @frozen
 class Reading:
-    """A measured result with the labels of its series. `labels` has the shape of `result`, with a mapping per value."""
+    """A metric query's result, together with the labels of its time series.
+
+    `labels` mirrors `result`: if `result` is a list of values, `labels` is a list with one mapping for each value.
+    """
 
     result: JSON
     labels: JSON = None
@@ -235,9 +243,9 @@ class Hooks(Protocol):
         ...
 
     async def poll(self, key: Key) -> Outcome | None:
-        """Return the hook's outcome, or None while it is running.
+        """Return the hook's result, or None while it is running.
 
-        In an outcome with an error, `retry` means that the hook did not run and may be tried again. Raises
+        If the result has an error, its `retry` field is True if the hook did not run and may be tried again. Raises
         `BackendError` if no hook was started with this key.
         """
         ...

@@ -76,7 +76,10 @@ class OptionReader:
         self.problems.append(Problem((*self._path, *path), message, remedy))
 
     def json(self, key: str, *, wanted: bool = False) -> JSON:
-        """Return a field's value without validation, or None if it is absent. `wanted` makes the field required."""
+        """Return a field's value without validation, or None if it is absent.
+
+        If `wanted` is true, an absent field is also recorded as a problem.
+        """
         self._known[key] = None
         value = self._values.get(key)
         if value is None and wanted:
@@ -127,7 +130,7 @@ class OptionReader:
         return [reader for reader in readers if reader is not None]
 
     def nested(self, values: Mapping[str, JSON], *path: str | int) -> Self:
-        """Return a reader for `values` that records its problems here, below `path`."""
+        """Return a reader for the nested mapping `values`, located at `path`. It shares this reader's problem list."""
         reader = copy(self)
         reader._values = values
         reader._path = (*self._path, *path)

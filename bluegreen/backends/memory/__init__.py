@@ -25,7 +25,11 @@ async def connect(
     hooks: Hooks | None = None,
     secrets: Secrets | None = None,
 ) -> AsyncGenerator[Backend]:
-    """Open an in-memory backend. Pass a `world` to script it or share it between engines, or omit it for a new one."""
+    """Open an in-memory backend, for use with `async with`.
+
+    `world` holds the simulated revisions, routers and record. Pass your own to inject faults or to share it between
+    engines. By default a new one is created.
+    """
     yield backend_for(world or World(rollout), metrics=metrics, hooks=hooks, secrets=secrets)
 
 
@@ -36,7 +40,10 @@ def backend_for(
     hooks: Hooks | None = None,
     secrets: Secrets | None = None,
 ) -> Backend:
-    """Return a backend for this world. It holds no resources, so it needs no `async with` block."""
+    """Return a backend that acts on the simulated revisions, routers and record in `world`.
+
+    It holds no resources, so it needs no `async with` block.
+    """
     routers = tuple(MemoryRouter(world, name) for name in world.layers)
     return Backend(MemoryWorkloads(world), routers, MemoryRecords(world), metrics or {}, hooks, secrets)
 

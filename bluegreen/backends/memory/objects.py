@@ -22,7 +22,10 @@ def revision_of(template: Mapping[str, JSON]) -> RevisionId:
 
 
 def setting_for(template: Mapping[str, JSON], settings: Mapping[str, float], default: float) -> float:
-    """Return the value in `settings` for one of the template's images or for its revision ID, or else `default`."""
+    """Look up a simulation setting for a pod template, such as its startup time. Return `default` if there is none.
+
+    `settings` is keyed by image name or revision ID. The template's images are tried first.
+    """
     images = [str(container.get("image", "")) for container in template.get("spec", {}).get("containers", ())]
     names = [*images, revision_of(template)] if settings else []
     return next((settings[name] for name in names if name in settings), default)
@@ -48,8 +51,9 @@ class Replica:
 class MemoryRevision:
     """A simulated revision: its replicas, and how new replicas behave.
 
-    A new replica becomes ready after `ready_after_s` (`NEVER` for a bad build), and dies `dies_after_s` later. If no
-    replica has been ready `gives_up_after_s` after they were requested, the revision reports that it cannot start.
+    A new replica becomes ready after `ready_after_s` seconds (`NEVER` simulates a broken image), and dies
+    `dies_after_s` seconds later. If no replica becomes ready within `gives_up_after_s` seconds of the scale-up, the
+    revision reports that it cannot start.
     """
 
     id: RevisionId

@@ -1,4 +1,4 @@
-"""In-memory implementations of the `Workloads`, `Router` and `Records` ports, backed by a `World`."""
+"""In-memory implementations of the `Workloads`, `Router` and `Records` interfaces, which act on simulated state."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from bluegreen.ports import Stored
 
 
 class MemoryWorkloads:
-    """Implements the `Workloads` port with the simulated revisions of a `World`."""
+    """An in-memory implementation of the `Workloads` interface, which creates and scales simulated revisions."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -33,14 +33,14 @@ class MemoryWorkloads:
         return WorkloadsState(self._cached_revision[1], states)
 
     async def ensure(self, rollout: Rollout, revision: RevisionId, replicas: int) -> None:
-        """Scale the revision up to at least `replicas`, creating it if needed, and always change its version."""
+        """Scale the revision up to at least `replicas`, creating it if needed. Always changes its concurrency token."""
         await self._world.call("workloads ensure")
         world = self._world
         existing = world.revisions.get(revision)
         if existing is None:
             if revision != revision_of(rollout.template):
                 raise Conflict(
-                    f"revision {revision} no longer exists, and the current template is a different revision"
+                    f"cannot recreate revision {revision}: it was deleted, and the pod template has since changed"
                 )
             ordinal = 1 + max((other.ordinal for other in world.revisions.values()), default=0)
             template = rollout.template
@@ -51,7 +51,10 @@ class MemoryWorkloads:
         world.scale(existing, max(existing.wanted, replicas))
 
     async def retire(self, revision: RevisionId, *, if_version: str, replicas: int = 0) -> None:
-        """Scale the revision down to at most `replicas`. Raises `Conflict` unless its version is `if_version`."""
+        """Scale the revision down to at most `replicas`.
+
+        Raises `Conflict` unless its concurrency token (like resourceVersion) equals `if_version`.
+        """
         await self._world.call("workloads retire")
         existing = self._world.revisions.get(revision)
         if existing is None or existing.version != if_version:
@@ -59,7 +62,7 @@ class MemoryWorkloads:
         self._world.scale(existing, min(existing.wanted, replicas))
 
     async def forget(self, revision: RevisionId, *, if_version: str) -> None:
-        """Delete a revision. Raises `Conflict` if it has replicas or its version differs from `if_version`."""
+        """Delete a revision. Raises `Conflict` if it has replicas, or if its concurrency token is not `if_version`."""
         await self._world.call("workloads forget")
         existing = self._world.revisions.get(revision)
         if existing is None:
@@ -75,7 +78,7 @@ class MemoryWorkloads:
 
 
 class MemoryRouter:
-    """Implements the `Router` port with one simulated router of a `World`."""
+    """An in-memory implementation of the `Router` interface, for one simulated router."""
 
     def __init__(self, world: World, name: str) -> None:
         self._world = world
@@ -102,7 +105,7 @@ class MemoryRouter:
         )
 
     async def prepare(self, targets: Collection[Target]) -> None:
-        """Make these revisions routable. A revision that a slot currently routes to stays routable."""
+        """Configure backends for these revisions. Remove the others, unless the active or preview route uses them."""
         await self._world.call(f"layer {self.name} prepare")
         layer = self._world.layers[self.name]
         if not layer.needs_preparing:
@@ -116,7 +119,10 @@ class MemoryRouter:
         self._world.touch(self.name)
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
-        """Route the slot to the revision. Raises `Conflict` unless the router's version is `if_version`."""
+        """Switch the active or preview route (`slot`) to the revision.
+
+        Raises `Conflict` unless the router's concurrency token (like resourceVersion) equals `if_version`.
+        """
         await self._world.call(f"layer {self.name} point")
         if self._world.layers[self.name].version != if_version:
             raise Conflict(f"router {self.name} changed since it was read")
@@ -128,7 +134,7 @@ class MemoryRouter:
 
 
 class MemoryRecords:
-    """Implements the `Records` port, keeping the record and the rollout in a `World`."""
+    """An implementation of the `Records` interface that keeps the record and the rollout in memory."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -141,7 +147,7 @@ class MemoryRecords:
         return self._world.stored
 
     async def save(self, record: Record | None, rollout: Rollout | None, *, if_version: str) -> str:
-        """Save the record and the rollout. Raises `RecordConflict` unless the stored version is `if_version`."""
+        """Save the record and the rollout. Raises `RecordConflict` if their concurrency token is not `if_version`."""
         await self._world.call("records save")
         if self._world.stored.version != if_version:
             raise RecordConflict("another process saved the record after it was read")

@@ -1,4 +1,4 @@
-"""The simulated state behind the in-memory backend: revisions, routers and a record, with the ports' exact semantics.
+"""The simulated environment (`World`) behind the in-memory backend: revisions, routers and a stored record.
 
 `World` is public so that you can test a rollout policy against it. To test the policy under failures, inject faults
 with `World.before`, `fail`, `point_elsewhere`, `blind` and `refuse`.
@@ -20,11 +20,11 @@ from bluegreen.ports import Stored
 
 
 class World:
-    """The simulated state that the in-memory adapters act on. Several engines may share one world.
+    """The simulated state that the in-memory adapters act on. Several engines may share one instance.
 
     `ready_after_s` is the number of seconds a new replica takes to become ready. `set_ready_after` overrides it for one
-    image. If `before` is set, it is awaited before every port call, and may delay the call or raise. It receives the
-    call's name, such as `"layer edge point"`, `"workloads observe"` or `"records save"`. Worlds are independent.
+    image. If `before` is set, it is awaited before every adapter call, and may delay the call or raise. It receives the
+    call's name, such as `"layer edge point"`, `"workloads observe"` or `"records save"`. Instances share no state.
     """
 
     def __init__(
@@ -50,11 +50,11 @@ class World:
     # Methods for the adapters.
 
     def time(self) -> float:
-        """Return the current time in seconds, from the world's `clock` or else from the running event loop."""
+        """Return the current time in seconds, from the `clock` given to the constructor or else from the event loop."""
         return self._clock() if self._clock else asyncio.get_running_loop().time()
 
     def token(self) -> str:
-        """Return a new, unique version string."""
+        """Return a new, unique concurrency token (like resourceVersion) for a simulated object."""
         return f"v{next(self._tokens)}"
 
     def touch(self, what: str) -> None:
@@ -65,7 +65,10 @@ class World:
                 waiting.set_result(None)
 
     async def call(self, name: str) -> None:
-        """Apply the injected delays and faults for a port call. Every port call starts with this."""
+        """Apply the delays and faults that a test has injected for the adapter call `name`, such as `"records save"`.
+
+        Every method of the in-memory adapters that reads or writes state calls this first.
+        """
         if self.before is not None:
             await self.before(name)
         what = name.rsplit(" ", 1)[0]
@@ -76,7 +79,11 @@ class World:
             raise BackendError(f"{name}: refused")
 
     async def changed(self, what: str, since: int) -> None:
-        """Wait until the change count of `what` differs from `since`, or a timed event such as readiness occurs."""
+        """Wait until `what` changes. `what` is `"workloads"`, `"records"` or a router's name.
+
+        `since` is the value of its change counter that the caller last saw. Timed events, such as a replica becoming
+        ready, also count as changes.
+        """
         if self.changes[what] != since:
             return
         waiting = asyncio.get_running_loop().create_future()
@@ -92,7 +99,10 @@ class World:
             self._waiting.get(what, {}).pop(waiting, None)
 
     async def _sleep_until(self, due: float | None) -> None:
-        """Sleep until `due`. A timer can fire slightly early, which in virtual time would cause an endless loop."""
+        """Sleep until the time `due`, sleeping again if the timer fires early.
+
+        Under a simulated clock, returning slightly early would make the caller loop forever.
+        """
         if due is not None and (remaining := due - self.time()) > 0:
             await asyncio.sleep(remaining)
             await self._sleep_until(due)
@@ -149,25 +159,37 @@ class World:
         return setting_for(template, self._dies_after, NEVER)
 
     def gives_up_after(self, template: Mapping[str, JSON]) -> float:
-        """Return the seconds after which a revision of this template that was never ready reports it cannot start."""
+        """Return how many seconds a revision of this template may stay unready before it reports a start failure."""
         return setting_for(template, self._gives_up_after, NEVER)
 
     # Methods for scripting a scenario.
 
     def set_ready_after(self, build: str, seconds: float) -> None:
-        """Set how long replicas of an image or revision (`build`) take to become ready. Use `NEVER` for a bad build."""
+        """Set how long replicas take to become ready. `build` is the image name or revision ID that this applies to.
+
+        Pass `NEVER` as `seconds` to simulate a broken image.
+        """
         self._ready_after[build] = seconds
 
     def set_dies_after(self, build: str, seconds: float) -> None:
-        """Make replicas of an image or revision (`build`) fail permanently `seconds` after they become ready."""
+        """Make replicas fail permanently `seconds` after they become ready.
+
+        `build` is the image name or revision ID that this applies to.
+        """
         self._dies_after[build] = seconds
 
     def set_gives_up_after(self, build: str, seconds: float) -> None:
-        """Make an image or revision (`build`) report that it cannot start if no replica is ready after `seconds`."""
+        """Make a revision report that it cannot start if none of its replicas is ready after `seconds`.
+
+        `build` is the image name or revision ID that this applies to.
+        """
         self._gives_up_after[build] = seconds
 
     def mend(self) -> None:
-        """Undo `blind` and `refuse`, and make failed replicas ready again, except those of a bad build."""
+        """End the injected faults: let adapter calls succeed again, and make failed replicas ready.
+
+        Replicas of an image or revision that is configured never to become ready stay unready.
+        """
         for what in list(self._blind):
             self.see(what)
         self._refused.clear()
@@ -189,11 +211,15 @@ class World:
         self.touch("workloads")
 
     def point_elsewhere(self, layer: str, shown: Shown, *, slot: Slot = Slot.ACTIVE) -> None:
-        """Simulate another process changing where a router's slot routes to."""
+        """Simulate another process switching the active or preview route of the router named `layer` to `shown`."""
         self.show(layer, slot, shown)
 
     def show(self, layer: str, slot: Slot, shown: Shown) -> None:
-        """Set where a router's slot routes to, and change its version. An active slot propagates after a delay."""
+        """Switch the active or preview route (`slot`) of the router named `layer` to the destination `shown`.
+
+        This changes the router's concurrency token. A change to the active route takes the router's `converge_after_s`
+        seconds to propagate.
+        """
         router = self.layers[layer]
         router.version = self.token()
         if slot is Slot.PREVIEW:
@@ -210,7 +236,7 @@ class World:
         self.scale(self.revisions[revision], replicas)
 
     def scale(self, revision: MemoryRevision, replicas: int) -> None:
-        """Set a revision's replica count, and change its version."""
+        """Set a revision's replica count, and give it a new concurrency token (like resourceVersion)."""
         revision.wanted = replicas
         revision.version = self.token()
         while len(revision.replicas) < replicas:
@@ -229,7 +255,7 @@ class World:
         self.touch(what.removeprefix("layer "))
 
     def see(self, what: str) -> None:
-        """Undo `blind`, so that calls to `what` succeed again."""
+        """End a simulated outage that `blind` started, so that calls to the component `what` succeed again."""
         self._blind.pop(what, None)
         self.touch(what.removeprefix("layer "))
 
@@ -240,7 +266,7 @@ class World:
     # Methods for assertions in tests.
 
     def live(self) -> dict[str, Shown]:
-        """Return what each router's active slot routes to, by router name."""
+        """Return where each router sends live traffic, keyed by router name."""
         return {name: layer.active for name, layer in self.layers.items()}
 
     @property

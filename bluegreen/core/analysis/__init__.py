@@ -1,6 +1,6 @@
-"""Analysis: turns measurements and conditions into a gate's answer. This package is pure and takes no measurements.
+"""Analysis: decides from metric measurements whether a gate passes. This package does no I/O itself.
 
-    Analysis (the declaration) + outcomes -> AnalysisRun (the results) -> a gate's answer
+Analysis (the declaration) + measured values -> AnalysisRun (the results) -> a gate's answer
 
 Verdicts match Argo's wherever Argo's are sound. The differences are:
 

@@ -1,9 +1,11 @@
-"""Compares the new revision's values with the active revision's, using the Mann-Whitney test and Hodges-Lehmann shift.
+"""Tests statistically whether the new revision's metric values are worse than the active revision's.
 
-As in Kayenta's judge, the confidence interval of the shift decides, not the p value. Sources: H. B. Mann and
-D. R. Whitney, "On a test of whether one of two random variables is stochastically larger than the other" (1947);
-J. L. Hodges and E. L. Lehmann, "Estimates of location based on rank tests" (1963); M. Hollander and D. A. Wolfe,
-"Nonparametric statistical methods", section 4.3 (the interval).
+It uses the Mann-Whitney test and the Hodges-Lehmann shift, an estimate of the difference between two samples.
+
+As in Spinnaker's canary analysis (Kayenta), the verdict depends on the shift's confidence interval, not on the p value.
+Sources: H. B. Mann and D. R. Whitney, "On a test of whether one of two random variables is stochastically larger than
+the other" (1947); J. L. Hodges and E. L. Lehmann, "Estimates of location based on rank tests" (1963); M. Hollander and
+D. A. Wolfe, "Nonparametric statistical methods", section 4.3 (the interval).
 """
 
 from __future__ import annotations
@@ -32,7 +34,7 @@ class Compared:
 
 
 class Shift(NamedTuple):
-    """The estimated amount by which the first sample exceeds the second, and its confidence interval.
+    """An estimate of how much higher one set of measured values is than another, with its confidence interval.
 
     If there are too few values for the requested confidence, the interval is -inf to inf.
     """
@@ -90,15 +92,15 @@ def needed(confidence: float) -> int:
 
 
 def shift(x: Sequence[float], y: Sequence[float], confidence: float) -> Shift:
-    """Return the Hodges-Lehmann shift of x from y, and its two-sided confidence interval.
+    """Estimate how much higher the values in `x` are than those in `y`, with a two-sided confidence interval.
 
-    The estimate is the median of all pairwise differences. The interval contains every shift that the Mann-Whitney test
-    (normal approximation, corrected for ties and continuity) would not reject.
+    The estimate is the Hodges-Lehmann shift: the median of all differences `x[i] - y[j]`. The interval contains every
+    shift that the Mann-Whitney test (normal approximation, corrected for ties and continuity) would not reject.
 
-    Kayenta, like R's wilcox.test, finds the bounds with Brent's root finder on a step function. This function reads
-    them from the sorted differences, which is exact. Between two differences the statistic is constant: no value of
-    x - shift ties with a value of y there, so only ties within each sample count. From one gap to the next, it falls by
-    the number of differences passed.
+    The bounds are read from the sorted differences, which is exact. (Kayenta and R's wilcox.test approximate them with
+    Brent's root finder.) This works because the test statistic is constant between two neighbouring differences, and
+    falls by one for each difference passed. Between differences, no shifted `x` value equals a `y` value, so only ties
+    within each sample count.
     """
     differences = sorted(x_value - y_value for x_value in x for y_value in y)
     pairs = len(differences)
@@ -122,7 +124,10 @@ def _newest(values: Sequence[float]) -> list[float]:
 
 
 def _sigma(n: int, m: int, ties: Iterable[int] = ()) -> float:
-    """Return the standard deviation of U under the null hypothesis. `ties` are the sizes of groups of equal values."""
+    """Return the standard deviation of the Mann-Whitney U statistic for samples of sizes `n` and `m`.
+
+    It assumes that both samples have the same distribution. `ties` are the sizes of the groups of equal values.
+    """
     total = n + m
     tied = sum(size**3 - size for size in ties)
     return math.sqrt(n * m / 12 * (total + 1 - tied / (total * (total - 1))))
@@ -133,7 +138,10 @@ def _quantile(confidence: float) -> float:
 
 
 def _reachable(n: int, m: int, confidence: float) -> bool:
-    """Return True if samples of sizes n and m could reach this confidence, assuming that they do not overlap at all."""
+    """Return True if samples of sizes `n` and `m` are large enough to show a difference with this confidence.
+
+    This assumes the best case, in which every value of one sample is higher than every value of the other.
+    """
     return n * m / 2 - 0.5 > _quantile(confidence) * _sigma(n, m)
 
 
@@ -145,7 +153,10 @@ def _too_few(n: int, m: int, confidence: float) -> str:
 
 
 def _describe_shift(measured_shift: Shift, baseline: float, comparison: Comparison) -> str:
-    """Describe a shift: `preview 12% higher than active (median shift +24, 98% sure of at least +11; 10% allowed)`."""
+    """Describe, for a status message, how the preview's values differ from the active revision's median (`baseline`).
+
+    Example: `preview 12% higher than active (median shift +24, 98% sure of at least +11; 10% allowed)`.
+    """
     share = f"{abs(measured_shift.estimate / baseline) * 100:.3g}% " if baseline else ""
     direction = "higher than" if measured_shift.estimate > 0 else "lower than"
     summary = f"preview {share}{direction} active" if measured_shift.estimate else "preview no different from active"
@@ -155,6 +166,6 @@ def _describe_shift(measured_shift: Shift, baseline: float, comparison: Comparis
         bounds = f"at least {measured_shift.high:+.4g}"
     else:
         bounds = f"{measured_shift.low:+.4g} to {measured_shift.high:+.4g}"
-    allowed = f"{comparison.tolerance * 100:g}% allowed" if baseline else "none allowed, as active's median is 0"
+    allowed = f"{comparison.tolerance * 100:g}% allowed" if baseline else "no tolerance, as the active median is 0"
     confidence = f"{comparison.confidence * 100:g}% sure of {bounds}"
     return f"{summary} (median shift {measured_shift.estimate:+.4g}, {confidence}; {allowed})"

@@ -56,7 +56,7 @@ class AnalysisGate:
                 assert_never(run.phase)
 
     def _run(self, release: Release, now: datetime) -> AnalysisRun:
-        """Return the current run, or a new one if there is none or it is out of date."""
+        """Return this gate's analysis run, or a new one if there is none, the analysis changed, or a rerun is due."""
         run = release.run
         definition = definition_of(self.analysis)
         if run is not None and run.definition == definition and run.again >= release.again:

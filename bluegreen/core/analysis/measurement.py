@@ -26,7 +26,7 @@ class Judged:
     """The verdict on one measurement.
 
     - `skipped`: it counts as neither a success nor a failure.
-    - `sample`: it had a real value.
+    - `sample`: the query returned data, so it counts towards the metric's minimum number of samples.
     - `awaited`: there was no data yet. Like an error, it is not counted and is retried.
     """
 
@@ -39,7 +39,9 @@ class Judged:
 
 
 def judge(metric: Metric, outcome: Outcome) -> Judged:
-    """Evaluate an outcome against a metric's conditions. For a metric of both revisions, use `join_outcomes` first.
+    """Evaluate one measurement's result (`outcome`) against the metric's success and failure conditions.
+
+    If the metric measures both the preview and the active revision, combine the two results with `join_outcomes` first.
 
     - Success condition only: the measurement succeeds if it is true, and otherwise fails.
     - Failure condition only: the measurement fails if it is true, and otherwise succeeds.
@@ -47,7 +49,8 @@ def judge(metric: Metric, outcome: Outcome) -> Judged:
     - Neither: any value succeeds.
 
     A condition that cannot be evaluated gives an error. NaN or infinity succeeds only if a condition tests for it
-    explicitly. If there are several series and the conditions read only the first, all series must give one verdict.
+    explicitly. If the query returns several time series but the conditions read only `result[0]`, each series is
+    evaluated, and all must give the same verdict.
     """
     if outcome.error:
         return Judged(AnalysisPhase.ERROR, ResultKind.ERROR, outcome.error)
@@ -69,7 +72,11 @@ def judge(metric: Metric, outcome: Outcome) -> Judged:
 
 
 def _judged_value(phase: AnalysisPhase, came: ResultKind, why: str) -> Judged:
-    """Return the verdict for a real value. If the conditions could not be evaluated, it is an error, not a sample."""
+    """Build the verdict for a measurement that returned data.
+
+    The measurement counts towards the metric's minimum number of samples, unless `phase` is Error, which means that its
+    conditions could not be evaluated.
+    """
     if phase is AnalysisPhase.ERROR:
         return Judged(phase, ResultKind.ERROR, why)
     return Judged(phase, came, why, sample=True)
@@ -89,13 +96,13 @@ def _inspected_part(value: JSON, programs: list[Program]) -> JSON:
 
 
 def _has_several_series(value: JSON, programs: list[Program]) -> bool:
-    """Return True if the value holds several series, but the conditions read only the first."""
+    """Return True if a query returned several time series, but the conditions (`programs`) read only `result[0]`."""
     plain = isinstance(value, list) and len(value) > 1 and all(_is_plain(item) for item in value)
     return plain and bool(programs) and all(program.first_only for program in programs)
 
 
 def _is_plain(value: JSON) -> bool:
-    """Return True if a list item is the value of one series. A nested list or map is part of a single result."""
+    """Return True if an item of a query's result list is a scalar (one time series), not a nested list or map."""
     return not isinstance(value, list | dict) or isinstance(decoded(value), float)
 
 
@@ -132,7 +139,11 @@ def _remedy(program: Program, value: JSON) -> str:
 
 
 def _describe(program: Program, variables: Mapping[str, JSON], *, passed: bool, expected: bool) -> str:
-    """Explain a condition's result. For a failed measurement, `expected` is the value the condition should have had."""
+    """Explain why a measurement passed or failed the condition `program`, for a status message.
+
+    If it failed, `expected` is what the condition should have returned: True for a success condition, and False for a
+    failure condition.
+    """
     explanation = program.explain(variables)
     if passed:
         return f"{explanation} ({program.source})"
@@ -143,7 +154,7 @@ def _describe(program: Program, variables: Mapping[str, JSON], *, passed: bool, 
 
 
 def _judge_no_data(metric: Metric, outcome: Outcome, success: Program | None, failure: Program | None) -> Judged:
-    """Evaluate a measurement that returned no data. It never counts as a sample.
+    """Evaluate a measurement that returned no data. It does not count towards the minimum number of samples.
 
     The metric's `on_no_data` setting decides. Without it, the conditions decide if they can handle an empty value.
     Otherwise the measurement is retried, because metrics often appear late after a start. Argo retries it as an error.
@@ -177,7 +188,11 @@ def _judge_empty_value(outcome: Outcome, success: Program | None, failure: Progr
 def _judge_not_finite(
     outcome: Outcome, names: tuple[str, ...], success: Program | None, failure: Program | None
 ) -> Judged:
-    """Evaluate a result with NaN or infinity. It passes only if the conditions test explicitly for each of `names`."""
+    """Evaluate a measurement that contains NaN or infinity. `names` lists which: `NaN`, `+Inf` or `-Inf`.
+
+    It can succeed only if the conditions test for those values with `isNaN` or `isInf`. Otherwise a success is reported
+    as inconclusive.
+    """
     phase, why = _by_conditions(success, failure, outcome.value, outcome.labels)
     tested = {name for program in (success, failure) if program for name in program.minds}
     listed = " and ".join(names)
@@ -187,9 +202,10 @@ def _judge_not_finite(
 
 
 def _judge_each_series(outcome: Outcome, success: Program | None, failure: Program | None) -> Judged:
-    """Evaluate conditions that read only the first series once for each series, and require the same verdict for all.
+    """Evaluate a query result that has several time series, when the conditions read only `result[0]`.
 
-    Each series is moved to the front in turn. The list keeps its length, because a condition may test that too.
+    The conditions are evaluated once per series, with that series moved to index 0. All series must give the same
+    verdict. The other series stay in the list, because a condition may also test its length.
     """
     values = outcome.value
     prefix = f"got {len(outcome.value)} series"
@@ -212,9 +228,9 @@ def _summarize(values: JSON, verdicts: list[tuple[AnalysisPhase, str]]) -> str:
 
 
 def join_outcomes(preview: Outcome, active: Outcome) -> Outcome:
-    """Combine the two outcomes of a metric that measures both revisions into `{preview: ..., active: ...}`.
+    """Combine the measurements of the preview and the active revision into one: `{preview: ..., active: ...}`.
 
-    If either has an error or no data, so does the combined outcome.
+    If either measurement has an error or no data, so does the combined one.
     """
     first, last = sorted((preview, active), key=lambda outcome: outcome.finished_at)
     errors = [
@@ -234,7 +250,7 @@ def join_outcomes(preview: Outcome, active: Outcome) -> Outcome:
 
 
 def numbers(value: JSON) -> tuple[float, ...] | None:
-    """Return a number or a list of numbers as a tuple of floats, or None for any other encoded value.
+    """Convert a measured number or list of numbers to a tuple of floats. Return None for any other value.
 
     NaN, infinity and integers too large for a float also give None.
     """

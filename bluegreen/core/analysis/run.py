@@ -1,4 +1,4 @@
-"""Advances an analysis run: adds new outcomes, computes the verdict, and schedules the next measurements."""
+"""Advances an analysis run: adds new measurement results, computes the verdict, and schedules more measurements."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ ACTIVE = "active"
 
 @frozen
 class RunContext:
-    """The subject of an analysis run: the new revision, the stable one, and the pod template that arguments read."""
+    """The data that an analysis's arguments can refer to: the new and stable revisions, and the pod template."""
 
     revision: RevisionId
     stable: RevisionId | None = None
@@ -50,9 +50,10 @@ def definition_of(analysis: Analysis) -> str:
 def advance(
     analysis: Analysis, run: AnalysisRun, outcomes: Iterable[Outcome], about: RunContext, now: datetime
 ) -> Progress:
-    """Advance a run by one step. Outcomes of other runs are ignored, and a finished run is returned unchanged.
+    """Add finished measurements (`outcomes`) to an analysis run, and return the updated run and what to measure next.
 
-    This function is pure. The order of the metrics and of the outcomes does not affect the result.
+    Measurements of other runs are ignored, and a finished run is returned unchanged. This function is pure. The order
+    of the metrics and of the measurements does not affect the result.
     """
     if run.phase.is_terminal:
         return Progress(run)
@@ -82,7 +83,7 @@ def advance(
 def _take_outcomes(
     metric: Metric, run: AnalysisRun, outcomes: Mapping[tuple[str, int], Outcome], known: Mapping[str, str]
 ) -> MetricResult:
-    """Return the metric's result, updated with any new outcome for it."""
+    """Return the metric's accumulated result, updated with its latest measurement if that is in `outcomes`."""
     result = evolve(run.metric(metric.name), dry_run=metric.dry_run)
     if not result.query:
         result = evolve(result, query=filled(metric.query, known))
@@ -103,7 +104,11 @@ def _take_outcomes(
 
 
 def _due(metric: Metric, result: MetricResult, run: AnalysisRun) -> datetime:
-    """Return when the next measurement is due: one interval after the last finished, or after a backoff on errors."""
+    """Return when the metric's next measurement is due.
+
+    The first is due after the initial delay. Each later one is due one interval after the previous one finished. After
+    an error, exponential backoff replaces the interval.
+    """
     if result.last_finished_at is None:
         return run.started_at + timedelta(seconds=metric.initial_delay_seconds)
     if result.consecutive_error:
@@ -123,7 +128,11 @@ def _tasks(
     known: Mapping[str, str],
     about: RunContext,
 ) -> list[Measure]:
-    """Return the measurements to take: one, or those still missing for a metric that measures both revisions."""
+    """Return the `Measure` actions for the metric's next measurement.
+
+    Most metrics need one action. A metric that measures both the preview and the active revision needs one for each
+    revision whose result has not arrived yet.
+    """
     secrets: dict[str, SecretKeyRef] = {arg.name: arg.secret for arg in args if arg.secret}
 
     def measure(name: str, known: Mapping[str, str]) -> Measure:

@@ -20,7 +20,10 @@ _WORST = (AnalysisPhase.FAILED, AnalysisPhase.ERROR, AnalysisPhase.INCONCLUSIVE)
 
 
 def add_measurement(metric: Metric, result: MetricResult, outcome: Outcome) -> MetricResult:
-    """Evaluate an outcome, add it to the metric's result, and set the verdict if it is now certain."""
+    """Evaluate a new measurement (`outcome`), and return the metric's accumulated `result` with it added.
+
+    If further measurements cannot change the metric's verdict, the verdict is set too.
+    """
     judged = judge(metric, outcome)
     why = printable(judged.why).strip()  # text from an external service ends up on terminals
     result = _with_samples(metric, result, outcome, judged)
@@ -67,7 +70,10 @@ def add_measurement(metric: Metric, result: MetricResult, outcome: Outcome) -> M
 
 
 def _with_samples(metric: Metric, result: MetricResult, outcome: Outcome, judged: Judged) -> MetricResult:
-    """Add the outcome's values to the comparison samples. Only the newest `SAMPLES_MAX` are stored."""
+    """Add a measurement's preview and active values to those collected for the metric's statistical comparison.
+
+    Only the newest `SAMPLES_MAX` values of each revision are kept.
+    """
     if metric.comparison is None or judged.came is not ResultKind.VALUE:
         return result
     preview = numbers(outcome.value["preview"])
@@ -82,14 +88,14 @@ def _with_samples(metric: Metric, result: MetricResult, outcome: Outcome, judged
 
 
 def settled(metric: Metric, result: MetricResult) -> MetricResult:
-    """Return the result with its verdict if that is certain, and unchanged otherwise.
+    """Return the metric's `result` with its final verdict set, or unchanged if more measurements are needed.
 
-    Limits are checked in Argo's order: error, inconclusive, failed. Enough failures or consecutive successes end the
-    metric early. Otherwise it ends when it reaches its count. If the metric does not configure how to treat missing
-    data, it is retried as many times in a row as errors are.
+    The metric ends early if it exceeds its error, inconclusive or failure limit, which are checked in that order, as in
+    Argo. It also ends early after enough consecutive successes. If `on_no_data` is not set, empty results are retried
+    up to the consecutive error limit.
 
-    At its count, a metric with too few real samples is inconclusive. It is successful only if a measurement with a
-    real value succeeded.
+    Otherwise the metric ends after `count` measurements. It is then inconclusive if too few of them returned data. It
+    is successful only if a measurement that returned data succeeded.
     """
     why = result.message
     if result.consecutive_error > metric.consecutive_error_limit:
@@ -114,17 +120,17 @@ def settled(metric: Metric, result: MetricResult) -> MetricResult:
 
 
 def _final_verdict(metric: Metric, result: MetricResult) -> MetricResult:
-    """Return the verdict of a metric that has reached its count without exceeding any limit."""
+    """Return the verdict of a metric that has taken all `count` measurements without exceeding any limit."""
     name = f"metric {metric.name}"
     total = f"of {result.count} measurement{'s' * (result.count != 1)}"
     if result.samples < metric.samples_wanted:
-        samples = f"too few real samples for a verdict ({result.samples} of {metric.samples_wanted})"
+        samples = f"too few measurements returned data for a verdict ({result.samples} of {metric.samples_wanted})"
         return _finished(result, AnalysisPhase.INCONCLUSIVE, f"{result.message}; {samples}")
     if not result.successful:
         phase = AnalysisPhase.FAILED if result.failed else AnalysisPhase.INCONCLUSIVE
         return _finished(result, phase, f"{result.message}; none {total} succeeded")
     if not _has_enough_evidence(metric, result):
-        why = f"{result.message}; only measurements without a real value succeeded"
+        why = f"{result.message}; the only measurements that succeeded had no usable data"
         return _finished(result, AnalysisPhase.INCONCLUSIVE, why)
     if metric.consecutive_success_limit > result.consecutive_success:
         phase = AnalysisPhase.INCONCLUSIVE if metric.failure_limit >= 0 else AnalysisPhase.FAILED
@@ -137,7 +143,10 @@ def _final_verdict(metric: Metric, result: MetricResult) -> MetricResult:
 
 
 def _has_enough_evidence(metric: Metric, result: MetricResult) -> bool:
-    """Return True if there are enough real samples and at least one succeeded, or if no samples are required."""
+    """Return True if enough measurements returned data (`min_samples`), and at least one of those succeeded.
+
+    Always True if the metric requires no samples.
+    """
     return result.samples >= metric.samples_wanted and (result.passed > 0 or metric.samples_wanted == 0)
 
 

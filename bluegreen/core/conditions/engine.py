@@ -48,7 +48,10 @@ class CelProgram:
         return value if isinstance(value, bool) else Fault(f"expected true or false, got {brief(encoded(value))}")
 
     def mismatch(self, result: JSON) -> str:
-        """Describe a type mismatch between `result` and the condition's `==` and `!=` operands, or return ""."""
+        """Describe the type mismatch if the condition compares `result` only with values of another type.
+
+        An example is `result == "1"` when `result` is a number. Returns "" if there is no mismatch.
+        """
         return mismatch(self._node, self.source, result)
 
     def explain(self, variables: Mapping[str, JSON]) -> str:

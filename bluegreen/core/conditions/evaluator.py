@@ -57,7 +57,7 @@ _OPERATORS: Final = {
 
 @lru_cache(maxsize=4096)
 def parse_tree(text: str) -> Tree[Token]:
-    """Parse CEL text, and remove the wrapper nodes so that evaluating the tree fits in Python's stack."""
+    """Parse CEL text into a tree without redundant single-child nodes, to limit recursion during evaluation."""
     return _flatten(celparser.CELParser().parse(text))
 
 
@@ -189,7 +189,7 @@ def _run_comprehension(name: str, collection: Any, body: Callable[[Value], Value
 
 
 def _functions(budget: Budget, not_finite: bool) -> dict[str, Callable[..., Value]]:
-    """Return all operators and functions that cel-python looks up by name. None of its built-ins stays reachable."""
+    """Return the operators and functions that conditions can use. They replace all of cel-python's built-ins."""
     equal = partial(op.equal, budget)
     text = partial(_string_predicate, budget)
     return {

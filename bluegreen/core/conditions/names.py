@@ -28,7 +28,10 @@ def parse_variable(parser: TokenReader, token: Token) -> Node:
 
 
 def _placeholder_remedy(parser: TokenReader, token: Token) -> str:
-    """Suggest `{{args.max}}` for `args.max`, because arguments are substituted before the condition is parsed."""
+    """Return a hint for an unknown variable such as `args.max`: write the placeholder `{{args.max}}` instead.
+
+    Analysis arguments are not variables. They are substituted as text before the condition is parsed.
+    """
     match = _ARGUMENT.match(parser.source, token.at)
     return f"write {{{{{match[0]}}}}}" if match else ""
 

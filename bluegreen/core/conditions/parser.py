@@ -92,7 +92,10 @@ class _Parser(TokenReader):
         return (text, False) if text in _PRECEDENCE else None
 
     def _compared_with_nil(self, node: Node, other: Node) -> Node:
-        """Make a missing key evaluate to null if `other` is expr-lang's `nil`. With CEL's `null`, it stays an error."""
+        """If `node` is compared with expr-lang's `nil` (`other`), rewrite it so that a missing key evaluates to null.
+
+        `result.x == nil` is then true if `x` is missing. In CEL's `result.x == null`, a missing key stays an error.
+        """
         nil = other.op == "literal" and other.value is None and self.source.startswith("nil", other.at)
         return self.tolerant(node) if nil else node
 
@@ -128,7 +131,7 @@ class _Parser(TokenReader):
         while self.next.text in (".", "[", "?."):
             token = self.take()
             if optional and token.text != "?.":
-                message = f"{token.text} after ?. would read from null if the key is missing"
+                message = f"{token.text} cannot follow ?., which gives null if the key is missing"
                 raise self.error(message, token.at, "use ?. for every later key: result?.a?.b")
             if token.text == "[":
                 left = self._index(left, token.at)

@@ -57,7 +57,7 @@ class Program(Protocol):
 
     @property
     def list_fault(self) -> str:
-        """The type error that the condition has if the result is a list, as from Prometheus. Empty if it has none."""
+        """The type error that the condition would have if `result` were a list (as from Prometheus), or ""."""
         ...
 
     @property
@@ -70,10 +70,10 @@ class Program(Protocol):
         ...
 
     def mismatch(self, result: JSON) -> str:
-        """Describe the mismatch if every `==` and `!=` compares `result` with a value of another type.
+        """Describe the type mismatch if the condition compares `result` only with values of another type.
 
-        In that case `==` is always false and `!=` always true. Returns "" if the types match in at least one
-        comparison, or if there is no such comparison. Never raises.
+        An example is `result == "1"` when `result` is a number, which can never be true. Only `==` and `!=` are
+        checked. Returns "" if the types match in at least one such comparison, or if there is none. Never raises.
         """
         ...
 

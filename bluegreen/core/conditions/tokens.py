@@ -111,7 +111,8 @@ def _unescaped(source: str, at: int, text: str) -> str:
 class TokenReader(ABC):
     """The parser's position in the tokens of a condition, with helpers to consume tokens and build nodes.
 
-    `names` are the variables in scope. `pointers` are the hidden variables that `#` refers to, innermost last.
+    `names` are the variables in scope. `pointers` are the generated names for `#`, which is the current element in an
+    expr-lang predicate such as `all(result, {# > 0})`. There is one per nested predicate, innermost last.
     """
 
     def __init__(self, source: str, variables: Collection[str]) -> None:

@@ -63,7 +63,10 @@ def special_values(node: Node) -> frozenset[str]:
 
 
 def mismatch(node: Node, source: str, result: JSON) -> str:
-    """Describe a type mismatch between `result` and the condition's `==` and `!=` operands. See `Program.mismatch`."""
+    """Describe the type mismatch if the condition compares `result` only with values of another type.
+
+    An example is `result == "1"` when `result` is a number. Returns "" if there is no mismatch.
+    """
     message = ""
     for child in walk(node):
         for side, other in (child.args, child.args[::-1]) if child.op in ("==", "!=") else ():
@@ -78,7 +81,10 @@ def mismatch(node: Node, source: str, result: JSON) -> str:
 
 
 def _result_value(result: JSON, node: Node) -> JSON:
-    """Return the value of the node if it is `result`, or `result[N]` for a list of numbers. Otherwise return None."""
+    """Return the measured value that a syntax tree node refers to, or None if it refers to something else.
+
+    Two forms are recognized: `result`, and `result[N]` when the result is a list of numbers.
+    """
     if node.op == "name" and node.value == "result":
         return result
     if node.op != "index" or not isinstance(result, list) or not all(isinstance(element, float) for element in result):
@@ -226,7 +232,7 @@ def _literal(node: Node) -> ValueType:
 
 
 def _branch_type(if_true: ValueType, if_false: ValueType) -> ValueType:
-    """Return the type of a `?:` whose branches differ in type: `ANY` if either branch can be a boolean."""
+    """Return the type of `condition ? a : b` when `a` and `b` differ in type: `ANY` if either can be a boolean."""
     return ValueType.ANY if {if_true, if_false} & {ValueType.BOOL, ValueType.ANY} else if_true
 
 

@@ -127,5 +127,8 @@ def _all_live(snapshot: Snapshot) -> bool:
 
 
 def _is_safe_on_cached_data(plan: Plan, changed: bool) -> bool:
-    """Return True if the plan is safe on cached data: it changes no record, moves no traffic, scales nothing down."""
+    """Return True if the decision may be based on cached, possibly stale data.
+
+    This is so if it leaves the record unchanged, moves no traffic and scales nothing down.
+    """
     return not changed and all(isinstance(action, Ensure | Measure | RunHook | Cancel) for action in plan.actions)

@@ -19,13 +19,20 @@ is assumed to have served traffic.
 
 
 def mark_unserved(plan: Plan, revision: RevisionId) -> None:
-    """Record that no client can be connected to the revision, provided that it has no replicas yet."""
+    """Record that the revision has had no live traffic, so it can later be scaled down without draining connections.
+
+    Does nothing if the revision already has replicas, or if a router may route to it.
+    """
     if plan.workloads is not None and not _has_replicas(plan, revision) and revision not in plan.record.may_show:
         plan.memorize(LayerMemory(f"{UNSERVED}{revision}", on=revision))
 
 
 def unmark_unserved(plan: Plan, served: Collection[RevisionId]) -> None:
-    """Remove the unserved mark from revisions that have or may have live traffic, and from those that are gone."""
+    """Clear the record's "has had no live traffic" flag for the revisions in `served`, which may now have traffic.
+
+    The flag lets a revision skip connection draining. It is also cleared for old revisions that have no replicas left,
+    and for every revision if a router selects all revisions at once.
+    """
     marks = unserved(plan)
     if not marks:
         return
@@ -37,7 +44,7 @@ def unmark_unserved(plan: Plan, served: Collection[RevisionId]) -> None:
 
 
 def unserved(plan: Plan) -> tuple[LayerMemory, ...]:
-    """Return the marks of the revisions that have had no live traffic. The field `on` of a mark names the revision."""
+    """Return the record's entries that flag a revision as having had no live traffic. Their `on` is the revision ID."""
     return tuple(memory for memory in plan.record.layers if memory.name.startswith(UNSERVED))
 
 
@@ -50,8 +57,9 @@ def drain_seconds(plan: Plan, revision: RevisionId) -> float:
     """Return how many seconds a revision must keep running after every router has switched away from it.
 
     The result is 0 if the revision never had live traffic. Otherwise new connections may arrive until the change has
-    propagated to whatever is in front of the routers. A probe detects that; a router without a probe gets its settle
-    time instead. After that, requests in flight get the minimum drain time to finish.
+    propagated to whatever is in front of the routers. A router's HTTP probe detects when that has happened. For a
+    router without a probe, a fixed delay (`settleSeconds`) is added instead. After that, requests in flight get the
+    minimum drain time to finish.
     """
     if is_unserved(plan, revision):
         return 0
@@ -65,9 +73,10 @@ def settle_seconds(plan: Plan, state: RouterState) -> float:
 
 
 def left_at(plan: Plan, since: datetime) -> datetime:
-    """Return the time at which live traffic left a revision that no router has routed to since `since`.
+    """Return the time from which an old revision's connection draining is counted.
 
-    The result is earlier than `since` if every router had already converged on the stable revision by then.
+    This is `since`, the start of its scale-down timer. If every router had already finished switching to the stable
+    revision before then, it is the time at which the last router finished.
     """
     layers = [plan.record.layer(name) for name, _ in plan.layers]
     moved = [memory.converged_at for memory in layers if memory.converged_at and memory.on == plan.record.stable]

@@ -25,8 +25,8 @@ _field_values = attrgetter(*_FIELD_INDEX)
 class Decision:
     """The result of `decide`: the record to save, the actions to run, and the latest time to decide again.
 
-    Save the record before starting any action. `wake_at` is the next time at which the decision changes even if nothing
-    else does, or None if there is no such time.
+    Save the record before starting any action. `wake_at` is when the next timer or deadline expires, or None if none is
+    running.
     """
 
     record: Record
@@ -86,19 +86,25 @@ class Plan:
 
     @property
     def given_up(self) -> bool:
-        """Whether the attempt of the current revision has failed for good (not frozen, and not able to recover)."""
+        """Whether the current attempt has failed permanently.
+
+        False if the rollout is Degraded but may still recover, or is frozen (failed, with traffic left in place).
+        """
         phase = self.record.phase
         return isinstance(phase, Degraded) and phase.reason not in RECOVERING | {Reason.FROZEN}
 
     def pending(self, kind: str, name: str) -> bool:
-        """Return True if a write to this object may still be applied. `kind` is "layer" or "revision"."""
+        """Return True if an earlier traffic switch or scale-down of the named object may still take effect.
+
+        `kind` is "layer" for a router, or "revision" for a revision.
+        """
         if not self.record.outstanding:
             return False
         object_name = f"{kind}:{name}"
         return any(write.object == object_name for write in self.record.outstanding)
 
     def pending_layers(self) -> bool:
-        """Return True if a traffic write to any router may still be applied."""
+        """Return True if a traffic switch that was requested earlier may still take effect on any router."""
         return any(write.object.startswith("layer:") for write in self.record.outstanding)
 
     def passed(self, since: datetime, seconds: float) -> bool:
@@ -113,7 +119,7 @@ class Plan:
         return False
 
     def in_time(self, since: datetime, seconds: float) -> bool:
-        """Return True if a deadline has not expired. Time before this process started does not count."""
+        """Return True if fewer than `seconds` have elapsed since `since`, ignoring time before this process started."""
         return not self.passed(max(since, self.snapshot.running_since), seconds)
 
     # Changes.
@@ -158,14 +164,18 @@ class Plan:
         self.remember(runs=tuple(reversed(kept)))
 
     def memorize(self, memory: LayerMemory) -> None:
-        """Replace the stored state of one router slot."""
+        """Store `memory`, the tracked state of one router's active or preview route, in the record."""
         if memory == self.record.layer(memory.name):
             return
         others = (layer for layer in self.record.layers if layer.name != memory.name)
         self.remember(layers=tuple(sorted((*others, memory), key=lambda layer: layer.name)))
 
     def act(self, action: Action) -> None:
-        """Add an action. A traffic write or a scale-down is also recorded as a pending write."""
+        """Add an action to the decision.
+
+        A switch of live traffic or a scale-down is also noted in the record, so that later decisions know that it may
+        still take effect.
+        """
         self.actions.append(action)
         match action:
             case Point(layer, Slot.ACTIVE, revision, if_version):

@@ -34,7 +34,7 @@ from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 
 
 def gates_of(rollout: Rollout, stage: Stage) -> tuple[Gate, ...]:
-    """Return the gates of a stage, in evaluation order.
+    """Return the gates that run at one point of a release (`stage`), such as before promotion, in evaluation order.
 
     Before promotion, the order is custom gates, analysis, pause, hooks. As in Argo, the pause follows the checks that
     can fail (autoPromotionSeconds counts from then). The hooks run last, when traffic is about to move.
@@ -68,7 +68,7 @@ def _pause_gate(rollout: Rollout) -> tuple[Gate, ...]:
 
 
 def acknowledge(plan: Plan) -> None:
-    """Move the outcomes of finished tasks from the snapshot into the record, and stop requesting those tasks."""
+    """Copy the results of finished measurements and hooks from the snapshot into the record, and mark them finished."""
     record = plan.record
     current_attempt = (record.current, record.attempt)
     finished = [outcome for outcome in plan.snapshot.outcomes if outcome.key in record.asked]
@@ -90,14 +90,17 @@ def acknowledge(plan: Plan) -> None:
 
 
 def cancel_unwanted(plan: Plan) -> None:
-    """Cancel the tasks that no gate is waiting for. A task stays in `Record.asked` until its outcome arrives."""
+    """Cancel the measurements and hooks that no gate is waiting for.
+
+    Each stays listed as running in `Record.asked` until its result, or the confirmation of its cancellation, arrives.
+    """
     for key in plan.record.asked:
         if not _is_awaited(plan, key):
             plan.act(Cancel(key))
 
 
 def _is_awaited(plan: Plan, key: Key) -> bool:
-    """Return True if a gate that is being evaluated may still be waiting for this task."""
+    """Return True if a gate may still need the result of the measurement or hook that `key` identifies."""
     record = plan.record
     if (key.revision, key.attempt) != (record.current, record.attempt):
         return False
@@ -115,7 +118,7 @@ def _belongs_to(key: Key, gate: Gate) -> bool:
 
 
 def _open_stages(plan: Plan) -> set[Stage]:
-    """Return the stages whose gates may be evaluated in the current phase."""
+    """Return the release stages (such as pre-promotion or on-abort) whose gates may run in the current phase."""
     record = plan.record
     phase = plan.record.phase
     if isinstance(phase, Degraded) and phase.reason not in RECOVERING:
@@ -126,9 +129,10 @@ def _open_stages(plan: Plan) -> set[Stage]:
 
 
 def _waiver_for(plan: Plan, stage: Stage) -> Waiver | None:
-    """Return the waiver that skips this stage in the current attempt, if any.
+    """Return the reason to skip the gates of `stage` in this attempt, such as promote-full, or None if they must run.
 
-    The on-abort stage is never skipped. A first deployment does not skip the pre-preview stage.
+    Gates that run after an abort are never skipped. A first deployment still runs the gates that come before the
+    revision gets replicas.
     """
     waiver = plan.record.waived()
     needed = stage is Stage.ON_ABORT or (
@@ -146,7 +150,7 @@ def gates_asked(plan: Plan) -> bool:
 def checks_due(plan: Plan) -> bool:
     """Return True if pre-promotion gates are about to be evaluated for the first time in this attempt.
 
-    A promotion gate that an operator has already approved does not count.
+    The pause before promotion is not counted as a gate if a human operator has already ended it with `promote`.
     """
     gates = gates_of(plan.rollout, Stage.PRE_PROMOTION)
     due = any(gate.name != PROMOTION or not plan.record.approved(PROMOTION) for gate in gates)
@@ -154,9 +158,10 @@ def checks_due(plan: Plan) -> bool:
 
 
 def ask(plan: Plan, stage: Stage) -> tuple[Gate, No | WaitUntil | CannotSay] | None:
-    """Evaluate the gates of a stage in order, and return the first that has not passed, with its answer.
+    """Evaluate the gates of one release stage, such as pre-promotion, in order.
 
-    Return None if all gates have passed or are waived.
+    Return the first gate that is pending or has failed, with its result. Return None if all gates have passed, or are
+    skipped in this attempt.
     """
     if _waiver_for(plan, stage):
         return None
@@ -185,7 +190,10 @@ def waiting_message(gate: Gate, reason: str) -> str:
 
 
 def ask_after_abort(plan: Plan) -> str:
-    """Evaluate every on-abort gate, independently of the others. Return a description of those still pending, or ""."""
+    """Evaluate the gates that run after an abort, such as `onAbort` hooks. None of them waits for another.
+
+    Return a description of the gates that are still pending, or "" if there are none.
+    """
     waits: list[str] = []
     for gate in gates_of(plan.rollout, Stage.ON_ABORT):
         memory = _ensure_memory(plan, gate)
@@ -205,7 +213,7 @@ def after_abort_pending(plan: Plan) -> bool:
 
 
 def _evaluate(plan: Plan, gate: Gate, memory: GateMemory) -> Answer:
-    """Evaluate one gate, store its answer in the record, and start the tasks that it requests."""
+    """Evaluate one gate, store its result in the record, and start the measurements or hooks that it requests."""
     answer = _apply_deadline(plan, gate, memory, _answer(plan, gate, memory))
     if answer.run is not None:
         _store_run(plan, gate, memory, answer.run)
@@ -234,7 +242,7 @@ def _evaluate(plan: Plan, gate: Gate, memory: GateMemory) -> Answer:
 
 
 def _store_run(plan: Plan, gate: Gate, memory: GateMemory, run: AnalysisRun) -> None:
-    """Store a gate's analysis run, and drop the outcomes that the run already includes."""
+    """Store a gate's analysis run in the record, and remove the raw measurement results that the run now contains."""
     if memory.run is not None and memory.run.id != run.id:
         plan.archive_runs([memory.run.ended(plan.now, "the analysis was restarted")])
     if memory.run != run:

@@ -48,7 +48,10 @@ def _checks(kind: Hashable) -> tuple[tuple[attrgetter[Any], _FutureCheck], ...]:
 
 
 def _check_for(hint: Any) -> _FutureCheck:
-    """Return the fastest check for a field of this type. A record may hold hundreds of timestamps."""
+    """Return a function `(value, now)` that tests whether a field of type `hint` holds a timestamp later than `now`.
+
+    The function is specialized by type for speed, because a record may hold hundreds of timestamps.
+    """
     if datetime in (hint, *get_args(hint)):
         return gt
     if get_origin(hint) is not tuple:
@@ -62,7 +65,10 @@ def _check_for(hint: Any) -> _FutureCheck:
 
 @cache
 def _timestamp_fields(kind: Hashable) -> tuple[tuple[str, Any], ...]:
-    """Return the name and type of each field that can hold a past timestamp, at any depth."""
+    """Return the name and type of each field of the attrs class `kind` that holds timestamps, directly or nested.
+
+    Fields named `until` are left out, because they hold due times, which may be in the future.
+    """
     if not isinstance(kind, type) or not attrs.has(kind):
         return ()
     attrs.resolve_types(kind)

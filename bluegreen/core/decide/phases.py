@@ -1,4 +1,4 @@
-"""One function for each phase. Each updates the phase's message or enters another phase."""
+"""The handlers of the rollout phases. Each updates the status message or moves the rollout to another phase."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _FROZEN_ADVICE = "frozen with both revisions kept. Use abort to roll back, or pr
 
 
 def run_phase(plan: Plan) -> None:
-    """Run the function of the current phase, then that of each phase entered during the same decision."""
+    """Run the handler of the rollout's current phase. If it enters another phase, run that phase's handler too."""
     visited: list[type] = []
     while type(plan.record.phase) not in visited:
         visited.append(type(plan.record.phase))
@@ -49,7 +49,10 @@ def run_phase(plan: Plan) -> None:
 
 
 def promoting(plan: Plan) -> None:
-    """Switch the routers one at a time, waiting for each to converge. Then evaluate the post-promotion gates."""
+    """Handle the Promoting phase: switch the routers one at a time, then evaluate the post-promotion gates.
+
+    Each switch must take effect before the next router is switched.
+    """
     current = plan.record.current
     stable = plan.record.stable
     assert current is not None  # every attempt has a revision
@@ -82,10 +85,11 @@ def promoting(plan: Plan) -> None:
 
 
 def _has_switched(plan: Plan, name: str, state: RouterState | None, current: RevisionId) -> bool:
-    """Return True if the promotion can continue past this router.
+    """Return True if this router has switched to the new revision (`current`), so that the promotion can continue.
 
-    The next router waits until this one has settled. So do the post-promotion gates, which would otherwise measure the
-    old revision. Entering Healthy does not wait for that, because no revision that is still needed is scaled down then.
+    If another router or a post-promotion gate comes next, the change must also have propagated. A gate would otherwise
+    measure the old revision. If nothing comes next, the router's own confirmation is enough, because entering Healthy
+    scales down no revision that is still needed.
     """
     has_post_gates = gates_of(plan.rollout, Stage.POST_PROMOTION) and not plan.record.waived()
     nothing_follows = name == plan.layers[-1][0] and not has_post_gates
@@ -131,7 +135,10 @@ def _ask_after_promotion(plan: Plan, current: RevisionId) -> None:
 
 
 def healthy(plan: Plan) -> None:
-    """Keep every router on the stable revision, and monitor that revision while the previous one can take over."""
+    """Handle the Healthy phase: keep every router on the stable revision.
+
+    While the previous revision is still fully available, also fail the release if the stable one loses all replicas.
+    """
     stable = plan.record.stable
     assert stable is not None  # Healthy always has a stable revision
     plan.preparing = True
@@ -162,7 +169,7 @@ def report_outage(plan: Plan) -> None:
 
 
 def report_fast_track(plan: Plan) -> None:
-    """Extend the phase's message while a fast-track rollback is skipping gates and hooks."""
+    """Add a note to the status message if gates and hooks are being skipped for a rollback to a recent revision."""
     phase = plan.record.phase
     waiver = plan.record.waived()
     if (
@@ -213,7 +220,11 @@ def _watch_rollback_window(plan: Plan, stable: RevisionId) -> None:
 
 
 def degraded(plan: Plan) -> None:
-    """Roll traffic back under rule 1, or hold it if the release is frozen. A recoverable attempt keeps progressing."""
+    """Handle the Degraded phase: roll traffic back to the stable revision once that has enough available replicas.
+
+    If the release is frozen (`onFailure: freeze`), traffic stays where it is. If the attempt can still recover, for
+    example after a missed progress deadline, it continues as in Progressing.
+    """
     phase = plan.record.phase
     assert isinstance(phase, Degraded)  # `run_phase` calls this for Degraded only
     if phase.reason in RECOVERING:
@@ -257,4 +268,4 @@ def _whereabouts(plan: Plan, stable: RevisionId) -> str:
     outage = f"neither revision {stable} nor the target of {routers} has available replicas"
     if plan.available(current):
         return f"{outage}. Use promote --full to send traffic to revision {current}"
-    return f"{outage}; holding still and keeping both"
+    return f"{outage}; holding still: traffic is not moved, and both revisions are kept"

@@ -62,7 +62,10 @@ def progressing(plan: Plan) -> None:
 
 
 def _gates_passed(plan: Plan, stage: Stage) -> bool:
-    """Return True if every gate of the stage has passed. Otherwise pause the rollout or fail the attempt."""
+    """Return True if all gates of `stage` (such as pre-promotion) have passed.
+
+    Otherwise pause the rollout if a gate is pending, or fail the attempt if a gate has failed.
+    """
     if (waiting := ask(plan, stage)) is None:
         return True
     gate, answer = waiting
@@ -79,7 +82,7 @@ def _gates_passed(plan: Plan, stage: Stage) -> bool:
 
 
 def _report_if_stranded(plan: Plan, current: RevisionId, stable: RevisionId) -> None:
-    """Extend the phase's message if traffic cannot be rolled back because the stable revision is dead."""
+    """Add a note to the status message if a rollback is blocked because the stable revision has no available pods."""
     if why := stranded(plan, stable):
         command = "resume" if plan.rollout.paused else "" if plan.record.waived() else "promote --full"
         advice = f". Use {command} to send traffic to revision {current}" if command else ""
@@ -101,10 +104,10 @@ def _prepare(plan: Plan, current: RevisionId, stable: RevisionId | None, forced:
 
 
 def _start_failure(plan: Plan, current: RevisionId) -> str:
-    """Return why the current revision cannot start, or "" if it should be tried further.
+    """Return why the revision being released cannot start, or "" if the engine should keep trying to start it.
 
-    A revision that has served, has live traffic or may get it back is retried indefinitely. A revision left over from
-    an earlier attempt is tried once more.
+    The engine never gives up on a revision that has served before, has live traffic, or may be needed for a rollback.
+    If the start failure dates from an earlier attempt, the revision gets one more try.
     """
     state = plan.revisions.get(current)
     record = plan.record
@@ -124,7 +127,11 @@ def _preview_size(plan: Plan) -> int:
 
 
 def _may_prepare(plan: Plan, stable: RevisionId | None) -> bool:
-    """Return True if no router is observed off the stable revision, or if a rollback is impossible as it is dead."""
+    """Return True if the new revision may be scaled up, because no rollback has to finish first.
+
+    This is so if every observed router routes to the stable revision. It is also so if a rollback is impossible,
+    because the stable revision still has no available replicas after `DEAD_AFTER_S` seconds.
+    """
     if stable is None:
         return True
     for name, state in plan.layers:
@@ -138,7 +145,10 @@ def _may_prepare(plan: Plan, stable: RevisionId | None) -> bool:
 
 
 def _wait_for_rollback(plan: Plan, current: RevisionId, stable: RevisionId | None) -> None:
-    """Wait for traffic to return to the stable revision. Enter Degraded if that is dead at the progress deadline."""
+    """Wait for traffic to return to the stable revision before the new revision starts.
+
+    Enter Degraded if the stable revision has no available replicas when the progress deadline expires.
+    """
     off = [name for name, state in plan.layers if state is not None and state.active != stable]
     since = min((plan.record.layer(name).off_since or plan.now for name in off), default=plan.now)
     dead = plan.workloads is not None and not plan.available(stable)
@@ -169,8 +179,9 @@ def _wait_for_replicas(plan: Plan, current: RevisionId) -> None:
 def _keep_progressing(plan: Plan, message: str, *, working: bool = True) -> None:
     """Enter or stay in Progressing, and enforce the progress deadline.
 
-    The deadline counts from the last increase in available replicas. It is checked only if `working` is true and the
-    workloads were observed. It restarts when spec.replicas is raised from 0.
+    The deadline counts from the last increase in available replicas. It is not checked if the workloads could not be
+    observed, or if the caller passes `working=False` because the delay is not the new revision's fault. It restarts
+    when spec.replicas is raised from 0.
     """
     phase = plan.record.phase
     current = plan.record.current
@@ -226,7 +237,10 @@ def _degrade(plan: Plan, reason: Reason, why: str, advice: str = _RECOVERY_ADVIC
 
 
 def _promote_if_ready(plan: Plan, current: RevisionId, stable: RevisionId | None, forced: bool) -> None:
-    """Evaluate the pre-promotion gates. Promote if they pass, all replicas are available and all routers are seen."""
+    """Evaluate the pre-promotion gates, and start the promotion if they pass.
+
+    The promotion also requires that all replicas are available, and that every router could be observed.
+    """
     if not _gates_passed(plan, Stage.PRE_PROMOTION):
         return
     plan.full_size = True
@@ -236,7 +250,7 @@ def _promote_if_ready(plan: Plan, current: RevisionId, stable: RevisionId | None
     elif unobserved:
         _keep_progressing(plan, f"cannot observe {router_names(unobserved)}, so promotion is on hold", working=False)
     elif plan.pending_layers() and not forced:
-        _keep_progressing(plan, "invalidating a pending router write before promotion", working=False)
+        _keep_progressing(plan, "cancelling an unconfirmed traffic switch before promotion", working=False)
     elif plan.rollout.paused:
         _pause(plan, PauseReason.SPEC, _PAUSED_MESSAGE)
     else:
@@ -258,7 +272,7 @@ def _pause(plan: Plan, reason: PauseReason, message: str, gate: str = "", until:
 
 
 def _return_to_stable(plan: Plan, stable: RevisionId) -> None:
-    """Handle a declared template that equals the stable revision: route traffic to it, without a promotion."""
+    """Route traffic back to the stable revision, without gates, when the pod template has been reverted to it."""
     plan.preparing = True
     phase = plan.record.phase
     if all_followed(plan, stable) and plan.is_fully_available(stable) and not plan.pending_layers():

@@ -26,12 +26,13 @@ from bluegreen.core.spec import OnFailure, RevisionId
 
 
 def adopt(plan: Plan) -> bool:
-    """If the record is new, adopt the revision that has live traffic as the stable one.
+    """On the first run, take the revision that already has live traffic as the stable one.
 
-    This needs one complete observation. Return False until there has been one.
+    Return False until the workloads and all routers have been observed together, and True from then on.
 
-    If a router selects all revisions, the only revision with available replicas is stable. If the routers disagree, the
-    declared revision is treated as the one being released, unless no other revision is serving.
+    If a router selects the pods of all revisions, and only one revision has available replicas, that one is stable. If
+    the routers route to different revisions, a serving revision that differs from the rollout's pod template is
+    preferred, because the template's revision may not have passed its gates.
     """
     if plan.record.adopted:
         return True
@@ -58,9 +59,10 @@ def adopt(plan: Plan) -> bool:
 
 
 def follow_template(plan: Plan) -> bool:
-    """Start a new attempt if the template changed or an operator requested one. Return True if the phases may run.
+    """Start a new attempt if the pod template changed, or if a human operator requested one.
 
-    No attempt starts while a traffic write of the last attempt is pending. The rollback invalidates those writes first.
+    A traffic switch of the last attempt that may still take effect delays the new attempt. The function then works on
+    cancelling that switch, and returns False so that the caller skips the phase handlers. Otherwise it returns True.
     """
     record = plan.record
     template = plan.workloads.template if plan.workloads else record.current
@@ -97,12 +99,15 @@ def _close_attempt(plan: Plan, template: RevisionId) -> None:
     if isinstance(plan.record.phase, Progressing):
         plan.set_message(f"rolling traffic back to revision {stable} before starting revision {template}")
     else:
-        plan.set_message(f"invalidating pending writes of the last attempt before starting revision {template}")
+        plan.set_message(f"cancelling an unconfirmed traffic switch before starting revision {template}")
     bring_back(plan, stable)
 
 
 def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None) -> None:
-    """Start a new attempt. Gate answers, approvals and outcomes of earlier attempts are discarded."""
+    """Start a new attempt to release `revision`, discarding earlier gate results, approvals and measurements.
+
+    `waiver`, if given, is the reason why this attempt skips its gates, such as promote-full.
+    """
     _accept_frozen(plan, revision)
     if runs := [memory.run.ended(plan.now, "the attempt ended") for memory in plan.record.gates if memory.run]:
         plan.archive_runs(runs)
@@ -152,7 +157,11 @@ def _other_target_serves(plan: Plan, revision: RevisionId) -> bool:
 
 
 def _accept_frozen(plan: Plan, revision: RevisionId) -> None:
-    """Make a frozen revision stable when a newer one supersedes it, because freezing forbids an automatic rollback."""
+    """If the last release is frozen, make its revision stable before the release of another `revision` starts.
+
+    A frozen release failed after promotion, but kept the live traffic (`onFailure: freeze`). If its revision did not
+    become stable, the new attempt would roll that traffic back, which the policy forbids.
+    """
     record = plan.record
     frozen = isinstance(record.phase, Degraded) and record.phase.reason is Reason.FROZEN
     if frozen and revision not in (record.current, record.stable) and record.current:
@@ -189,22 +198,25 @@ def fast_track(plan: Plan, revision: RevisionId) -> str:
 
 
 def _within_delay(plan: Plan, kept: Retained) -> bool:
-    """Return True if the revision's scale-down delay has started and not expired.
+    """Return True if the scale-down delay of an old revision (`kept`) has started and has not expired.
 
-    A revision that is still running only because no engine was there to scale it down counts as gone.
+    Only the timer counts. After it expires the result is False, even if the revision's replicas are still running.
     """
     return kept.since is not None and (kept.delay_s is None or not plan.passed(kept.since, kept.delay_s))
 
 
 def _ordinal(plan: Plan, revision: RevisionId) -> int:
-    """Return the revision's ordinal. A revision that does not exist yet is newer than all existing ones."""
+    """Return the revision's sequence number, in order of creation. A revision not created yet gets the next number."""
     if revision in plan.revisions:
         return plan.revisions[revision].ordinal
     return 1 + max((state.ordinal for state in plan.revisions.values()), default=0)
 
 
 def fail(plan: Plan, reason: Reason, why: str, *, may_freeze: bool = False) -> None:
-    """End the attempt and roll traffic back. With `may_freeze`, freeze instead if the policy's `onFailure` says so."""
+    """Fail the current attempt, so that traffic is rolled back.
+
+    If `may_freeze` is true and the policy has `onFailure: freeze`, leave the traffic where it is instead.
+    """
     if may_freeze and plan.rollout.policy.on_failure is OnFailure.FREEZE:
         if isinstance(plan.record.phase, Healthy):  # a later abort needs a revision to roll back to
             plan.remember(stable=plan.record.previous, previous=None)
@@ -217,7 +229,7 @@ def fail(plan: Plan, reason: Reason, why: str, *, may_freeze: bool = False) -> N
 
 
 def complete(plan: Plan) -> None:
-    """Make the current revision stable. The old stable revision becomes the target of a later abort."""
+    """Complete the release: make the new revision stable, and remember the old one in case of a later rollback."""
     record = plan.record
     assert record.current is not None  # only the current revision can be promoted
     previous = record.stable if record.stable != record.current else record.previous

@@ -20,7 +20,9 @@ RESTART_GRACE_S = 30
 
 
 def retire_expired(plan: Plan) -> None:
-    """Update the timers of the retained revisions, and scale down those that have expired and are not in use.
+    """Scale down the old revisions whose scale-down delay has expired and whose connections have drained.
+
+    This also updates the scale-down timer of each old revision.
 
     A timer starts when every router has converged on the stable revision. It keeps running while connections drain and
     while other revisions are released. It is reset whenever its revision may have traffic.
@@ -57,9 +59,10 @@ def _is_gone(plan: Plan, revision: RevisionId) -> bool:
 
 
 def _window_open(plan: Plan) -> bool:
-    """Return True if the rollback window is open: every router is on the stable revision, and no promotion is running.
+    """Return True if traffic has settled on the stable revision, so that old revisions' scale-down timers may run.
 
-    If no revision was ever stable, the window opens once the first release is aborted.
+    Every router must route to the stable revision, and no promotion may be in progress. If there is no stable revision
+    yet, the result is True once the first release has been aborted.
     """
     record = plan.record
     if plan.workloads is None or isinstance(record.phase, Promoting) or plan.pending_layers():
@@ -72,12 +75,15 @@ def _window_open(plan: Plan) -> bool:
 
 
 def _stable_is_fully_available(plan: Plan) -> bool:
-    """Return True if the stable revision can carry all traffic. If there is none, there is no traffic to carry."""
+    """Return True if all desired replicas of the stable revision are available, or if there is no stable revision."""
     return plan.record.stable is None or plan.is_fully_available(plan.record.stable)
 
 
 def _retained_entries(plan: Plan) -> list[Retained]:
-    """Return the retained revisions, plus a new entry for each revision that has replicas but is not needed."""
+    """Return the old revisions that are kept running, each with its scale-down delay.
+
+    These are the ones already in the record, plus any other revision that has replicas but is no longer needed.
+    """
     record = plan.record
     strategy = plan.rollout.strategy
     needed = {record.stable} if plan.given_up else {record.stable, record.current}
@@ -105,7 +111,8 @@ def _with_traffic(plan: Plan) -> set[RevisionId]:
 def _update_timer(plan: Plan, entry: Retained, window_open: bool) -> Retained:
     """Start, reset or keep the scale-down timer of one revision.
 
-    For a revision that never had live traffic, the timer runs regardless of where the routers point.
+    For a revision that never had live traffic, the timer runs regardless of where the routers point. For other
+    revisions, it starts only if `window_open` is true, which means that every router routes to the stable revision.
     """
     runs = window_open or is_unserved(plan, entry.revision)
     if entry.since is None and runs and _stable_is_fully_available(plan):
@@ -137,7 +144,11 @@ def _expired(plan: Plan, entries: list[Retained]) -> set[RevisionId]:
 
 
 def _max_drain_expired(plan: Plan, since: datetime, time_s: float) -> bool:
-    """Return True if the maximum drain time has elapsed on top of the revision's own delay, `time_s`."""
+    """Return True if it is time to stop waiting for an old revision's connections to close.
+
+    That time is `since + time_s + drain_max_seconds`, where `since` is the start of the revision's scale-down timer and
+    `time_s` is its scale-down delay. Always False if the policy sets no maximum.
+    """
     longest_s = plan.rollout.policy.drain_max_seconds
     return longest_s is not None and plan.passed(since, time_s + longest_s)
 
@@ -176,10 +187,10 @@ def ensure_replicas(plan: Plan) -> None:
 
 
 def _largest_preview(plan: Plan, revision: RevisionId) -> int:
-    """Return the preview size that the current revision may keep until it is stable, even after its gates pass.
+    """Return previewReplicaCount if `revision` is being released and is not stable yet, and 0 otherwise.
 
-    A preview may be larger than spec.replicas. If it were scaled down while the promotion is blocked, it would have too
-    few replicas for its gates again.
+    The revision may keep that many replicas even if spec.replicas is lower. If it were scaled down while the promotion
+    is blocked, it would no longer have enough replicas for its gates.
     """
     record = plan.record
     if revision != record.current or revision == record.stable:
@@ -222,9 +233,10 @@ def forget_oldest(plan: Plan) -> None:
 
 
 def prepare_layers(plan: Plan) -> None:
-    """Make exactly the running revisions addressable on every router that needs preparing.
+    """Update each router's backends to match the revisions that have replicas. Routers without backends are skipped.
 
-    A revision that a slot routes to stays addressable anyway, so it is no reason to prepare the router again.
+    A router always keeps the backend that its active or preview route uses. Such a backend does not trigger an update,
+    even if its revision has no replicas.
     """
     if plan.workloads is None:
         return

@@ -31,7 +31,11 @@ def router_names(names: Iterable[str]) -> str:
 
 
 def settle_writes(plan: Plan) -> None:
-    """Drop each pending write whose object has a different version in an uncached read. It can never be applied."""
+    """Remove from the record the requested traffic switches and scale-downs that can no longer take effect.
+
+    Each such write is conditional on its object's concurrency token (like resourceVersion). Once an uncached read shows
+    a different token, the write has either been applied already or will be rejected.
+    """
     record = plan.record
     if record.outstanding:
         versions: dict[str, str | None] = {}  # None: not observed, so the version is unknown
@@ -71,9 +75,10 @@ def _update_may_show(plan: Plan) -> None:
 
 
 def track(plan: Plan, target: RevisionId, *, in_turn: bool = False) -> None:
-    """Record for each router since when it has been converged on the target, or since when it has been off target.
+    """Record, for each router, since when it has routed to the `target` revision, or since when it has failed to.
 
-    With `in_turn`, a router does not count as off target until the routers before it have settled.
+    Set `in_turn` if the routers are switched one at a time. A router is then not counted as late until the changes to
+    the routers before it have propagated.
     """
     waiting = False
     for name, state in plan.layers:
@@ -99,13 +104,19 @@ def _mark_off_target(plan: Plan, memory: LayerMemory, *, drifted: bool) -> Layer
 
 
 def followed(plan: Plan, name: str, state: RouterState | None, target: RevisionId) -> bool:
-    """Return True if the router routes to the target and has converged, as confirmed by its probe if it has one."""
+    """Return True if the router routes to `target` and reports the change as applied.
+
+    If the router has an HTTP probe, the probe must confirm this too.
+    """
     memory = plan.record.layer(name)
     return state is not None and state.active == target == memory.on and memory.converged_at is not None
 
 
 def settled(plan: Plan, name: str, state: RouterState | None, target: RevisionId) -> bool:
-    """Return True if the router has converged on the target, and a probe confirms it or its settle time has elapsed."""
+    """Return True if the router's switch to `target` is applied and has had time to reach clients.
+
+    Either the router's HTTP probe confirms this, or a fixed delay (`settleSeconds`) has elapsed since the switch.
+    """
     since = plan.record.layer(name).converged_at
     if state is None or since is None or not followed(plan, name, state, target):
         return False
@@ -118,7 +129,7 @@ def in_use(plan: Plan, revision: RevisionId) -> bool:
 
 
 def all_followed(plan: Plan, target: RevisionId) -> bool:
-    """Return True if every router was observed to have converged on the target."""
+    """Return True if every router routes to the `target` revision and reports the change as applied."""
     return all(followed(plan, name, state, target) for name, state in plan.layers)
 
 
@@ -131,10 +142,13 @@ def stranded(plan: Plan, stable: RevisionId) -> str:
 
 
 def bring_back(plan: Plan, target: RevisionId, *, empty_only: bool = False, but: str = "") -> None:
-    """Route every observed router to the target, as soon as rule 1 allows it.
+    """Roll live traffic back to the `target` revision on every observed router, in reverse promotion order.
 
-    Routers are handled in reverse promotion order. A pending write is invalidated by rewriting the router. With
-    `empty_only`, routers that are serving from another revision are skipped. The router named `but` is always skipped.
+    The rollback waits until `target` has enough available replicas (safety rule 1 in this package's docstring). If a
+    router is not switched now, any earlier switch that may still take effect on it is cancelled.
+
+    With `empty_only`, routers whose current revision has available replicas are skipped. The router named `but` is
+    always skipped.
     """
     for name, state in reversed(plan.layers):
         if state is None or name == but or (empty_only and _serving_replicas(plan, state.active, target)):
@@ -144,10 +158,10 @@ def bring_back(plan: Plan, target: RevisionId, *, empty_only: bool = False, but:
 
 
 def hold(plan: Plan, frozen: RevisionId) -> None:
-    """Leave every router as it is, except those that an external edit left with no replicas to route to.
+    """Keep traffic where it is while a release is frozen, which means that it failed but is not rolled back.
 
-    These are routed to the frozen revision if it is fully available, as rule 1 requires for a move forward. Otherwise
-    they are routed to the stable revision.
+    A router is changed only if an external edit left it with no available replicas to route to. It is then switched to
+    the failed revision (`frozen`) if that is fully available, and otherwise to the stable revision.
     """
     stable = plan.record.stable
     fully_available = plan.available(frozen) >= max(plan.rollout.replicas, 1)
@@ -163,7 +177,11 @@ def hold(plan: Plan, frozen: RevisionId) -> None:
 
 
 def end_pending(plan: Plan, name: str, state: RouterState) -> None:
-    """Invalidate a pending write to the router by rewriting its current value, which changes its version."""
+    """Cancel an earlier traffic switch that may still take effect on this router.
+
+    The router's current route is written again. That changes its concurrency token (like resourceVersion), so the
+    earlier, conditional write is rejected if it arrives late.
+    """
     if plan.pending("layer", name) and isinstance(state.active, str):
         plan.act(Point(name, Slot.ACTIVE, state.active, state.version))
 
@@ -171,7 +189,7 @@ def end_pending(plan: Plan, name: str, state: RouterState) -> None:
 def point(plan: Plan, name: str, state: RouterState, revision: RevisionId, *, wholly: bool = False) -> bool:
     """Add an action that routes live traffic to the revision, if it can serve on this router now. Return True if so.
 
-    With `wholly`, the router must be prepared for every available replica, not only for some.
+    With `wholly`, the router must know the address of every available replica. Otherwise one is enough.
     """
     if plan.available(revision) < 1 or plan.pending("revision", revision):
         return False
@@ -182,7 +200,10 @@ def point(plan: Plan, name: str, state: RouterState, revision: RevisionId, *, wh
 
 
 def addressable(plan: Plan, state: RouterState, revision: RevisionId, *, wholly: bool = False) -> bool:
-    """Return True if the router is prepared for replicas of the revision that still exist, or needs no preparing."""
+    """Return True if the router has a backend for the revision, or needs no backends to be configured.
+
+    If the revision's replicas have addresses, the backend must list at least one of them, or all of them with `wholly`.
+    """
     if state.prepared is None:
         return True
     addresses = set(plan.revisions[revision].addresses)
@@ -193,10 +214,10 @@ def addressable(plan: Plan, state: RouterState, revision: RevisionId, *, wholly:
 
 
 def point_preview(plan: Plan) -> None:
-    """Route the preview slots to the revision being released, once it has an available replica.
+    """Switch each router's preview route to the revision being released, once that has an available replica.
 
-    Before that, after an abort and between releases, they route to the stable revision. A slot does not keep routing
-    to a revision that has no replicas left.
+    Before that, after an abort and between releases, the preview route goes to the stable revision. It is never left on
+    a revision that has no replicas.
     """
     if not plan.rollout.strategy.preview_service or plan.workloads is None:
         return
@@ -222,7 +243,7 @@ def point_preview(plan: Plan) -> None:
 
 
 def _preview_target(plan: Plan, shown: Shown) -> RevisionId | Nothing | None:
-    """Return the target for a preview slot that currently routes to `shown`, or None to leave the slot as it is."""
+    """Return where a router's preview route should go, or None to leave it as it is. `shown` is where it goes now."""
     current = plan.record.current
     stable = plan.record.stable
     if current is not None and not plan.given_up:
@@ -248,10 +269,11 @@ def _has_replicas(plan: Plan, revision: RevisionId) -> bool:
 
 
 def preview_behind(plan: Plan, revision: RevisionId) -> list[str]:
-    """Return the names of the routers whose preview slot is not yet confirmed to route to the revision.
+    """Return the names of the routers whose preview route is not yet confirmed to reach the revision.
 
-    A slot is confirmed when the router reports that the change has propagated, or when its settle time has elapsed.
-    Until then another revision may answer preview requests, and a gate would measure that one.
+    A route is confirmed when the router reports that the change has propagated. If the router cannot report that, it is
+    confirmed after a fixed delay (`settleSeconds`). Until then another revision may answer preview requests, and a gate
+    would measure the wrong revision.
     """
     return [
         name
@@ -282,7 +304,10 @@ def _may_go_back(plan: Plan, name: str, state: RouterState, target: RevisionId) 
 
 
 def _serving_replicas(plan: Plan, shown: Shown, target: RevisionId) -> int:
-    """Return the number of available replicas behind a slot. If it selects all revisions, exclude the target's."""
+    """Return the number of available replicas behind a route whose current destination is `shown`.
+
+    If the route selects all revisions at once, the replicas of the `target` revision are not counted.
+    """
 
     def others() -> list[RevisionState]:
         return [state for state in plan.revisions.values() if state.id != target]
@@ -293,7 +318,10 @@ def _serving_replicas(plan: Plan, shown: Shown, target: RevisionId) -> int:
 
 
 def _backoff_expired(plan: Plan, memory: LayerMemory) -> bool:
-    """Return True if an external edit may be reverted: the first at once, repeated ones with exponential backoff."""
+    """Return True if the engine may now revert a change that another process made to a router.
+
+    The first such change is reverted at once. Repeated changes are reverted with exponential backoff.
+    """
     if memory.heals < 2 or memory.off_since is None:
         return True
     return plan.passed(memory.off_since, min(2 ** (memory.heals - 2), HEAL_LIMIT_S))

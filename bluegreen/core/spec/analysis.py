@@ -121,7 +121,7 @@ class Metric:
 
     @property
     def samples_wanted(self) -> int:
-        """The number of real values (not empty results) needed for a verdict."""
+        """The number of measurements that must return data before the metric can have a verdict."""
         if self.min_samples is not None:
             return self.min_samples
         return 0 if self.on_no_data is OnNoData.PASS else 1

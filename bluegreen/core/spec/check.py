@@ -228,9 +228,10 @@ def _metric_relation_problems(metric: Metric) -> Iterator[tuple[tuple[str | int,
 
 
 def _count_problems(metric: Metric, count: int) -> Iterator[tuple[tuple[str | int, ...], str, str]]:
-    """Yield a problem for each limit that `count` measurements cannot reach.
+    """Yield a validation problem for each of the metric's limits that `count` measurements can never reach.
 
-    Without an explicit count there is one measurement, and higher failure and inconclusive limits are harmless.
+    If the manifest sets no count, the metric is measured once. Failure and inconclusive limits are then not checked,
+    because higher values do no harm.
     """
     limit = metric.failure_limit
     streak = metric.consecutive_success_limit
@@ -292,7 +293,7 @@ def hook_problems(hooks: Sequence[Hook], path: Sequence[str | int]) -> list[Prob
                 message = f"{hook.deadline_seconds} is too small"
                 errors.append(Problem((*item_path, "deadlineSeconds"), message, "the minimum is 1"))
             if point is HookPoint.ON_ABORT and hook.on_deadline is OnDeadline.HOLD:
-                message = "an onAbort hook cannot hold: the release has already failed, so it would block the next one"
+                message = "an onAbort hook cannot use hold: it would block the next release after a failed one"
                 errors.append(Problem((*item_path, "onDeadline"), message, "use abort or continue"))
             seen.append(hook.name)
     return errors

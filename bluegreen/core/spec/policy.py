@@ -21,7 +21,7 @@ class GateSpec:
 
 
 class OnFailure(StrEnum):
-    """The response to a failed post-promotion gate: roll traffic back, or freeze it and keep both revisions."""
+    """What to do when a post-promotion gate fails: roll traffic back, or leave it and keep both revisions running."""
 
     ROLLBACK = "rollback"
     FREEZE = "freeze"
@@ -83,7 +83,7 @@ class HookPoint(StrEnum):
 
 @frozen
 class Hook:
-    """An extra step of a release, such as a migration. It runs once per attempt, and is found again after a crash.
+    """An extra step of a release, such as a migration. It runs once per attempt, even if the engine restarts.
 
     `options` depend on `kind`: `command` has `argv` and optionally `env`; `webhook` has `url` and optionally `headers`
     and `body`. In the options, `{{args.NAME}}` is replaced by the secret with that name.
@@ -124,7 +124,7 @@ class LocalSpec:
 
 
 class PolicySource(StrEnum):
-    """The origin of a policy value. The members are in order of precedence, highest first."""
+    """Where a policy setting came from, such as the rollout's own policy or a default. Highest precedence first."""
 
     ROLLOUT = "rollout"
     """The Rollout's own policy."""
@@ -144,8 +144,8 @@ class RolloutPolicy:
 
     `drain_max_seconds` is how long a scale-down waits for open connections to close. None means no limit.
 
-    `sources` records the origin of each value set in a manifest, keyed by the names that `policy_values` uses. Entries
-    for the rollout's own policy are ignored when two policies are compared.
+    `sources` maps each setting's manifest field name to where its value came from: the rollout's own policy, or a
+    namespace or cluster default. Entries of the first kind are ignored when two policies are tested for equality.
     """
 
     routers: tuple[RouterSpec, ...] = (RouterSpec(),)

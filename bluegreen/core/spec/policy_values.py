@@ -33,7 +33,8 @@ class PolicyValue:
 def policy_values(rollout: Rollout) -> dict[str, PolicyValue]:
     """Return the rollout's effective policy values and their origins, keyed by manifest field name.
 
-    A metric's setting is included only if a policy sets it, under a key such as `prePromotionAnalysis/errors.onNoData`.
+    Per-metric settings are included only if a policy sets them, under a key such as
+    `prePromotionAnalysis/errors.onNoData`.
     """
     policy = rollout.policy
     built_in = RolloutPolicy()

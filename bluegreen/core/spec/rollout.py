@@ -182,7 +182,8 @@ class Rollout:
 def revision_name(template: Mapping[str, JSON]) -> RevisionId:
     """Return the revision ID of a pod template: the first ten hex digits of a hash of its content.
 
-    The result is stable across versions. Use it in adapters whose platform does not name revisions itself.
+    The result is the same in every version of this library. Use it in adapters whose platform does not name revisions
+    itself.
     """
     text = json.dumps(template, sort_keys=True, separators=(",", ":"), ensure_ascii=False)
     return RevisionId(hashlib.sha256(text.encode()).hexdigest()[:10])
