@@ -15,10 +15,10 @@ ANY_COMMAND: Final = (Exit.INTERNAL, Exit.BAD_INPUT, Exit.BACKEND, Exit.INTERRUP
 
 @frozen
 class CommandEnd:
-    """The exit codes of one command.
+    """The exit codes of one command, for its help text.
 
     `ok` completes the sentence "Exits with code 0 when ...". It is empty for a command that never exits with code 0.
-    `others` are the command's exit codes in addition to 0 and `ANY_COMMAND`.
+    `others` are the command's additional exit codes, besides 0 and the error codes that every command can return.
     """
 
     ok: str

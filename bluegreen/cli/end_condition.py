@@ -47,10 +47,11 @@ class Until(StrEnum):
 
 @frozen
 class Goal:
-    """The state that a command waits for.
+    """The state that a command waits for before it exits.
 
-    The release must reach `until`. If `rollback` is True, the revision must lose its live traffic instead. `revision`
-    is the revision that the command applies to, or None for whichever revision is declared.
+    `until` is the point that the release must reach, as in --until. If `rollback` is True, the command instead waits
+    for the revision to lose its live traffic. `revision` is the revision that the command applies to, or None for the
+    revision of the current spec.
     """
 
     until: Until = Until.HEALTHY
@@ -60,9 +61,10 @@ class Goal:
 
 @frozen
 class Ending:
-    """The exit code of a command, or None if the command must keep running.
+    """Whether a command can exit yet. `code` is its exit code, or None if it must keep running.
 
-    `reason` explains what the command is waiting for or left unfinished, if the rollout's phase does not.
+    `reason` tells the user what the command is still waiting for, or what it leaves unfinished. It is empty if the
+    rollout's phase already explains that.
     """
 
     code: Exit | None
@@ -73,7 +75,10 @@ NOT_DONE = Ending(None)
 
 
 def ending_of(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapshot, now: datetime) -> Ending:
-    """Return whether and how a command with this goal exits, given a snapshot and the decision made for it."""
+    """Decide whether a command that waits for `goal` can exit now, and with which exit code.
+
+    `decision` is the engine's next step, computed from `snapshot`.
+    """
     record = decision.record
     workloads = snapshot.workloads
     if not isinstance(workloads, Observed):
@@ -117,9 +122,10 @@ def _release_ending(until: Until, rollout: Rollout, decision: Decision, snapshot
 
 
 def _is_busy(until: Until, decision: Decision) -> bool:
-    """Return True if actions or writes are pending.
+    """Return True if the engine has actions to start or finish, so the command must not exit yet.
 
-    Scale-downs count only for `--until retired`, because there may be no supervisor to finish them.
+    Scale-downs of old revisions count only with `--until retired`. With any other value, the command does not wait for
+    them.
     """
     if until is Until.RETIRED:
         return bool(decision.actions or decision.record.outstanding)
@@ -146,10 +152,10 @@ def _code_of_phase(until: Until, rollout: Rollout, decision: Decision, snapshot:
 
 
 def _rollback_ending(goal: Goal, decision: Decision, snapshot: Snapshot) -> Ending:
-    """Return the ending of a rollback.
+    """Decide whether a command that waits for a rollback can exit now, and with which exit code.
 
-    It succeeds when the stable revision has the live traffic. If there is no stable revision, it succeeds when the
-    aborted revision has no live traffic.
+    The rollback has succeeded when the stable revision has the live traffic. If there is no stable revision, it has
+    succeeded when the aborted revision has no live traffic.
     """
     record = decision.record
     stable = decision.record.stable
@@ -171,7 +177,11 @@ def _rollback_ending(goal: Goal, decision: Decision, snapshot: Snapshot) -> Endi
 
 
 def _is_rolled_back(record: Record, snapshot: Snapshot) -> bool:
-    """Return True if live traffic has returned to the stable revision after a failure, or does not have to."""
+    """Return True if every router sends live traffic to the stable revision again after a failed release.
+
+    Also return True if no rollback will happen: there is no stable revision, or the release is frozen until a user
+    decides.
+    """
     frozen = isinstance(record.phase, Degraded) and record.phase.reason is Reason.FROZEN
     return record.stable is None or frozen or _all_route_to(snapshot, record.stable)
 
@@ -185,7 +195,11 @@ def _abort_hook_pending(decision: Decision) -> bool:
 
 
 def _scale_down_ending(code: Exit, rollout: Rollout, decision: Decision, snapshot: Snapshot, now: datetime) -> Ending:
-    """Return `code` once the old revisions are scaled down, or only connections without a drain limit remain."""
+    """Decide whether a command that waits for old revisions to be scaled down can exit now.
+
+    It exits with `code` once they are scaled down. It also does so if only open connections keep them running and the
+    policy sets no maximum drain time, because that wait might never end.
+    """
     assert isinstance(snapshot.workloads, Observed)  # Checked by `ending_of`.
     state = snapshot.workloads.value
     record = decision.record
@@ -201,7 +215,10 @@ def _scale_down_ending(code: Exit, rollout: Rollout, decision: Decision, snapsho
 
 
 def _held_open(rollout: Rollout, record: Record, old: Retained, snapshot: Snapshot, now: datetime) -> bool:
-    """Return True if an old revision's delay has expired, but open connections keep it running indefinitely."""
+    """Return True if only open connections keep the old revision running, with no time limit.
+
+    That means that its scale-down delay has passed, and that the policy sets no maximum drain time.
+    """
     since = old.since or record.phase.since
     routers = [layer.seen.value for layer in snapshot.layers if isinstance(layer.seen, Observed)]
     busy = any(router.busy(old.revision) for router in routers)

@@ -47,7 +47,10 @@ class CommonOptions:
 
     @property
     def flags(self) -> str:
-        """The flags that another command needs to find the same rollout. Each flag is preceded by a space."""
+        """The options, such as --namespace, to append to a suggested command so that it finds the same rollout.
+
+        Each option is preceded by a space.
+        """
         given = (
             ("--backend", self.backend if self.backend != LOCAL else None),
             ("--context", self.context),
@@ -71,12 +74,18 @@ def command(function: CommandFunction) -> Callable[..., None]:
 
 
 def checking_command(function: CommandFunction) -> Callable[..., None]:
-    """Decorate a `command` that only reads manifests. Without --backend, the backend is inferred from each manifest."""
+    """Like the `command` decorator, but for a command that only reads manifests, such as `lint`.
+
+    Without --backend, such a command infers the backend from each manifest.
+    """
     return _add_store_options(_as_callback(function, checks=True))
 
 
 def reconciling_command(function: CommandFunction) -> Callable[..., None]:
-    """Decorate a `command` that may reconcile a rollout. It adds --secrets, which metrics and hooks may need."""
+    """Like the `command` decorator, but for a command that may reconcile a rollout itself.
+
+    It adds the --secrets option, because metrics and hooks may need secrets.
+    """
     folder = click.Path(path_type=Path, file_okay=False, exists=True)
     text = "Directory of secrets, with one file per value: DIRECTORY/NAME/KEY."
     return _add_store_options(

@@ -43,16 +43,17 @@ class StopSignal:
         return self._received.result() if self._received.done() else None
 
     async def or_(self, other: asyncio.Future[T], timeout_s: float | None = None) -> T | Exit | None:
-        """Wait until `other` is done, a stop is requested, or `timeout_s` seconds have passed.
+        """Wait until the future `other` is done, the command is told to stop, or `timeout_s` seconds have passed.
 
-        Return the result of `other` if it is done. Otherwise return the stop's exit code, or None if there is none.
+        Returns the result of `other` if it is done. If a signal or the command's own timeout stopped the wait, returns
+        the exit code for that. Otherwise returns None.
         """
         both: list[asyncio.Future[Any]] = [self._received, other]
         await asyncio.wait(both, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
         return other.result() if other.done() else self.received
 
     async def sleep(self, seconds: float) -> Exit | None:
-        """Sleep for `seconds`, or until a stop is requested. Return the stop's exit code, or None."""
+        """Sleep for `seconds` and return None. On a signal or the command's timeout, return its exit code at once."""
         await asyncio.wait([self._received], timeout=seconds)
         return self.received
 

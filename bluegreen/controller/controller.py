@@ -163,7 +163,10 @@ class Controller:
         return self._informers.alive()
 
     def managed_objects(self, *kinds: Kind) -> Iterator[CachedObject]:
-        """Yield all cached objects of these kinds, except other controllers' Rollouts. A standby yields nothing."""
+        """Yield all cached objects of these kinds, except Rollouts with another controller's instance ID.
+
+        Yields nothing while this process is not the leader.
+        """
         for informer in [self._informers.of(kind) for kind in kinds] if self.leads else []:
             for cached in informer.everywhere():
                 if informer.kind not in ROLLOUTS or (cached.label or "") == self._instance:
@@ -220,7 +223,7 @@ class Controller:
                 typed = {"apiVersion": key.kind.version, "kind": key.kind.name, **body}
                 self._on_event(typed, Failed("reconcile", error, timing.again_s or 0.0))
         except Exception:
-            log.exception("an observer failed")
+            log.exception("an on_event or on_reconciled callback raised an exception")
 
     async def _reconcile(self, key: ObjectKey, shared: Dependencies) -> float | None:
         body = self._informers.of(key.kind).get(key.namespace, key.name)
@@ -293,7 +296,11 @@ class Controller:
         self.queue.add(key, after_s, urgent=kind in ROLLOUTS and _requests_abort(cached))
 
     def _enqueue_all(self) -> None:
-        """Enqueue every object. Releases in progress and orphaned Services are due at once; the rest are staggered."""
+        """Enqueue every cached object for a reconcile.
+
+        Healthy Rollouts, and Services and routes whose Rollout exists, are spread over time to avoid a burst of work.
+        Everything else, such as a release in progress, is due at once.
+        """
         idle_count = 0
         rollouts = set[tuple[str, str]]()
         for kind in self._kinds:

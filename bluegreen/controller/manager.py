@@ -65,12 +65,12 @@ class RequestCounter(RequestInterceptor):
         self._on_request = on_request
 
     def answered(self, ask: ApiRequest, status: int) -> None:
-        """Count the request."""
+        """Report a completed API request (`ask`) and its HTTP status to the `on_request` callback."""
         self._on_request(ask.verb, ask.kind.plural, status)
 
 
 class LeaderOnlyWrites(RequestCounter):
-    """Refuses every write while this process is not the leader, even a write that was decided while it was."""
+    """An API request interceptor that rejects writes unless this process is the leader when they are sent."""
 
     leads: Callable[[], bool] = staticmethod(lambda: False)
 

@@ -1,4 +1,4 @@
-"""Describes a routine wait of a release in one sentence, which text output shows instead of the phase."""
+"""Builds a short status line, such as `Running hook beforePreview/migrate`, to show in place of the phase."""
 
 from __future__ import annotations
 
@@ -13,10 +13,11 @@ from bluegreen.views.hooks import hooks_in
 
 
 def activity_of(rollout: Rollout, record: Record, snapshot: Snapshot, now: datetime) -> str:
-    """Return a sentence if the release is only waiting for a hook or for the preview Service, else an empty string.
+    """Return a short status line if the release is only waiting for a hook or for the preview Service.
 
-    The result is also empty if an observation or an action failed, or if live traffic is on an unexpected revision.
-    The phase's message then has details that must not be hidden.
+    Text output shows this line in place of the phase and its message. Otherwise the result is an empty string. It is
+    also empty if an observation or an action failed, or if live traffic is on an unexpected revision, so that the
+    phase's message about the problem stays visible.
     """
     phase = record.phase
     routers = [layer.seen.value for layer in snapshot.layers if isinstance(layer.seen, Observed)]

@@ -75,7 +75,7 @@ def runs_in(record: Record) -> tuple[AnalysisRun, ...]:
 
 
 def with_final_phases(run: AnalysisRun) -> AnalysisRun:
-    """Return the run for display. If it has finished, each unfinished metric gets the run's final phase."""
+    """Return the analysis run for display. If it has ended, metrics that had not finished show the run's phase."""
     if not run.phase.is_terminal:
         return run
     metrics = (metric if metric.phase.is_terminal else attrs.evolve(metric, phase=run.phase) for metric in run.metrics)

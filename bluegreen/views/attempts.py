@@ -1,4 +1,4 @@
-"""Splits a rollout's history into release attempts, and interprets pauses and adoptions."""
+"""Splits a rollout's history into release attempts. Also recognizes pauses, and revisions adopted while live."""
 
 from __future__ import annotations
 
@@ -19,8 +19,9 @@ _ROLLBACKS: Final = ("RolledBack", "FastRolledBack")
 class Attempt:
     """One attempt to release a revision.
 
-    `result` is Argo Rollouts' term for the outcome, such as `Promoted`. It is empty while the outcome is unknown. A
-    rollback has its result before it ends. `ended` is the history entry that ended the attempt.
+    `result` is Argo Rollouts' term for how it ended, such as `Promoted`, or empty while it is in progress. An attempt
+    that turns into a rollback gets its result (`RolledBack` or `FastRolledBack`) at once. `ended` is the history entry
+    that ended the attempt, or None.
     """
 
     began: datetime
@@ -29,9 +30,10 @@ class Attempt:
 
 
 def attempts(history: tuple[Entry, ...], began: datetime | None = None) -> Iterator[Attempt]:
-    """Yield the release attempts in a history, oldest first.
+    """Yield the release attempts in a rollout's history, oldest first.
 
-    `began` is the start time of an attempt whose first entry has been dropped from the history.
+    The history has a limited length, so it may begin in the middle of an attempt. Pass that attempt's start time as
+    `began` to include it.
     """
     result = ""
     stable = None
@@ -58,12 +60,20 @@ def attempts(history: tuple[Entry, ...], began: datetime | None = None) -> Itera
 
 
 def _result(entry: Entry, result: str) -> str:
-    """Return the result of the attempt that `entry` ends. A rollback stays a rollback even if it is aborted."""
+    """Return the final result of the attempt that the history entry `entry` ends, such as `Promoted` or `Aborted`.
+
+    `result` is the result so far. If that is `RolledBack` or `FastRolledBack`, it is kept even after an abort.
+    """
     return result if result in _ROLLBACKS else "Aborted" if entry.what == stored_text.ABORTED else result or "Promoted"
 
 
 def _rollback_result(entry: Entry, stable: RevisionId | None, seen: list[RevisionId | None]) -> str:
-    """Return Argo Rollouts' term for a return to an earlier template, or an empty string for a forward release."""
+    """Classify the release that the history entry `entry` starts, in Argo Rollouts' terms.
+
+    Returns `FastRolledBack` for a return to the stable revision, or a fast-tracked return to an earlier one. Returns
+    `RolledBack` for any other revision that is older than the stable one, and an empty string otherwise. `seen` lists
+    the revisions of the earlier history entries, in order.
+    """
     if entry.revision == stable or stored_text.FAST_TRACK in entry.why:
         return "FastRolledBack"
     older = stable in seen and entry.revision in seen[: seen.index(stable)]
@@ -71,12 +81,15 @@ def _rollback_result(entry: Entry, stable: RevisionId | None, seen: list[Revisio
 
 
 def pause_of(phase: Phase | None) -> tuple[PauseReason, str] | None:
-    """Return the pause reason and the gate's name. Return None if not paused, or only waiting for a gate's work."""
+    """Return the reason for a pause and the name of the gate that causes it, or None if the rollout is not paused.
+
+    Waiting for a running analysis or hook does not count as a pause.
+    """
     if not isinstance(phase, Paused | Promoting) or phase.reason in (None, PauseReason.GATE):
         return None
     return phase.reason, phase.gate
 
 
 def adopts(entry: Entry, revision: RevisionId | None) -> bool:
-    """Return True if the history entry records that this revision was adopted while it had live traffic."""
+    """Return True if the history entry says that bluegreen took over this revision when it already had live traffic."""
     return entry.what == stored_text.ADOPTED and stored_text.adopted_revision(revision) in entry.why

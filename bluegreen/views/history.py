@@ -18,9 +18,10 @@ _HOOK_RESULT = re.compile(r'[^:]*: \{"(exitCode|job)": ')
 
 
 def history_rows(record: Record) -> list[dict[str, Any]]:
-    """Return the events and analysis runs as JSON values, sorted by time. Stored text is not changed.
+    """Return the history entries and analysis runs as JSON values, sorted by time.
 
-    The time of an analysis run is its end time, or its start time while it is running.
+    Event names and reasons are returned exactly as the record stores them. The time of an analysis run is its end time,
+    or its start time while it is running.
     """
     rows: list[dict[str, Any]] = [
         {"at": entry.at.isoformat(), "what": entry.what, "revision": entry.revision, "by": entry.by, "why": entry.why}
@@ -51,7 +52,10 @@ def history_table(record: Record, numbers: Mapping[str, int]) -> list[tuple[str,
 
 
 def _event_text(record: Record, event: str, reason: str, at: datetime) -> tuple[str, str]:
-    """Return the event and the reason to display. Only the stored text of gate results is translated."""
+    """Return the event name and the reason to display for a history entry.
+
+    Gate results are reworded, for example to `Hook migrate failed`. All other entries are shown as they are stored.
+    """
     if not event.startswith(stored_text.GATE_PREFIX):
         return event, reason
     result = event.removeprefix(stored_text.GATE_PREFIX)
@@ -67,10 +71,10 @@ def _event_text(record: Record, event: str, reason: str, at: datetime) -> tuple[
 
 
 def _hook_succeeded(record: Record, gate: str, reason: str, at: datetime) -> bool:
-    """Return True if a hook's gate passed at `at` because the hook succeeded.
+    """Return True if the hook `gate`, which passed at the time `at`, did so because it actually succeeded.
 
-    The gate also passes if an operator approves it, or if the policy ignores the hook's failure. The record keeps hook
-    outcomes for the current attempt only, so for earlier attempts the stored reason is the only evidence.
+    A hook also passes if a user approves it, or if the policy ignores its failure. The record keeps hook results for
+    the current attempt only. For earlier attempts, the answer is inferred from `reason`, the text of the history entry.
     """
     hook = hooks_in(record).get(gate)
     if hook is not None and any(memory.gate == gate and memory.asked_at <= at for memory in record.gates):

@@ -11,7 +11,7 @@ from bluegreen.core.spec import HookPoint
 
 @frozen
 class HookView:
-    """The latest run of one hook in the current attempt. `outcome` is None while the hook is running."""
+    """The latest run of one hook in the current attempt. `outcome` is its result, or None while it is running."""
 
     key: Key
     outcome: Outcome | None = None

@@ -15,7 +15,10 @@ _SOURCE_NAMES = {
 
 
 def policy_lines(values: Mapping[str, PolicyValue]) -> list[str]:
-    """Return one line per source with the values it sets. Return no lines if no default policy applies."""
+    """Return lines that show where the policy's values come from, such as the namespace's default policy.
+
+    There is one line per source, with the values that it sets. The result is empty if no default policy applies.
+    """
     sources = {setting.source for setting in values.values()}
     if not sources & {PolicySource.NAMESPACE, PolicySource.CLUSTER}:
         return []

@@ -43,11 +43,11 @@ _ALL_REVISIONS = "every revision at once"
 
 @frozen
 class LayerView:
-    """The observed state of one router.
+    """The observed state of one router, for display.
 
-    `active` and `preview` hold a revision ID, or a description if the target is not a single revision. `error` is set
-    if the router could not be observed. `in_flight` lists the inactive revisions that still have requests in flight,
-    and is None if the router cannot report them.
+    `active` and `preview` say where that traffic goes: a revision ID, or a description such as `every revision at
+    once`. `error` is set if the router could not be observed. `in_flight` lists the inactive revisions that still have
+    requests in flight, and is None if the router cannot report them.
     """
 
     name: str
@@ -67,13 +67,13 @@ class LayerView:
 
 @frozen
 class RevisionView:
-    """The observed state of one revision.
+    """The observed state of one revision, for display.
 
     `roles` contains any of `stable`, `current` and `previous`. `live_on` names the routers that send it live traffic.
 
-    `retires_at` is the earliest time at which a retained revision is scaled down. It is None if the revision is not
-    retained or its delay has not started. `delay_s` is that delay in seconds. It is None if the revision is retained
-    indefinitely or not at all.
+    Two fields apply to an old revision that is kept running for a rollback, and are None for any other. `delay_s` is
+    its scale-down delay in seconds, or None if it is kept indefinitely. `retires_at` is the earliest time of its
+    scale-down, or None if the delay has not started.
     """
 
     id: str
@@ -139,7 +139,10 @@ class RolloutView:
         return {revision.id: revision.ordinal for revision in self.revisions}
 
     def describe(self, target: str) -> str:
-        """Return a revision ID as `revision 2 (3f2a91c0de)`, or any other router target in readable form."""
+        """Describe where a router sends traffic, such as `revision 2 (3f2a91c0de)` or `no revision`.
+
+        `target` is a revision ID, or a string that stands for any other destination.
+        """
         if (number := self.revision_numbers.get(target)) is not None:
             return f"revision {number} ({target})"
         if target.startswith(_FOREIGN_PREFIX):
@@ -151,7 +154,10 @@ class RolloutView:
         return with_revision_numbers(message, self.revision_numbers)
 
     def message_text(self, *, with_log: bool = True) -> str:
-        """Return the phase's message for text output. Set `with_log` to False if its log lines were already printed."""
+        """Return the phase's message for text output.
+
+        The message of a failure can quote log lines. Set `with_log` to False to omit them if they were already printed.
+        """
         text = self.numbered(with_indented_log(self.message, self.cause))
         return text if with_log else without_log(text)
 
@@ -175,7 +181,8 @@ class RolloutView:
     def waits_for_operator(self) -> bool:
         """True if the release is paused, or at a post-promotion gate, and no timer will continue it.
 
-        The gate may also be waiting for its own work to finish, which this property does not check.
+        That usually means that a user has to act. However, it is also True while the gate's analysis or hook is still
+        running.
         """
         waits = self.phase == Paused.__name__ or (self.phase == Promoting.__name__ and bool(self.reason))
         return waits and self.until is None
@@ -312,7 +319,10 @@ def _revision(state: RevisionState, record: Record | None, layers: tuple[LayerVi
 
 
 def summary(view: RolloutView, *, with_log: bool = True) -> str:
-    """Summarize the rollout's phase, live traffic and message. Only a message that quotes a log has several lines."""
+    """Return a one-line summary of the rollout: its phase, the revision with live traffic, and the message.
+
+    If the message quotes log lines and `with_log` is True, they follow on further lines.
+    """
     targets = sorted({layer.active for layer in view.layers if not layer.error})
     if targets == [NO_TARGET]:
         traffic = view.no_traffic_text.lower()

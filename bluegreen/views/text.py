@@ -41,10 +41,10 @@ def with_revision_numbers(message: str, numbers: Mapping[str, int]) -> str:
 
 
 def with_indented_log(message: str, cause: str) -> str:
-    """Format a failure message as the cause, its indented log lines, and then the advice on its own line.
+    """Format a failure message that quotes a log: the first line, then the indented log lines, then any advice.
 
-    `cause` is the start of the message, and the rest is the advice. If the cause is a single line, it quotes no log
-    and the message is returned unchanged.
+    `cause` is the part of `message` that describes the failure, including the log lines. The rest of `message` is
+    advice for the user. If `cause` is a single line, there is no log, and `message` is returned unchanged.
     """
     first, *log = cause.rstrip().splitlines() or [""]
     if not log or not message.startswith(cause):
@@ -56,7 +56,7 @@ def with_indented_log(message: str, cause: str) -> str:
 
 
 def without_log(message: str) -> str:
-    """Remove the indented log lines from a message, and refer to where they were printed before."""
+    """Remove the indented log lines from a failure message, and add `(see above)` to its first line instead."""
     first, *rest = message.splitlines() or [""]
     advice = [line for line in rest if line[:1].strip()]
     return message if advice == rest else "\n".join([f"{first.rstrip(':')} (see above)", *advice])

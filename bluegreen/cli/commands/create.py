@@ -112,7 +112,11 @@ async def run_analysis(
 
 
 def _backend(name: str, providers: Providers, common: CommonOptions) -> Backend:
-    """Return a backend with real metric providers and secrets. The rest is in memory, because nothing is released."""
+    """Return a backend for running an analysis on its own, without a release.
+
+    Its metric providers and secrets are real. Its workloads and routers are in-memory fakes, because nothing is
+    released.
+    """
     world = memory.World(Rollout(name, BlueGreen(name)))
     return memory.backend_for(world, metrics=providers, secrets=secrets_in(common.secrets))
 

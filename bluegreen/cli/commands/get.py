@@ -195,7 +195,7 @@ async def history(common: CommonOptions, screen: Screen, name: str | None) -> Ex
 
 
 async def _revision_numbers(handle: RolloutHandle) -> dict[str, int]:
-    """Return the revision numbers by ID, or none if the workloads cannot be read. The history is useful either way."""
+    """Return each revision's number (1, 2, ...) by revision ID, or an empty mapping if the workloads cannot be read."""
     try:
         rollout = await handle.declared()
         async with handle.connect(rollout) as backend:

@@ -52,7 +52,10 @@ def _state(hook: HookView) -> str:
 
 
 def _output(outcome: Outcome, *, is_webhook: bool) -> str:
-    """Return a hook's recorded output. For a failed hook, return the error, which ends with the output."""
+    """Return the output that the record holds for a finished hook run, whose result is `outcome`.
+
+    For a failed hook, return its error message instead, which already ends with the output.
+    """
     value = outcome.value
     if outcome.error or value is None:
         return outcome.error

@@ -99,9 +99,11 @@ async def _lines(
     every: bool,
     follow: bool,
 ) -> AsyncIterator[tuple[int | str, PrintedLine]]:
-    """Yield each selected log line with its revision's number, or its revision's ID if the number is unknown.
+    """Yield the log lines to print, each with its revision's number (or the revision's ID if the number is unknown).
 
-    When following the current revisions, include revisions that become current later.
+    `revision` selects one revision, and `every` selects all. By default, the revisions that have live traffic or are
+    being released are selected. With `follow`, that default also picks up revisions that are released later. `lines`
+    limits the lines per replica, and lines older than `since` are skipped.
     """
     view = (await read_state(handle)).view()
     numbers = view.revision_numbers

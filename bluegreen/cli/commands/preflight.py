@@ -1,4 +1,7 @@
-"""Reads manifests for commands that start nothing, and checks each rollout against the backend it is written for."""
+"""Reads manifests for commands that only analyze them, such as `lint` and `simulate`.
+
+Each rollout is validated for the backend that it is written for: local processes or Kubernetes.
+"""
 
 from __future__ import annotations
 
@@ -20,14 +23,20 @@ ANY_KIND = ("Rollout", "Service", "AnalysisTemplate")
 
 
 def check_of(common: CommonOptions) -> Check:
-    """Return the manifest check of the backend named by --backend, or of the backend inferred from each rollout."""
+    """Return a function that checks whether a backend can run a rollout.
+
+    The backend is the one that --backend names. Without that option, it is inferred from each rollout.
+    """
     if common.backend_given:
         return store_of(common).check
     return lambda rollout: _check_of(LOCAL if is_local(rollout) else KUBERNETES, common)(rollout)
 
 
 def check_around_of(common: CommonOptions) -> CheckAround:
-    """Return the check for a rollout's related objects, such as Services. The backend is chosen as in `check_of`."""
+    """Return a function that validates the objects that a rollout refers to, such as its Services.
+
+    It uses the rules of the backend that --backend names, or else of the backend inferred from the rollout.
+    """
     return lambda rollout, objects: _store_for(rollout, common).check_around(rollout, objects)
 
 
@@ -49,7 +58,10 @@ def is_local(rollout: Rollout) -> bool:
 
 
 def read_for_simulation(common: CommonOptions, files: Sequence[str]) -> tuple[Rollout, ...]:
-    """Read the rollouts in `files`. Errors from the backend's check become warnings, because simulation still works."""
+    """Read the rollouts in `files` for a simulation.
+
+    If the real backend could not run a rollout, that is only printed as a warning, because it can still be simulated.
+    """
     check = check_of(common)
 
     def warn(rollout: Rollout) -> tuple[Sequence[Problem], Sequence[Problem]]:
@@ -66,7 +78,10 @@ def read_for_lint(common: CommonOptions, files: Sequence[str]) -> Loaded:
     check = check_of(common)
 
     def check_partial(rollout: Rollout) -> tuple[Sequence[Problem], Sequence[Problem]]:
-        """Run the check, but ignore listen-port errors if a Service is in another file. That has its own warning."""
+        """Validate a rollout whose Services may be defined in files that were not given.
+
+        If a Service is missing, errors about the listen port are dropped. The missing Service has its own warning.
+        """
         errors, warnings = check(rollout)
         required = {rollout.strategy.active_service, rollout.strategy.preview_service} - {""}
         complete = required <= {service.name for service in rollout.services}
@@ -85,7 +100,10 @@ def read_for_lint(common: CommonOptions, files: Sequence[str]) -> Loaded:
 def _local_backend_notes(
     common: CommonOptions, rollouts: Sequence[Rollout], files: Sequence[str]
 ) -> list[ManifestProblem]:
-    """Return a note about rollouts that were checked for Kubernetes but that `run` rejects without --backend."""
+    """Return a note that lists the rollouts that lint checked for Kubernetes and the local backend cannot run.
+
+    `bluegreen run` uses the local backend by default, so it would reject them. There is no note if --backend was given.
+    """
     if common.backend_given:
         return []
     check = _check_of(LOCAL, common)

@@ -174,7 +174,11 @@ async def _act(
     goal: Goal,
     timeout_s: float | None,
 ) -> Exit:
-    """Save a command for the given revision, or for the revision in progress, and follow the release."""
+    """Carry out a command such as promote or abort, follow the release until `goal`, and return the exit code.
+
+    `request` saves the command. It applies to `revision`, or to the revision being released if that is None.
+    `confirmation` is printed once the command is saved.
+    """
     handle = await find(common, name)
 
     async def save(engine: Engine) -> RevisionId:

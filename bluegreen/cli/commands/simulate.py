@@ -96,7 +96,7 @@ def _rollout(common: CommonOptions, files: Sequence[str], name: str | None) -> R
 
 
 def _result(trace: Trace, world: SimulatedWorld) -> dict[str, JSON]:
-    """Return the result of the simulation as JSON values, with durations in seconds."""
+    """Return the result of a simulated release (`trace`) as JSON values, with durations in seconds."""
     from bluegreen.testing.trace.timeline import with_names
 
     released = world.revision(world.releases[0].build)

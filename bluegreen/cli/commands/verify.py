@@ -35,7 +35,13 @@ _PROGRESS_INTERVAL_S = 5.0
 @click.option("--assume", "assume", multiple=True, metavar="NAME=VALUE,...", help="Override an assumption.")
 @click.option("--scenario", metavar="NAME", help="Print only the timeline of this scenario.")
 @click.option("--strict", is_flag=True, help="Treat warnings as faults.")
-@click.option("--processes", type=click.IntRange(1, 64), default=2, show_default=True, help="Number of processes.")
+@click.option(
+    "--processes",
+    type=click.IntRange(1, 64),
+    default=2,
+    show_default=True,
+    help="Number of processes that run simulations.",
+)
 @checking_command
 async def verify(
     common: CommonOptions,

@@ -1,4 +1,4 @@
-"""Line-by-line progress for output that is not a terminal. Each line is a change between two views of a rollout."""
+"""Prints progress as plain lines when the output is not a terminal: one line for each change in the rollout."""
 
 from __future__ import annotations
 
@@ -14,13 +14,16 @@ PAUSED_NOTICE = "spec.paused is set: promotions are blocked"
 
 
 def no_supervisor_notice(flags: str = "", *, local: bool = True) -> str:
-    """Return the warning for a rollout that has no supervisor. `flags` are appended to the suggested command."""
+    """Return the warning that no process is reconciling the rollout, which suggests running `bluegreen serve`.
+
+    `flags` are options to append to that command. `local` is True for the local backend.
+    """
     effect = "crashed replicas will not be restarted" if local else "releases and scale-downs will not continue"
     return f"No supervisor is running: {effect}. Start one with bluegreen serve{flags}"
 
 
 def changes(before: RolloutView | None, after: RolloutView) -> list[str]:
-    """Return one line for each change between two views. `before` is None for the first view."""
+    """Return one progress line for each difference between two states of a rollout. `before` is None at the start."""
     return [
         *_gate_changes(before, after),
         *_phase_changes(before, after),
@@ -38,7 +41,7 @@ class UnreadyReasons:
         self._shown: set[str] = set()
 
     def due(self, view: RolloutView) -> list[str]:
-        """Return one line for each reason that has lasted long enough and has not been reported yet."""
+        """Return a line for each new reason why replicas are not ready, once it has lasted for `UNREADY_DELAY`."""
         reasons = {f"{_label(revision)}: {reason}" for revision in view.revisions for reason in revision.reasons}
         lines = {_without_numbers(line): line for line in sorted(reasons)}
         self._since = {key: self._since.get(key, view.at) for key in lines}
@@ -53,7 +56,7 @@ def _label(revision: RevisionView) -> str:
 
 
 def _without_numbers(reason: str) -> str:
-    """Remove the digits from a reason, so that a changing countdown does not count as a new reason."""
+    """Remove the digits from the reason why a replica is not ready, so that a countdown in it does not look new."""
     return "".join(letter for letter in reason if not letter.isdigit())
 
 
@@ -73,7 +76,7 @@ def _phase_changes(before: RolloutView | None, after: RolloutView) -> Iterator[s
 
 
 def _gate_changes(before: RolloutView | None, after: RolloutView) -> Iterator[str]:
-    """Yield a line for each new measurement and each new gate result. Yield nothing for the first view."""
+    """Yield a progress line for each measurement and gate result that is new in `after`, unless `before` is None."""
     if before is None:
         return
     known = {gate.name: gate for gate in before.gates} if before.attempt == after.attempt else {}

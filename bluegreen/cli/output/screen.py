@@ -69,7 +69,7 @@ class Screen:
             self.console.print(drawing, soft_wrap=True)
 
     def show(self, view: RolloutView) -> None:
-        """Update the live tree with a new view. Without a live tree, print a line for each change."""
+        """Show the rollout's latest state: redraw the live tree on a terminal, or else print a line for each change."""
         lines = [*changes(self.last, view), *self._reasons.due(view)]
         self.last = view
         if self._live is not None:
@@ -79,7 +79,7 @@ class Screen:
                 self.note(line)
 
     def note(self, line: str) -> None:
-        """Print a message about the current rollout, prefixed with the time of the latest view."""
+        """Print a message about the current rollout, prefixed with the time at which the rollout was last observed."""
         if self.last is not None:
             name = "" if self._prefix else f"{self.last.name}: "
             self.echo(f"{self.last.at.astimezone():%H:%M:%S} {name}{line}")
@@ -132,14 +132,17 @@ class Screen:
             sys.stdout.flush()
 
     def result(self, view: RolloutView | None, printed: RenderableType | None = None) -> None:
-        """Print the view as JSON or YAML. With text output, print `printed` instead, if it is given."""
+        """Print a command's result: the rollout's state (`view`) with `-o json` or `-o yaml`, and otherwise `printed`.
+
+        `printed` is text or a rich renderable. If it is None, text output prints nothing.
+        """
         if self.output is not OutputFormat.TEXT:
             self.data(view.data() if view else None)
         elif printed is not None:
             self.draw(printed)
 
     def summary(self, view: RolloutView) -> None:
-        """Print the view as JSON or YAML. With text output, print its summary instead."""
+        """Print the rollout's state: in full with `-o json` or `-o yaml`, and as a short summary with text output."""
         line = summary(view)
         if self.output is OutputFormat.TEXT and line.isprintable():  # Otherwise, let rich remove control characters.
             click.echo(line)

@@ -1,4 +1,4 @@
-"""Reconciles a rollout, or follows its supervisor, until a command's goal is reached."""
+"""Runs a release until the command can exit. If another process is reconciling the rollout, only watches it."""
 
 from __future__ import annotations
 
@@ -35,11 +35,12 @@ SaveCommand: TypeAlias = Callable[[Engine], Awaitable[Goal]]
 class ProgressObserver:
     """An engine observer that prints a rollout's progress and detects when the command can exit.
 
-    - `ended` resolves to the exit code, or to None if the backend's settings changed and it must be reconnected.
-    - `ending` is how the command would exit according to the latest observation.
+    - `ended` is a future for the exit code. Its result is None if the rollout's backend settings have changed, so that
+      the caller must reconnect.
+    - `ending` says whether the latest observation lets the command exit, and with which code.
     - `failed` is True if the release had failed at the latest observation.
 
-    If `goal` is None, the observer never produces an exit code.
+    `goal` is the state that the command waits for. If it is None, the observer never produces an exit code.
     """
 
     def __init__(self, screen: Screen, goal: Goal | None, connected: Rollout) -> None:
@@ -92,7 +93,7 @@ class ProgressObserver:
         )
 
     def check_goal(self, now: datetime | None) -> None:
-        """Check whether the latest observation ends the command at time `now`. Do nothing unless the engine is idle."""
+        """Check whether the command can exit, based on the latest observation. Do nothing while the engine is busy."""
         observation = self._observation
         decision = self._decision
         if observation is None or decision is None or now is None or not self._idle:
@@ -142,10 +143,13 @@ async def run_or_follow(
     *,
     save: SaveCommand | None = None,
 ) -> Ending:
-    """Reconcile the rollout. If another supervisor is running, follow it and take over when it exits.
+    """Reconcile the rollout until it reaches `goal`, and return the exit code with its reason.
 
-    `save` is called once, first, to save a command and get the goal. Returns the ending that `end_condition` decides,
-    or the exit code of the signal that stopped the command. Connection errors other than `DriverBusy` propagate.
+    If another process is already reconciling the rollout, only watch it, and take over if that process exits. A signal
+    or a timeout (`stop`) ends the wait early, with its own exit code.
+
+    `save` is an optional callback that is called once, at the start. It saves a user's command, such as promote, and
+    returns the goal to wait for. Connection errors other than `DriverBusy` propagate.
     """
     session = CommandSession(handle, screen, stop, goal, save)
     while session.save is not None or await handle.exists():
@@ -171,7 +175,7 @@ async def run_or_follow(
 
 @define
 class CommandSession:
-    """The state of one command while it waits for its goal, either as the supervisor or as a follower."""
+    """The state of one CLI command while it waits for a release, whether it reconciles the rollout or only watches."""
 
     handle: RolloutHandle
     screen: Screen
@@ -200,7 +204,10 @@ class CommandSession:
         return watch
 
     async def follow(self, rollout: Rollout, driver: int | str | None) -> ProgressObserver:
-        """Follow another supervisor until it exits, the command is done or stopped, or the rollout is being deleted."""
+        """Print the progress of a rollout that another process, identified by `driver`, is reconciling.
+
+        Returns when that process exits, this command is done or stopped, or the rollout is being deleted.
+        """
         if driver != self.followed:
             self.screen.echo(f"Following the supervisor of {self.handle.name} ({driver_words(driver)})")
             self.followed = driver
@@ -216,7 +223,7 @@ class CommandSession:
         return watch
 
     async def _begin(self, rollout: Rollout, backend: Backend) -> ProgressObserver:
-        """Save the command if it has not been saved yet, and return a new observer for its goal."""
+        """Save the user's command, such as promote, if that is still to do. Return a new `ProgressObserver`."""
         if self.save is not None:
             self.goal = await self.save(Engine(rollout, backend))
             self.save = None

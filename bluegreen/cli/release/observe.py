@@ -34,19 +34,27 @@ class RolloutState:
         return decide(observation.rollout, record, observation.snapshot, self.at) if record is not None else None
 
     def view(self, ending: Ending = NOT_DONE) -> RolloutView:
-        """Return the view of the stored record. If `ending` has an exit code, use the decision's record instead."""
+        """Return the rollout's state for display.
+
+        It normally shows the stored record. If the command is about to exit (`ending` has an exit code), it shows the
+        record after the next decision, which that exit code is based on.
+        """
         decided = self.decision is not None and ending.code is not None
         record = self.decision.record if self.decision and decided else self.observation.stored.record
         return view_of(self.observation.rollout, record, self.observation.snapshot, self.at, self.driver)
 
     def ending(self, goal: Goal) -> Ending:
-        """Return whether and how a command with this goal exits, given this observation."""
+        """Decide from this observation whether a command that waits for `goal` can exit, and with which exit code."""
         if self.decision is None or (self.driver is not None and not self._is_saved(self.decision.record)):
             return NOT_DONE
         return ending_of(goal, self.observation.rollout, self.decision, self.observation.snapshot, self.at)
 
     def _is_saved(self, decided: Record) -> bool:
-        """Return True if the supervisor has saved the decided state, so the next command will see the same state."""
+        """Return True if the stored record already has the same phase, revisions, attempt and request as `decided`.
+
+        `decided` is the record that this process expects the supervisor to save. Exiting before it is saved would let
+        the user's next command see an older state.
+        """
         stored = self.observation.stored.record
 
         def state(record: Record) -> tuple[object, ...]:

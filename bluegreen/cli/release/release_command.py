@@ -42,7 +42,7 @@ def until_option(default: Until) -> Callable[[Callable[..., None]], Callable[...
 
 
 def release_command(function: CommandFunction) -> Callable[..., None]:
-    """Decorate a `reconciling_command` that continues a release. It adds the --until and --timeout options."""
+    """Decorate a command that continues a release, such as `promote`. Adds --until, --timeout and common options."""
     return until_option(Until.HEALTHY)(timeout_option(reconciling_command(function)))
 
 
@@ -63,9 +63,10 @@ async def save_and_follow(
     goal: Goal,
     timeout_s: float | None,
 ) -> Exit:
-    """Save a command and follow the release to the goal. If no supervisor is running, reconcile the rollout here.
+    """Save a user's command, such as promote, and follow the release until it reaches `goal`.
 
-    `confirmation` is printed once the command is saved.
+    `save` is the callback that saves the command, and `confirmation` is printed after it. If no other process is
+    reconciling the rollout, this process does.
     """
     rollout = await handle.declared()
     if not goal.rollback:  # A missing secret must not block a rollback.
@@ -89,9 +90,10 @@ async def save_and_follow(
 
 
 async def current_revision(handle: RolloutHandle, engine: Engine) -> RevisionId:
-    """Return the revision in progress. If a supervisor is running, wait briefly for a newly declared revision to start.
+    """Return the ID of the revision that is being released, which is the revision of the current pod template.
 
-    Raises `IllegalCommand` if the release of the declared revision does not start.
+    If the template has just changed and a supervisor is running, wait briefly for it to start the release. Raises
+    `IllegalCommand` if the release has not started.
     """
     deadline = asyncio.get_running_loop().time() + BEGIN_S
     while True:

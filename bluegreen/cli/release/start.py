@@ -72,7 +72,7 @@ class ManifestRelease:
         self._unchanged = False
 
     async def run(self, declared: Rollout) -> Exit:
-        """Declare the rollout, follow its release up to `until`, and return the exit code."""
+        """Save the rollout's spec, follow its release up to the point set by --until, and return the exit code."""
         store = store_of(self._common)
         screen = self._screen
         stop = self._stop
@@ -94,7 +94,10 @@ class ManifestRelease:
         return ending.code or Exit.OK
 
     async def _declare(self, engine: Engine, rollout: Rollout) -> Goal:
-        """Store the declaration and return the goal. If the declaration changed, retry a revision that had failed."""
+        """Save the rollout's spec, and return the state that the command then waits for.
+
+        If the spec has changed but still yields a revision whose release has failed, retry that release.
+        """
         before = await engine.backend.records.load()
         self._screen.attempt = before.record.attempt if before.record else 0
         revision = await engine.apply(rollout, by=user())

@@ -51,7 +51,7 @@ class RolloutHandle(Protocol):
         return self.plain if self.namespace == "default" else f"{self.namespace}/{self.plain}"
 
     async def declared(self) -> Rollout:
-        """Return the rollout's declaration. Raises `NoSuchRollout` if there is none."""
+        """Return the rollout's saved spec. Raises `NoSuchRollout` if there is none."""
         if (rollout := (await self.stored()).rollout) is None:
             raise NoSuchRollout(f"rollout {self.name} has not been declared yet: start with bluegreen run -f FILE")
         return rollout
@@ -60,12 +60,13 @@ class RolloutHandle(Protocol):
         """Return the rollout's supervisor: a process ID on this machine, a name elsewhere, or None if there is none."""
 
     async def stored(self) -> Stored:
-        """Return the rollout's record and declaration. Raises `RecordError` if they cannot be read."""
+        """Return the rollout's record and its saved spec. Raises `RecordError` if they cannot be read."""
 
     async def check_secrets(self, rollout: Rollout) -> None:
-        """Raise `PermanentBackendError` if a required secret cannot be read, so the error precedes the release.
+        """Check before a release that the rollout's secrets can be read. Raises `PermanentBackendError` if not.
 
-        The check is skipped while another supervisor is running, because that process reads its own secrets.
+        The check is skipped while another process is reconciling the rollout, because that process reads its own
+        secrets.
         """
 
     def connect(self, rollout: Rollout) -> AbstractAsyncContextManager[Backend]:
@@ -140,7 +141,10 @@ class RolloutStore(Protocol):
     async def hand_over(
         self, objects: Iterable[ManifestObject], rollout: Rollout, screen: Screen, stop: StopSignal, until: Until
     ) -> Exit | None:
-        """Pass the rollout to its controller and follow the release. Return None if it has no controller."""
+        """If a Kubernetes controller manages this rollout, apply the manifest and follow the controller's release.
+
+        Returns the exit code, or None if no controller manages the rollout.
+        """
         return None
 
     async def with_namespace(self, rollout: Rollout) -> Rollout:

@@ -84,9 +84,9 @@ class ClusterRolloutStore(RolloutStore):
     async def create_missing(
         self, objects: Iterable[ManifestObject], rollout: Rollout, report: Callable[[str], None]
     ) -> None:
-        """Create the missing Services, and warn about problems in the cluster's active and preview Services.
+        """Create the manifest's Services that the cluster lacks, and lint the cluster's active and preview Services.
 
-        Warnings that the manifest has already caused are not repeated.
+        A warning that was already printed for the manifest itself is not repeated.
         """
         objects = list(objects)
         api = (await self.connection()).api

@@ -22,7 +22,7 @@ def store_of(common: CommonOptions) -> RolloutStore:
 
 
 def backend_line(common: CommonOptions) -> str:
-    """Return the line that names the backend and its location. Commands that make changes print it first."""
+    """Return the `Using backend ...` line, which a command prints before it changes anything."""
     store = store_of(common)
     return f"Using backend {store.backend}, {store.where}"
 

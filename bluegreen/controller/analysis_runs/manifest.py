@@ -20,9 +20,9 @@ STAGES: Final = {PRE_ANALYSIS: "PrePromotion", POST_ANALYSIS: "PostPromotion"}
 
 
 def run_metadata(kind: Kind, declared: Object, run: AnalysisRun, number: int) -> dict[str, Any]:
-    """Return the labels, annotations and owner reference for a run of the Rollout object `declared`.
+    """Return the labels, annotations and owner reference of the AnalysisRun object for `run`.
 
-    `number` is the revision number that Argo's clients show.
+    `declared` is the Rollout object that owns it. `number` is the revision number (1, 2, ...) that Argo's clients show.
     """
     owner = declared["metadata"]
     spec = declared.get("spec") or {}
@@ -66,7 +66,7 @@ def run_spec(analysis: Analysis, context: RunContext) -> dict[str, Any]:
 
 
 def _metric_fields(metric: Metric) -> Iterator[tuple[str, Any]]:
-    """Yield the metric's manifest fields, except those that have Argo's default value."""
+    """Yield the fields of an analysis metric as a manifest writes them. Fields with Argo's default are left out."""
     yield "name", metric.name
     kind = metric.provider if "/" in metric.provider else f"bluegreen/{metric.provider}"
     yield "provider", {metric.provider: metric.query} if metric.provider in TYPES else {"plugin": {kind: metric.query}}

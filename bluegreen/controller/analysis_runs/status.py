@@ -1,4 +1,7 @@
-"""Converts a run to the AnalysisRun status that Argo's clients read, and back again to resume the run."""
+"""Converts between bluegreen's analysis runs and the `status` of an AnalysisRun object, in Argo's format.
+
+The status is written for Argo's clients, and read back to resume a run.
+"""
 
 from __future__ import annotations
 
@@ -22,9 +25,10 @@ _ERROR_SINCE: Final = "errorSince"
 
 
 def run_status(run: AnalysisRun, before: Mapping[str, Any], analysis: Analysis | None = None) -> dict[str, Any]:
-    """Return the complete status of an AnalysisRun object.
+    """Return the complete status of the AnalysisRun object for `run`.
 
-    Measurements that only the previous status `before` has are kept, up to the retention limit in `analysis`.
+    `before` is the object's previous status. Its older measurements are kept, because `run` may hold only the latest
+    ones. `analysis` gives the maximum number of measurements to keep for each metric.
     """
     previous = {result["name"]: result.get("measurements") or () for result in before.get("metricResults") or ()}
     retention = {metric.name: metric.retention for metric in analysis.metrics} if analysis else {}
@@ -47,10 +51,10 @@ def run_status(run: AnalysisRun, before: Mapping[str, Any], analysis: Analysis |
 
 
 def run_from_status(body: Object, now: datetime) -> AnalysisRun:
-    """Return the run that the status of a standalone AnalysisRun describes, or a new run if it has no status.
+    """Rebuild an analysis run from the status of a standalone AnalysisRun object, so that it can be resumed.
 
-    The status may have been written by any controller. The measurements stay in the object, and `run_status` keeps
-    them.
+    Returns a new run if `body` has no status. The status may have been written by any controller. Past measurements are
+    not loaded. They stay in the object, and `run_status` keeps them when it builds the next status.
     """
     status: Mapping[str, Any] = body.get("status") or {}
     metrics = tuple(_parse_result(result, now) for result in status.get("metricResults") or ())
@@ -84,7 +88,11 @@ def _format_result(result: MetricResult, phase: AnalysisPhase, measurements: Seq
 
 
 def _extra_state(result: MetricResult) -> dict[str, str]:
-    """Return the state that is needed to resume the run and cannot be derived from Argo's counters."""
+    """Return the values that are needed to resume a metric, but that Argo's AnalysisRun status has no field for.
+
+    An example is the number of consecutive measurements without data. A value is left out if it can be derived from
+    Argo's counters (`count`, `successful` and `error`).
+    """
     state = {
         "taken": result.taken,
         "samples": result.samples,
@@ -97,12 +105,18 @@ def _extra_state(result: MetricResult) -> dict[str, str]:
 
 
 def _implied_state(count: int, successful: int, error: int) -> dict[str, int]:
-    """Return the extra state that Argo's counters imply for a metric that always returned a value."""
+    """Derive bluegreen's own counters for a metric from the three counters in Argo's AnalysisRun status.
+
+    The result assumes that no measurement came back without data. Only counters that differ from it need to be stored.
+    """
     return {"taken": count + error, "samples": count, "passed": successful, "noData": 0}
 
 
 def _merge_measurements(previous: Sequence[Any], new: Sequence[Measurement], limit: int | None) -> list[Any]:
-    """Return the previous measurements that predate the new ones, then the new ones. Keep only the last `limit`."""
+    """Merge a metric's `previous` measurements, from the object's status, with `new` ones. Keep the last `limit`.
+
+    A previous measurement is kept only if it has finished and started before the first new one, so none appears twice.
+    """
     limit = limit or max(RETENTION, len(previous))
     formatted = [_format_measurement(measurement) for measurement in new]
     first_start = formatted[0]["startedAt"] if formatted else "~"

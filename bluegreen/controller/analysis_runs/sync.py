@@ -65,7 +65,7 @@ class DesiredRuns:
         return {run_name(self.rollout.name, run): run for run in self.record.runs} | self.current
 
     def analysis(self, run: AnalysisRun) -> Analysis | None:
-        """Return the analysis that the spec declares for this run's gate."""
+        """Return the pre- or post-promotion analysis in the Rollout's spec that `run` is a run of."""
         strategy = self.rollout.strategy
         return strategy.pre_promotion_analysis if run.name == PRE_ANALYSIS else strategy.post_promotion_analysis
 
@@ -91,7 +91,7 @@ class AnalysisRunSync:
         return self._measuring
 
     async def apply_terminations(self, declared: Object, record: Record) -> Record:
-        """Return the record with every run terminated whose object has `spec.terminate` set."""
+        """Return the record, with each analysis run terminated if a user set `spec.terminate` on its AnalysisRun."""
         owner = declared["metadata"]
         for memory in record.gates:
             if memory.run is None or memory.run.phase.is_terminal:
@@ -105,7 +105,10 @@ class AnalysisRunSync:
         return record
 
     async def sync(self, declared: Object, rollout: Rollout, record: Record, snapshot: Snapshot) -> float | None:
-        """Update the objects that differ from the record. Return the seconds until a failed write is retried."""
+        """Create, update and delete the Rollout's AnalysisRun objects so that they match the runs in the record.
+
+        Returns the seconds until the next try if a write failed, and None otherwise.
+        """
         if is_canary(declared):
             return None  # another controller creates its runs now
         revisions = snapshot.workloads.value.revisions if isinstance(snapshot.workloads, Observed) else ()
@@ -141,7 +144,7 @@ class AnalysisRunSync:
         return run_status(run, self._statuses.get(name, previous), desired.analysis(run))
 
     async def _write(self, desired: DesiredRuns, existing: Mapping[str, Object]) -> None:
-        """Update the existing objects, and create the missing ones of the current attempt only."""
+        """Update the AnalysisRun objects that exist. Create missing ones, but only for the current attempt's runs."""
         for name, run in desired.all.items():
             if name in existing and _represents(existing[name], run):
                 await self._objects.update(existing[name], self._statuses[name])
@@ -151,7 +154,7 @@ class AnalysisRunSync:
                 await self._create(desired, name, run)
 
     async def _create(self, desired: DesiredRuns, name: str, run: AnalysisRun) -> None:
-        """Create the run's object, if the run still matches the declared analysis."""
+        """Create the AnalysisRun object for `run`, unless the analysis in the spec has changed since the run began."""
         analysis = desired.analysis(run)
         number = await self._revision_number(desired, run.revision)
         if analysis is None or number is None or definition_of(analysis) != run.definition:
@@ -170,7 +173,11 @@ class AnalysisRunSync:
         return next((candidate.number for candidate in read_revisions(replica_sets) if candidate.id == revision), None)
 
     async def _clean_up(self, desired: DesiredRuns, others: list[Object]) -> None:
-        """End the runs that are not in the record, because nothing measures them. Delete old runs."""
+        """Clean up `others`, the Rollout's AnalysisRun objects that do not belong to the current attempt.
+
+        An unfinished one that is not in the record is marked Inconclusive, because it will get no more measurements.
+        Finished ones are deleted once they exceed the history limits or their revision no longer exists.
+        """
         finished = [body for body in others if phase_in(body.get("status") or {}).is_terminal]
         for body in others:
             if body["metadata"]["name"] not in desired.all and body not in finished:
@@ -235,7 +242,11 @@ class AnalysisRunClient:
 
 
 def beyond_history(rollout: Rollout, runs: Iterable[Object], revisions: Collection[str]) -> Iterator[Object]:
-    """Yield the earlier runs that exceed the rollout's history limits, or whose revision no longer exists."""
+    """Yield the AnalysisRun objects in `runs` that should be deleted.
+
+    Those are the runs whose revision is not in `revisions`, and the oldest runs beyond the rollout's
+    `successfulRunHistoryLimit` and `unsuccessfulRunHistoryLimit`.
+    """
     remaining = {True: rollout.successful_run_history_limit, False: rollout.unsuccessful_run_history_limit}
     for body in sorted(runs, key=lambda body: str(body["metadata"]["creationTimestamp"]), reverse=True):
         successful = phase_in(body.get("status") or {}) is AnalysisPhase.SUCCESSFUL
@@ -247,10 +258,10 @@ def beyond_history(rollout: Rollout, runs: Iterable[Object], revisions: Collecti
 
 
 def _is_owned_by(body: Object, declared: Object) -> bool:
-    """Return True if this Rollout object is the owner, rather than an earlier Rollout with the same name."""
+    """Return True if the Rollout object `declared` owns `body`. An earlier Rollout with its name does not count."""
     return any(owner["uid"] == declared["metadata"]["uid"] for owner in body["metadata"].get("ownerReferences") or ())
 
 
 def _represents(body: Object, run: AnalysisRun) -> bool:
-    """Return True if the object represents this run, rather than an earlier run with the same name."""
+    """Return True if the AnalysisRun object `body` was created for `run`, not for an earlier run of the same name."""
     return (body.get("status") or {}).get("startedAt") in (None, format_time(run.started_at))

@@ -43,10 +43,11 @@ class ArgoAnnotations:
         self._attempted_annotations: Mapping[str, str] = {}
 
     async def note_workload(self, declared: Object, rollout: Rollout) -> bool:
-        """Annotate the Rollout with a new generation of its referenced workload. Return True if this was written.
+        """Copy the generation of the `workloadRef` workload into an annotation on the Rollout, if it has changed.
 
-        This happens before the release starts, so that every status of the release has the generation. The write is
-        attempted only once per generation, so it cannot delay a release any further.
+        Returns True if the annotation was written. It is written before the release starts, so that the status can
+        report it as `workloadObservedGeneration` throughout the release. The write is tried only once per generation,
+        so a failing write cannot keep delaying the release.
         """
         with suppress(BackendError):
             annotations = await _workload_generation(self._cache, rollout)
@@ -63,7 +64,10 @@ class ArgoAnnotations:
     async def sync(
         self, declared: Object, rollout: Rollout, record: Record, postpone: Callable[[], bool] = bool
     ) -> bool:
-        """Write the annotations that differ from the cached objects. Return False if `postpone` deferred the write.
+        """Update Argo's annotations on the Rollout and its ReplicaSets, where the cached objects have other values.
+
+        If a write is needed, `postpone` is called first. If it returns True, nothing is written and the result is
+        False. Otherwise the result is True.
 
         Missing RBAC permissions only cause one warning, because no release depends on these annotations. Raises
         `BackendError` for other failures.
@@ -107,9 +111,10 @@ def _changes(target: Object, annotations: Mapping[str, str | None]) -> dict[str,
 
 
 async def _workload_generation(cache: Api, rollout: Rollout) -> dict[str, str]:
-    """Return the annotation with the referenced workload's generation, or an empty dict if there is none.
+    """Return the `workload-generation` annotation for a Rollout, or an empty dict if there is no such generation.
 
-    The status copies it to `workloadObservedGeneration` once the release is for that generation's template.
+    Its value is the `metadata.generation` of the workload that `workloadRef` names. The value is copied to
+    `status.workloadObservedGeneration` once the workload's current pod template is the one being released.
     """
     ref = rollout.workload_ref
     if ref is not None:
@@ -121,7 +126,10 @@ async def _workload_generation(cache: Api, rollout: Rollout) -> dict[str, str]:
 
 
 def _deadline(revision: ReplicaSetRevision, record: Record, now: datetime) -> str | None:
-    """Return the scale-down deadline for a ReplicaSet, or None. A deadline that has already passed is not added."""
+    """Return the value of a ReplicaSet's `scale-down-deadline` annotation, or None if it should have none.
+
+    If the deadline has already passed, the annotation is kept where it exists, but is not added.
+    """
     retained = next(
         (retained for retained in record.retained if retained.revision == revision.id and revision.replicas), None
     )

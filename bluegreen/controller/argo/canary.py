@@ -1,7 +1,7 @@
 """Hands a Rollout over to another controller after its strategy has changed from blue-green to canary.
 
-Its Services select a single revision by a label that the other controller does not know about. That label is only
-removed once a single revision has pods. If it were removed earlier, the Services would select both revisions.
+bluegreen pins the Rollout's Services to one revision with a selector label that the other controller does not know. The
+label must be removed, but only once a single revision has pods. Otherwise the Services would select both revisions.
 """
 
 from __future__ import annotations
@@ -32,7 +32,11 @@ def is_canary(declared: Object) -> bool:
 
 
 async def rollout_for_handoff(api: Api, specs: SpecReader, declared: Object, record: Record) -> Rollout:
-    """Return a spec that routes all managed Services to the stable revision and scales other revisions down early."""
+    """Return the temporary spec that is used while a Rollout that switched to canary is handed to Argo's controller.
+
+    The spec routes all of the Rollout's Services to the stable revision, and scales other revisions down without the
+    usual delay.
+    """
     spec = declared["spec"]
     metadata = declared["metadata"]
     names = [

@@ -71,7 +71,10 @@ class ArgoPresence:
         yield from (name for name, state in self._namespaces.items() if state.at_work)
 
     def wait_s(self, namespace: str) -> float | None:
-        """Return the minimum seconds to stand by in this namespace, or None if this controller may proceed."""
+        """Return the seconds to wait before checking again whether Argo's controller is active in this namespace.
+
+        Returns None if it is not, so that this controller may reconcile the namespace's Rollouts.
+        """
         state = self._namespaces.get(namespace) or self._init_namespace(namespace)
         if state.gone:
             return None
@@ -83,9 +86,10 @@ class ArgoPresence:
         return max(wait_s, AGAIN_S)
 
     async def stand_by(self, declared: Object) -> float | None:
-        """Return the seconds to leave this Rollout alone, or None if this controller may reconcile it.
+        """Return the seconds to leave this Rollout to Argo's controller, or None if this controller may reconcile it.
 
-        Sends a probe if one is due. Raises `BackendError` if that write fails.
+        When a check is due, this writes a test message into the Rollout's status, which a running Argo controller would
+        overwrite. Raises `BackendError` if that write fails.
         """
         namespace = declared["metadata"]["namespace"]
         now_s = self._clock.uptime_s()
@@ -112,7 +116,11 @@ class ArgoPresence:
         return self.wait_s(namespace)
 
     def _init_namespace(self, namespace: str) -> _Namespace:
-        """Create the initial state of a namespace. If this controller wrote last there, it stays in charge."""
+        """Start tracking whether Argo's controller is active in a namespace.
+
+        It counts as gone from the start if it was not the last writer of any Rollout there, or if it has stopped
+        renewing its Lease.
+        """
         written_at = max(map(written_by_argo, self._rollouts(namespace)), default="")
         gone = not written_at or self.renews_lease() is False
         state = _Namespace(written_at, self._clock.uptime_s() + FIRST_S, gone=gone)
@@ -134,9 +142,11 @@ class ArgoPresence:
         )
 
     async def _probe(self, declared: Object) -> bool:
-        """Write the standby condition and the probe message into the status. Return False if the object has changed.
+        """Test whether Argo's controller is running, by writing a message into the Rollout's status.
 
-        If Argo's controller is running, it overwrites the message and becomes the last writer again.
+        A running Argo controller overwrites the message, which a later reconcile detects. The write also sets a
+        condition that tells users that this controller is standing by. Returns False if the write failed because the
+        object has changed.
         """
         metadata = declared["metadata"]
         # Remove the InvalidSpec condition, so that Argo's controller also processes a Rollout with an invalid spec.

@@ -45,10 +45,11 @@ PROGRESSING: Final = "Progressing"
 
 
 def latest_record(declared: Object, rollout: Rollout, record: Record | None, now: datetime) -> Record | None:
-    """Return the record to continue from.
+    """Return the record to use for the Rollout object `declared`, taking over from Argo's controller if necessary.
 
-    This is the stored `record`, unless there is none or Argo's controller has written the status since. In that case
-    the record is built from the status. Returns None if the status adds nothing to what the cluster shows.
+    Normally this is the stored `record`. If there is none, or Argo's controller has written the status since it was
+    saved, a new record is built from Argo's status. The result is None if that status shows no revision that has ever
+    had live traffic.
     """
     updated_at = {condition["type"]: str(condition.get("lastUpdateTime", "")) for condition in conditions_in(declared)}
     if record is not None and updated_at.get(PROGRESSING, "") <= updated_at.get(RECORD, ""):
@@ -59,9 +60,10 @@ def latest_record(declared: Object, rollout: Rollout, record: Record | None, now
 def record_from_argo(declared: Object, rollout: Rollout, now: datetime, *, attempts: int = 0) -> Record | None:
     """Build a record from the status that Argo's controller left. Return None if no revision has been live yet.
 
-    Requests that Argo's controller has not carried out are not included. `client_requests` finds them in the same
-    status. The attempt number continues from both `attempts` and Argo's revision number, because it is part of the
-    names of analysis runs.
+    Pending client requests in that status, such as an abort, are not included. `client_requests` applies them.
+
+    `attempts` is the attempt number of the previous record, if any. The new number is one more than the larger of
+    `attempts` and Argo's revision number. AnalysisRun names contain it, so it must not repeat.
     """
     annotations = declared["metadata"].get("annotations") or {}
     revision = str(annotations.get(ARGO_REVISION, ""))
@@ -84,7 +86,7 @@ def record_from_argo(declared: Object, rollout: Rollout, now: datetime, *, attem
 
 @frozen
 class _ArgoStatus:
-    """A status that Argo's controller left, and the number of the attempt that continues from it."""
+    """Interprets the Rollout status that Argo's controller left. `attempt` is the attempt number for the new record."""
 
     status: Mapping[str, Any]
     rollout: Rollout
@@ -108,11 +110,15 @@ class _ArgoStatus:
 
     @property
     def has_been_live(self) -> bool:
-        """True if a revision has had traffic. Argo marks the first one stable before it has pods, but Healthy later."""
+        """True if any revision has ever had live traffic.
+
+        `stableRS` does not prove that, because Argo sets it before the first revision has pods. The evidence is an
+        active selector or a Healthy condition in the status.
+        """
         return bool(self.active) or any(condition["type"] == "Healthy" for condition in self.status["conditions"])
 
     def phase(self) -> Phase:
-        """Return the phase of the release. An abort only counts once Argo's controller has acknowledged it."""
+        """Return the bluegreen phase that matches Argo's status. It is aborted only if Argo has set `abortedAt`."""
         conditions: list[Mapping[str, Any]] = self.status["conditions"]
         progress: Mapping[str, Any] = next(
             (condition for condition in conditions if condition["type"] == PROGRESSING), {}
@@ -134,7 +140,7 @@ class _ArgoStatus:
         return self._paused() or Progressing(self.current, self.now)
 
     def gates(self) -> Iterator[GateMemory]:
-        """Yield the state of the gates that have already been evaluated."""
+        """Yield the gate states that carry over from Argo's status, such as a successful pre-promotion analysis."""
         phase = self.phase()
         run_status = self._run_status(PRE_ANALYSIS)
         terminated = bool(run_status.get("message"))  # Argo also reports a terminated run as Successful
@@ -157,7 +163,10 @@ class _ArgoStatus:
         return {pause.get("reason", ""): pause.get("startTime", "") for pause in self.status.get("pauseConditions", ())}
 
     def _paused(self) -> Paused | None:
-        """Return the pause before promotion, even if a client has ended it and Argo has not processed that yet."""
+        """Return the Paused phase if Argo's status shows a pause before promotion, and None otherwise.
+
+        The pause still counts if a client has promoted the rollout, but Argo's controller has not processed that yet.
+        """
         if self._inconclusive_run(PRE_ANALYSIS):
             return Paused(self.current, self.now, PauseReason.INCONCLUSIVE, gate=PRE_ANALYSIS)
         pauses = self._pauses()
@@ -177,7 +186,10 @@ class _ArgoStatus:
         return run_status if f"-{self.current}-" in run_status.get("name", "") else {}
 
     def _inconclusive_run(self, gate: str) -> AnalysisRun | None:
-        """Return this gate's run if it was inconclusive. An operator still has to decide after the takeover."""
+        """Return the gate's analysis run if Argo's status reports it as Inconclusive, and None otherwise.
+
+        Such a run is carried over, so that the release still waits for a human decision after the takeover.
+        """
         strategy = self.rollout.strategy
         analysis = strategy.pre_promotion_analysis if gate == PRE_ANALYSIS else strategy.post_promotion_analysis
         run_status = self._run_status(gate)

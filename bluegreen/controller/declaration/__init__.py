@@ -1,1 +1,1 @@
-"""Builds the declared `Rollout` from a Rollout object and the objects it refers to."""
+"""Parses a Kubernetes Rollout object, with the templates and policies it refers to, into a `Rollout` spec."""

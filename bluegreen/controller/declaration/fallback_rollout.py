@@ -42,7 +42,10 @@ STRATEGY_FIELDS: Final = (
 
 @frozen
 class ClosedGate:
-    """A gate that never opens. It replaces the gates of a stage when they cannot be read."""
+    """A gate that never passes. It blocks a release while the real gates cannot be read from the spec or policy.
+
+    `stage` is the point in the release at which it blocks, such as before promotion. `why` is the message to show.
+    """
 
     stage: Stage
     why: str = "waiting for the spec to be fixed"
@@ -51,16 +54,19 @@ class ClosedGate:
 
     @property
     def name(self) -> str:
-        """The gate's name, which is unique for each stage."""
+        """The gate's name: `declaration/` followed by the point in the release that it blocks."""
         return f"declaration/{self.stage}"
 
     def answer(self, release: Release, now: datetime) -> CannotSay:
-        """Return `CannotSay`, always."""
+        """Always return `CannotSay` (neither passed nor failed), so that the release keeps waiting."""
         return CannotSay(self.why)
 
 
 async def fallback_rollout(api: Api, specs: SpecReader, declared: Object, record: Record) -> Rollout:
-    """Return a spec that keeps the rollout in its current state. Raises `SpecError` if even that cannot be read."""
+    """Return a substitute for an invalid spec. It keeps the running revisions as they are, and releases nothing.
+
+    Raises `SpecError` if too little of the Rollout object is valid to build one.
+    """
     spec: Mapping[str, Any] = declared["spec"]
     valid_fields = {key: spec[key] for key in SPEC_FIELDS if key in spec}
     template = await current_template(api, declared, record)
@@ -81,9 +87,10 @@ async def current_template(api: Api, declared: Object, record: Record) -> Mappin
 
 
 async def _read_valid_part(api: Api, specs: SpecReader, declared: Object, valid_fields: dict[str, Any]) -> Rollout:
-    """Read the spec, dropping invalid fields until it is accepted.
+    """Parse the valid part of a Rollout's spec, by removing invalid fields from `valid_fields` until it parses.
 
-    `replicas` is never dropped. Its default is 1, so the running revision would be scaled down.
+    An invalid `replicas` is never removed, and raises `SpecError`. Its default is 1, so removing it would scale the
+    running revision down.
     """
     while True:
         try:

@@ -48,7 +48,7 @@ class Defaults:
     unreadable: str = ""
 
     def update_conditions(self, conditions: Sequence[Any], record: Record, now: datetime) -> list[Any]:
-        """Return the status conditions, updated to store these defaults for the record's current attempt."""
+        """Return the status conditions, updating the one that stores the current attempt's default policies."""
         if self == Defaults():
             return [condition for condition in conditions if condition["type"] != DEFAULTS]
         content: dict[str, Any] = {"attempt": record.attempt}
@@ -61,10 +61,12 @@ class Defaults:
 
 
 class AttemptDefaults:
-    """Finds the defaults for each attempt of one Rollout object, and reads its spec with them.
+    """Finds the default RolloutPolicy objects for each attempt of one Rollout, and parses its spec with them.
 
-    `home` is the controller's namespace, which holds the cluster-wide default. Reading the latest defaults creates no
-    cache dependency. A change to a default therefore only triggers the Rollouts that are blocked by unreadable ones.
+    `home` is the controller's namespace, which holds the cluster-wide default policy.
+
+    Editing a default policy does not trigger a reconcile of every Rollout, because the edit only applies from the next
+    attempt. The exception is a Rollout that is blocked because the default policies could not be read.
     """
 
     def __init__(self, informers: Informers, specs: SpecReader, namespace: str, name: str, home: str) -> None:
@@ -83,7 +85,10 @@ class AttemptDefaults:
         """Seconds until the policies should be read again, if no watch event would trigger that."""
 
     async def read(self, cache: CachedClient, declared: Object, record: Record | None) -> Loaded:
-        """Return the declared rollout with its attempt's defaults. Raises the same errors as `SpecReader.read`."""
+        """Parse the Rollout object `declared`, using the default policies that apply to its current attempt.
+
+        Raises the same errors as `SpecReader.read`.
+        """
         self.again_s = None
         self.current = await self._defaults(cache, declared, record)
         why = self.current.unreadable
@@ -114,15 +119,17 @@ class AttemptDefaults:
         return evolve(loaded, rollouts=(evolve(rollout, gates=(*rollout.gates, *gates)),))
 
     async def check(self, before: Record | None, after: Record) -> None:
-        """Raise `RecordConflict` if `after` starts a new attempt and the defaults have changed since they were read.
+        """Prevent a new attempt from starting with outdated default policies.
 
-        The attempt is then decided again with the latest defaults.
+        `before` is the stored record, and `after` is the record that is about to be saved. Raises `RecordConflict` if
+        `after` starts a new attempt and the default policies have changed since they were read. The reconcile is then
+        repeated with the latest ones.
         """
         if before is None or after.attempt in (before.attempt, self._next_attempt):
             return
         if await self._latest(CachedClient(self._informers), self.current) != self.current:
             self._next_attempt = after.attempt
-            raise RecordConflict("the default policies have changed for the next attempt")
+            raise RecordConflict("the default policies changed just before a new attempt was saved")
 
     async def _defaults(self, cache: CachedClient, declared: Object, record: Record | None) -> Defaults:
         remembered = remembered_defaults(declared, record) if record else Defaults()
@@ -135,7 +142,11 @@ class AttemptDefaults:
         return latest
 
     async def _latest(self, client: CachedClient, before: Defaults) -> Defaults:
-        """Return the latest defaults. Without the RolloutPolicy CRD there are none, unless `before` has some."""
+        """Return the default policies that the cluster has now, or the reason why they cannot be read.
+
+        `before` is the previous result. A missing RolloutPolicy CRD normally means that there are no defaults. If there
+        were some before, it counts as a read error instead.
+        """
         listed = list[Object]()
         try:
             for scope, namespace in ((DefaultFor.NAMESPACE, self._namespace), (DefaultFor.CLUSTER, self._home)):
@@ -153,7 +164,11 @@ class AttemptDefaults:
         return Defaults(unreadable=problems) if problems else Defaults(policies)
 
     async def _has_only_default_router(self, cache: CachedClient, declared: Object, record: Record) -> bool:
-        """Return True if the rollout's only router is certainly its active Service, although its policy is unknown."""
+        """Return True if the rollout switches traffic only through its active Service, and has no other router.
+
+        This is for when the policy, which lists the routers, cannot be read. The evidence is the routers in the record
+        and the Service's managed-by annotation.
+        """
         strategy = (declared["spec"].get("strategy") or {}).get("blueGreen") or {}
         service = await cache.get(SERVICE, self._namespace, str(strategy.get("activeService", "")))
         routers = {router.name for router in record.layers if not router.name.startswith(UNSERVED)}
@@ -162,9 +177,11 @@ class AttemptDefaults:
 
 
 def remembered_defaults(declared: Object, record: Record) -> Defaults:
-    """Return the defaults that the status stores for the current attempt.
+    """Return the default policies that the current attempt started with, as stored in a status condition.
 
-    A condition for another attempt is ignored. It was left by a controller version that does not support defaults.
+    The condition is ignored if it is for another attempt. That happens if an older controller, without support for
+    default policies, started the current attempt.
+
     Anyone with write access to the status can edit the condition. Therefore only policies with `defaultFor` are
     accepted, and those cannot have hooks or secrets.
     """
@@ -187,6 +204,6 @@ def remembered_defaults(declared: Object, record: Record) -> Defaults:
 
 
 def _stored_policy(name: str, namespace: str, spec: Object) -> Object:
-    """Return a RolloutPolicy object in its stored form, whose only metadata is its name and namespace."""
+    """Return a RolloutPolicy object as it is stored in a Rollout's status, with only name and namespace as metadata."""
     typed = {"apiVersion": ROLLOUT_POLICY.version, "kind": ROLLOUT_POLICY.name}
     return {**typed, "metadata": {"name": name, "namespace": namespace}, "spec": spec}

@@ -33,7 +33,7 @@ LENGTH_MAX: Final = 4000
 
 
 class RolloutWarnings:
-    """Reads the warnings for one rollout. Warnings about related objects are cached until one of them changes."""
+    """Runs the lint checks for one rollout. Results for related objects are reused until such an object changes."""
 
     def __init__(self) -> None:
         self._fingerprints: tuple[str, ...] = ()
@@ -68,9 +68,11 @@ def _related_objects(rollout: Rollout) -> Iterator[tuple[Kind, str]]:
 
 
 def _fingerprint(body: Object) -> str:
-    """Return a value that changes whenever the object's spec or its allowed lint rules change.
+    """Return a fingerprint of a Kubernetes object, which shows whether it needs to be linted again.
 
-    A Service has no generation, so its content is hashed. A traffic switch does not change the result.
+    It changes when the object's spec changes, or the annotation that suppresses lint warnings. A Service has no
+    `metadata.generation`, so its content is hashed. The revision in its selector is left out, so a traffic switch does
+    not change the fingerprint.
     """
     if generation := body["metadata"].get("generation"):
         return f"{generation} {annotations_of(body).get(ALLOW)}"

@@ -64,9 +64,10 @@ class SpecReader:
         return ""
 
     async def read_without_analysis(self, api: Api, declared: Object, routers: Sequence[JSON] = ()) -> Rollout:
-        """Return the declared rollout without its analysis templates, and with only the routers of its policy.
+        """Parse a Rollout object, ignoring its analysis templates and everything in its policy except the routers.
 
-        If `routers` is not empty, it replaces the policy's routers. Raises the same errors as `read`.
+        This still works when those parts are missing or invalid. If `routers` is not empty, it replaces the policy's
+        routers. Raises the same errors as `read`.
         """
         spec = dict(declared["spec"])
         policies = [spec.pop("policy", None), *(body.get("spec") for body in await _fetch_policies(api, declared))]
@@ -81,7 +82,10 @@ class SpecReader:
         return self._parse([_as_authored({**declared, "spec": spec}), *policy_objects]).rollouts[0]
 
     def _parse(self, objects: list[Object], uid: str = "") -> Loaded:
-        """Parse the objects, or return the cached result. With `uid`, the result replaces that object's last one."""
+        """Parse the objects, or return the cached result if they are unchanged.
+
+        `uid` is the UID of the Rollout. If given, it is the cache key, so that only one result per Rollout is kept.
+        """
         text = json_text.dumps(objects)
         cached = self._cache.get(uid or text)
         _, result = self._cache.keep(uid or text, cached if cached and cached[0] == text else (text, _load(objects)))

@@ -140,14 +140,18 @@ def _workload_objects(image: str, *, instance: str, watched: str) -> list[Object
 
 
 def _argo_service(spec: Object) -> Object:
-    """Return the Service through which ServiceMonitors and dashboards for Argo find this controller's metrics."""
+    """Return a Service that exposes this controller's metrics to monitoring that was set up for Argo Rollouts."""
     labels = {"component": "server", "name": ARGO_SERVICE, "part-of": "argo-rollouts"}
     metadata = {"name": ARGO_SERVICE, "labels": {f"app.kubernetes.io/{key}": value for key, value in labels.items()}}
     return {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec}
 
 
 def service_monitor(namespace: str) -> Object:
-    """Return a Prometheus Operator ServiceMonitor. It sets Argo's `job` label and keeps each rollout's labels."""
+    """Return a Prometheus Operator ServiceMonitor that scrapes the controller.
+
+    It sets the `job` label that Argo's dashboards expect. It also sets `honorLabels`, so that a metric keeps its
+    rollout's namespace instead of getting the controller's.
+    """
     job = {"targetLabel": "job", "replacement": ARGO_SERVICE}
     spec = {
         "selector": {"matchLabels": _POD_LABELS},

@@ -59,7 +59,11 @@ _TYPES: Final[Mapping[Reader, Schema]] = {
 
 
 def _object_schema(readers: Mapping[str, Reader], **nested: Schema) -> Schema:
-    """Return the schema of an object that has these fields and allows others. `nested` overrides field schemas."""
+    """Return the OpenAPI schema of an object with one property for each key of `readers`. Other fields are allowed.
+
+    `readers` maps each field name to its parser, which determines the field's type. A keyword argument sets the schema
+    of the field with that name explicitly.
+    """
     return {**_OBJECT, "properties": {key: nested.get(key) or _TYPES.get(readers[key], _ANY) for key in readers}}
 
 

@@ -107,7 +107,7 @@ def controller_rules(*, namespaced: bool, features: Collection[str] = USUAL) -> 
 
 
 def feature_rules(feature: str, namespaced: bool) -> list[dict[str, Any]]:
-    """Return the RBAC rules for one feature in `CONTROLLER`."""
+    """Return the RBAC rules that the controller needs for one feature, such as `istio`."""
     return rules_of(_for_scope(CONTROLLER[feature], namespaced))
 
 

@@ -139,7 +139,7 @@ class EventRecorder:
             await self._try_write(entry)
 
     def _next_entry(self, now_s: float) -> _QueuedEvent | None:
-        """Return the first Event that is due, or else the one due soonest. In a long queue it is usually the head."""
+        """Return the next queued Event to write: the first one that is due, or else the one that is due soonest."""
         due = next((entry for entry in self._queue.values() if entry.due_s <= now_s), None)
         return due or min(self._queue.values(), key=lambda entry: entry.due_s, default=None)
 

@@ -30,14 +30,17 @@ def format_labels(**values: str) -> str:
 
 
 class MetricsPage:
-    """A metrics page that is being written. Other tasks run between writes, and may change the source data."""
+    """Builds the response body of `/metrics` piece by piece, without blocking the event loop.
+
+    Other tasks run during each `await`, so the data that is being exported may change in between.
+    """
 
     def __init__(self) -> None:
         self._text = BytesIO()
         self._since_s = monotonic()
 
     async def pause(self) -> None:
-        """Yield to other tasks if the time slice is used up. Call this after each object."""
+        """Yield to the event loop if `SLICE_S` seconds have passed since the last yield. Call it once per object."""
         if monotonic() - self._since_s > SLICE_S:
             await asyncio.sleep(0)
             self._since_s = monotonic()
@@ -53,7 +56,7 @@ class MetricsPage:
             await self.pause()
 
     def finish(self, rest: bytes) -> bytes:
-        """Append `rest` and return the complete page."""
+        """Return the complete `/metrics` response: the metrics written so far, then the preformatted text `rest`."""
         self._text.write(rest)
         return self._text.getvalue()
 

@@ -63,7 +63,10 @@ class RolloutLogger:
         self._failures = 0
 
     def on_event(self, name: Name, event: Event, tracker: RolloutTracker) -> None:
-        """Log an engine event if it is a phase change or a persistent failure. Pass the event to `tracker` first."""
+        """Log an engine event if it is a phase change or a persistent failure.
+
+        Call `tracker.on_event(event)` before this method, which reads the tracker's updated state.
+        """
         labels = {"namespace": name[0], "rollout": name[1]}
         match event:
             case Saved(record) if _should_log(tracker, record):
@@ -93,7 +96,7 @@ class RolloutLogger:
 
 
 def _should_log(tracker: RolloutTracker, record: Record) -> bool:
-    """Return True if the phase or the reason for a pause has changed, or the release was aborted again."""
+    """Return True if the record is worth a log line: its phase or pause reason is new, or it has a new abort."""
     before = tracker.previous_phase
     after = record.phase
     aborted = any(entry.what == stored_text.ABORTED for entry in tracker.new_entries)

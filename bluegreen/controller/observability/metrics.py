@@ -79,7 +79,12 @@ class ControllerMetrics:
             ),
         }
         self._decisions = Counter("bluegreen_decisions", "Number of decisions made by the engines.", registry=registry)
-        self._writes = Counter("bluegreen_writes", "Number of writes, by purpose.", ["what"], registry=registry)
+        self._writes = Counter(
+            "bluegreen_writes",
+            "Number of record saves and of changes to workloads and routers, by type.",
+            ["what"],
+            registry=registry,
+        )
         self._requests = Counter(
             "controller_clientset_k8s_request",
             "Number of requests to the API server.",
@@ -96,7 +101,10 @@ class ControllerMetrics:
     def on_event(
         self, name: Name, event: Event, tracker: RolloutTracker, rollout_events: Iterable[RolloutEvent]
     ) -> None:
-        """Count an engine event, and the Kubernetes Events that `tracker` has derived from it."""
+        """Update the metrics for one engine event of the rollout `name`.
+
+        `rollout_events` are the Kubernetes Events that `tracker` has derived from that event. They are counted too.
+        """
         counters = self._rollouts.counters(name)
         for rollout_event in rollout_events:
             counters.add_event(rollout_event)
@@ -169,7 +177,7 @@ class WorkqueueMetrics:
         self._worked = histogram("work_duration_seconds", "Time taken to process a key.")
 
     def on_done(self, timing: WorkTiming, *, failed: bool) -> None:
-        """Count a key that has been processed."""
+        """Update the work queue metrics after one key has been processed."""
         self._adds.inc()
         self._waited.observe(timing.waited_s)
         self._worked.observe(timing.took_s)

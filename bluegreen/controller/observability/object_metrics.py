@@ -81,7 +81,10 @@ class ObjectCounters:
         self.events[key] = self.events.get(key, 0) + 1
 
     def set_value(self, outcome: Outcome) -> None:
-        """Store a measured value if it is a number. Otherwise drop the metric's previous value."""
+        """Store the latest value of an analysis metric, for export as a gauge.
+
+        `outcome` is the result of one measurement. If it has no numeric value, the previous value is removed.
+        """
         key = outcome.key.run, outcome.key.metric
         value = None if outcome.error or outcome.no_data else _number(decoded(outcome.value))
         if value is None:
@@ -91,10 +94,10 @@ class ObjectCounters:
 
 
 class ObjectMetrics:
-    """The gauges and counters of all objects of one kind.
+    """The Prometheus gauges and counters of all Kubernetes objects of one kind, such as Rollouts.
 
-    `row` computes an object's gauges, and is called again only when the object changes. The counter names start with
-    `prefix`.
+    `row` is a function that computes an object's gauge samples. Its result is reused until the object changes. The
+    counter names start with `prefix`.
     """
 
     def __init__(self, gauges: Mapping[str, str], row: Callable[[Object], Row], prefix: str = "") -> None:
@@ -114,7 +117,7 @@ class ObjectMetrics:
         return self._counters.keep(name, self._counters.get(name) or ObjectCounters())
 
     async def write(self, page: MetricsPage, objects: Iterable[CachedObject]) -> None:
-        """Write the metrics of these objects, and drop the metrics of all others."""
+        """Write the metrics of `objects` to the page. Forget the stored metrics of objects that are not among them."""
         # Export each name once: Argo's API group and bluegreen's may both have a Rollout with the same name.
         by_name = {(cached.namespace, cached.name): cached for cached in objects}
         rows = dict[Name, tuple[CachedObject, Row]]()
@@ -224,12 +227,18 @@ def _object_labels(body: Object) -> str:
 
 
 def _run_phase(status: Mapping[str, Any]) -> str:
-    """Return the phase, or an empty string if it is unknown. Users can write any status, but labels must be bounded."""
+    """Return an AnalysisRun's phase for use as a metric label, or an empty string if it is not a known phase.
+
+    Users can write anything into a status, and arbitrary values would make the label's cardinality unbounded.
+    """
     return status.get("phase", "") if status.get("phase") in _RUN_PHASES else ""
 
 
 def _phase_samples(object_labels: str, status: Mapping[str, Any]) -> Iterator[str]:
-    """Return one sample per phase. A finished run only gets the sample for its own phase, which saves most samples."""
+    """Return one Prometheus sample for each analysis phase: 1 for the phase in `status`, and 0 for the others.
+
+    If the phase is final, the samples with 0 are omitted. Most runs are finished, so this keeps the output small.
+    """
     phase = AnalysisPhase(_run_phase(status) or "Pending")
     return (
         f'{{{object_labels},phase="{candidate}"}} {int(candidate is phase)}'

@@ -19,10 +19,10 @@ from bluegreen.views.attempts import attempts, pause_of
 
 @frozen
 class Duration:
-    """A measured duration.
+    """One measured duration, to be recorded in a Prometheus histogram.
 
-    `what` is `rollout`, `progression`, `manual_pause`, `switch` or `rollback`. `label` is the value of the metric's
-    label, if the metric has one.
+    `what` selects the histogram: `rollout`, `progression`, `manual_pause`, `switch` or `rollback`. `label` is the value
+    of that histogram's label, if it has one: the attempt's result, or the direction of a traffic switch.
     """
 
     what: str
@@ -31,9 +31,10 @@ class Duration:
 
 
 class DurationTracker:
-    """Measures the durations of one rollout.
+    """Measures how long the releases, pauses, traffic switches and rollbacks of one rollout take.
 
-    If another process started the release, its start time comes from the record. Earlier pauses are not known then.
+    If another process started the release, its start time comes from the record. Pauses from before this process took
+    over are not known, and are not counted.
     """
 
     def __init__(self) -> None:
@@ -46,7 +47,10 @@ class DurationTracker:
         self._stable: RevisionId | None = None
 
     def on_event(self, event: Event, tracker: RolloutTracker) -> Iterator[Duration]:
-        """Yield the durations that end with this event. Pass the event to `tracker` first."""
+        """Yield the durations that this engine event completes, such as that of a release that has just ended.
+
+        Call `tracker.on_event(event)` before this method, which reads the tracker's updated state.
+        """
         match event:
             case SnapshotTaken():
                 yield from self._on_snapshot(event)

@@ -1,7 +1,8 @@
 """Derives the Kubernetes Events of a rollout from the events of its engine.
 
-The reasons are the same as Argo's, because users' triggers wait for them. The position in the record's history tracks
-what has been reported. That way nothing is reported twice, no matter which process saved the record.
+The Event reasons are the same as Argo's, because users' notification triggers match on them. The last reported entry of
+the record's history is remembered, and only later entries produce Events. That way nothing is reported twice, no matter
+which process saved the record.
 """
 
 from __future__ import annotations
@@ -29,7 +30,11 @@ LIMIT_S = 10.0
 
 @frozen
 class RolloutEvent:
-    """The content of a Kubernetes Event. Events with the same `reason` and `about` are repeats of one Event."""
+    """The content of a Kubernetes Event on a Rollout.
+
+    `about` distinguishes Events with the same `reason`, for example `attempt 3`. If both are equal, an Event counts as
+    a repeat of the earlier one.
+    """
 
     reason: str
     message: str
@@ -39,7 +44,10 @@ class RolloutEvent:
 
 @frozen
 class _Reported:
-    """The state of a record at its last save. `entry` is the last history entry that was reported."""
+    """The parts of a record that have already been reported as Kubernetes Events, kept to avoid duplicates.
+
+    `entry` is the last history entry that was reported.
+    """
 
     entry: Entry | None = None
     phase: Phase | None = None
@@ -49,10 +57,10 @@ class _Reported:
 
     @staticmethod
     def of(record: Record, *, all_reported: bool) -> _Reported:
-        """Return the reported state for this record.
+        """Return a summary of `record` that marks its contents as already reported in Kubernetes Events.
 
-        Unless `all_reported` is set, entries newer than the last save count as not reported. They are operator
-        commands, which are saved with the next decision.
+        History entries that are newer than `record.saved_at` are left unreported, unless `all_reported` is True. Those
+        entries are user commands, such as an abort, which are only saved with the next decision.
         """
         entries = [
             entry for entry in record.history if all_reported or (record.saved_at and entry.at <= record.saved_at)
@@ -130,7 +138,10 @@ class RolloutTracker:
 
 
 def is_takeover(entry: Entry, history: tuple[Entry, ...]) -> bool:
-    """Return True if the entry is about a revision that already had live traffic and was adopted, not released."""
+    """Return True if this history entry is about adopting a revision that already had live traffic.
+
+    No release takes place in that case.
+    """
     before = history[: history.index(entry) + 1]
     start = max((index for index, earlier in enumerate(before) if earlier.what == stored_text.STARTED), default=0)
     return start > 0 and adopts(history[start - 1], entry.revision)
@@ -175,7 +186,10 @@ def _entry_event(entry: Entry, record: Record, observation: SnapshotTaken | None
 
 
 def _is_retry(entry: Entry, history: tuple[Entry, ...]) -> bool:
-    """Return True if the entry starts a new attempt of the same revision. `RolloutRetry` has reported that."""
+    """Return True if this history entry starts an attempt for the same revision as the previous attempt.
+
+    Such a start needs no Event, because the `RolloutRetry` Event has already reported it.
+    """
     earlier = [
         previous.revision for previous in history[: history.index(entry)] if previous.what == stored_text.STARTED
     ]
@@ -211,7 +225,11 @@ def _resumed_by(record: Record) -> str:
 
 
 def _analysis_events(run: AnalysisRun, record: Record, observation: SnapshotTaken | None) -> tuple[RolloutEvent, ...]:
-    """Return the Event for an analysis run's new phase. A run that was ended along with its attempt gets none."""
+    """Return the Kubernetes Event for an analysis run's new phase, as a tuple of at most one.
+
+    A Pending run gets no Event. An Inconclusive run only gets one if the release is paused because of it. Otherwise the
+    run was merely cut short when its attempt ended.
+    """
     phase = record.phase
     paused_on_result = isinstance(phase, Paused | Promoting) and phase.reason is PauseReason.INCONCLUSIVE
     if run.phase is AnalysisPhase.PENDING or (run.phase is AnalysisPhase.INCONCLUSIVE and not paused_on_result):
@@ -223,7 +241,10 @@ def _analysis_events(run: AnalysisRun, record: Record, observation: SnapshotTake
 
 
 def _scaling_events(action: Action, observation: SnapshotTaken, attempt: int) -> Iterator[RolloutEvent]:
-    """Yield the Events for a revision that is scaled, once per attempt. The final scale-down of an old one has none."""
+    """Yield the Kubernetes Events for an action that creates or scales a ReplicaSet.
+
+    The same Event within one attempt counts as a repeat. Scaling an old revision down to 0 produces no Event.
+    """
     if not isinstance(action, Ensure | Retire):
         return
     state = _revisions(observation).get(action.revision)

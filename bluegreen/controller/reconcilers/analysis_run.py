@@ -135,7 +135,11 @@ class StandaloneRun:
 async def _measuring_tasks(
     key: ObjectKey, shared: Dependencies, on_finished: Callable[[Outcome], None]
 ) -> AsyncGenerator[Tasks]:
-    """Yield `Tasks` that measure with the installed providers and the Secrets of the run's namespace."""
+    """Yield the `Tasks` object that runs a standalone AnalysisRun's measurements in the background.
+
+    The measurements use the installed metric providers, and can read Secrets in the run's namespace. `on_finished` is
+    called with the result of each one.
+    """
     where = key.namespace, key.name
     placeholder = Rollout(key.name, BlueGreen(key.name), namespace=key.namespace)  # only its namespace is used
     restricted = restricted_providers(

@@ -1,4 +1,7 @@
-"""The base class for cleaning up Services and routes. It uses uncached reads to check if they are still needed."""
+"""The base class for reconcilers that clean up Services and Istio routes after their Rollout stops using them.
+
+It confirms with uncached reads that no Rollout still needs the object.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,10 @@ AGAIN_S: Final = 10.0
 
 
 class CleanupReconciler:
-    """Base class that reconciles one object with the managed-by annotation. Thousands may be idle at once."""
+    """Base class for a reconciler that cleans up one Service or VirtualService once no Rollout uses it.
+
+    There is one instance for each object with the managed-by annotation, so thousands may be idle at once.
+    """
 
     __slots__ = ("_key", "_shared", "marks")
 
@@ -42,7 +48,10 @@ class CleanupReconciler:
         """Do nothing, because this reconciler holds no resources."""
 
     def _cache(self) -> CachedClient:
-        """Return a new cached client that records its dependencies in `marks`."""
+        """Return a client that reads from the informer cache, and records in `self.marks` which entries it reads.
+
+        A change to any of those entries triggers another reconcile.
+        """
         self.marks.clear()
         cache = CachedClient(self._shared.informers)
         cache.marks = self.marks
@@ -54,10 +63,11 @@ class CleanupReconciler:
         return []
 
     async def _is_kept(self, revision: str, rollouts: Collection[Object]) -> bool:
-        """Return True if a revision's ReplicaSet has replicas and is going to stay.
+        """Return True if the revision has a ReplicaSet with replicas that is not about to be deleted.
 
-        The ReplicaSets of a deleted Rollout are deleted after it, unless they were orphaned. Any change to a ReplicaSet
-        in the namespace triggers another reconcile.
+        `rollouts` are the Rollout objects that exist. A ReplicaSet whose owner is not among them will be
+        garbage-collected, but one without an owner stays. After this call, any change to a ReplicaSet in the namespace
+        triggers another reconcile.
         """
         informer = self._shared.informers.of(REPLICA_SET)
         self.marks.update(informer.marks(self._key.namespace, ()))
@@ -76,7 +86,7 @@ class CleanupReconciler:
         return False
 
     async def _rollouts(self) -> list[Object]:
-        """List the namespace's Rollouts, of both kinds and for all controllers, with uncached reads."""
+        """List the namespace's Rollouts, Argo's kind and bluegreen's, whatever their instance ID. Bypass the cache."""
         lists = await asyncio.gather(*map(self._list, ROLLOUTS))
         if all(rollouts is None for rollouts in lists):
             raise BackendError("no Rollout CRD is installed, so it is unknown whether a Rollout uses this object")

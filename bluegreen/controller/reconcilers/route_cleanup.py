@@ -1,7 +1,7 @@
-"""Cleans up a VirtualService whose routes no Rollout switches any more, so that they route to all revisions again.
+"""Cleans up an Istio VirtualService that no Rollout uses any more, so that it routes to all revisions again.
 
-The rules are the same as in `service_cleanup`, except that nothing is scaled down. The cleanup waits while other
-revisions have pods next to the revisions that the routes point to.
+The rules are the same as in `service_cleanup`, except that nothing is scaled down. The cleanup waits while it would
+send traffic to the pods of a revision that the routes currently exclude.
 """
 
 from __future__ import annotations
@@ -79,7 +79,14 @@ class RouteCleanup(CleanupReconciler):
         return None
 
     async def _is_needed(self, routes: PointedRoutes, rollouts: list[Object]) -> bool:
-        """Return True if the routes keep traffic from other revisions, and their revision is ready and will stay."""
+        """Return True if the routes must stay pinned to their revisions for now.
+
+        That is the case if all of these hold:
+
+        - Another revision has pods, which would get traffic after a cleanup.
+        - A revision that the routes point to has a ready pod.
+        - A revision that the routes point to has a ReplicaSet that is not about to be deleted.
+        """
         listed, _ = await self._api.list(POD, self._key.namespace, labels=HASH_LABEL)
         pods = [pod for pod in listed if _belongs_to(pod, routes.owner) and "deletionTimestamp" not in pod["metadata"]]
         routed = [pod for pod in pods if labels_of(pod)[HASH_LABEL] in routes.revisions]

@@ -84,9 +84,10 @@ class ServiceCleanup(CleanupReconciler):
             return SOON_S
 
     async def _add_labels(self, service: Object, declared: Object) -> None:
-        """Add the Rollout's pod labels to a Service whose selector only has the revision.
+        """Add the Rollout's pod labels to a Service's selector, if the revision label is all that it selects on.
 
-        Such a Service was declared without a selector. After the cleanup, it selects pods by these labels.
+        Such a Service was created without a selector. It needs these labels to still select the pods once the cleanup
+        has removed the revision label.
         """
         labels = ((declared["spec"].get("selector") or {}).get("matchLabels")) or {}
         if labels and set(service["spec"].get("selector") or ()) == {HASH_LABEL}:
@@ -161,7 +162,7 @@ class ServiceCleanup(CleanupReconciler):
         return [pod for pod in pods if "deletionTimestamp" not in pod["metadata"]]
 
     async def _scale_down(self, owner: str, pods: Collection[Object]) -> bool:
-        """Scale these pods' ReplicaSets to 0 if they belong to the Rollout `owner`. Return True if any does."""
+        """Scale to 0 the ReplicaSets that own `pods` and belong to the Rollout `owner`. Return True if any do."""
         revisions = {f"{owner}-{labels_of(pod)[HASH_LABEL]}" for pod in pods}
         owners = {owner["name"] for pod in pods for owner in pod["metadata"].get("ownerReferences") or ()}
         for name in sorted(revisions & owners):

@@ -14,10 +14,11 @@ from bluegreen.backends.kubernetes.client.request_info import ApiRequest
 
 
 class CachedClient(Api):
-    """Serves `get` and `list` from the cache, and refuses all other requests.
+    """An API client that serves `get` and `list` from the informer cache, and refuses all other requests.
 
-    `marks` collects the cache entries that the results depended on. A result is never older than an API response that
-    this process has seen. If the cache is behind, `CacheLags` is raised instead.
+    The attribute `marks` collects the IDs of the cache entries that were read, so that a change to them can trigger a
+    reconcile. A result is never older than an API response that this process has seen. If the cache is behind,
+    `CacheLags` is raised instead.
     """
 
     live = False

@@ -109,13 +109,17 @@ class LeaderElector:
         self._error = self._logged = ""
 
     def leads(self) -> bool:
-        """Return True if this process may write now. Call it before every write: it returns False after a stall."""
+        """Return True if this process is the leader at this moment, and so may write.
+
+        Call it before every write. Leadership expires unless it is renewed, for example while the process is frozen.
+        """
         return self._clock() < self._until_s
 
     def argo_renews(self) -> bool | None:
-        """Return True if an Argo Rollouts controller is renewing its Lease, which blocks this election.
+        """Return whether an Argo Rollouts controller is renewing its own Lease.
 
-        Returns False if one was seen renewing it and has stopped, and None if none was ever seen.
+        True means that it is, so no bluegreen process may become the leader. False means that it was seen renewing the
+        Lease and has stopped. None means that no such controller was ever seen.
         """
         renewed = [lease for lease in self._argo_leases.seen.values() if lease.holder and lease.renewed]
         return any(map(self._is_running, renewed)) if renewed else None

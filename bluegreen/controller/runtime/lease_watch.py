@@ -49,19 +49,23 @@ class ObservedLease:
 
     @property
     def free(self) -> bool:
-        """True if the Lease was released or never held.
+        """True if the Lease exists and has neither a holder nor a `renewTime`: it was released, or never held.
 
-        If only the holder is missing, an operator has edited the Lease, and the former holder may not have noticed.
+        A Lease with a `renewTime` but no holder was edited by hand. It is not free, because its former holder may still
+        be acting as the leader.
         """
         return self.lease is not None and not self.holder and not self._spec.get("renewTime")
 
     def lasts_s(self, min_duration_s: float) -> float:
-        """Return the seconds for which the Lease is valid after a renewal, based on the duration that it declares."""
+        """Return the Lease's `leaseDurationSeconds`, capped at `LONGEST_S` and raised to at least `min_duration_s`."""
         duration_s = self._spec.get("leaseDurationSeconds") or 0
         return max(min_duration_s, min(duration_s, LONGEST_S))
 
     def expired(self, min_duration_s: float) -> bool:
-        """Return True if two uncached reads, a full Lease duration apart, have returned the same version."""
+        """Return True if the Lease has not been renewed for its full duration, which is at least `min_duration_s`.
+
+        This must be confirmed by an uncached read that still returns the same resourceVersion.
+        """
         return self.confirmed_s - self.since_s >= self.lasts_s(min_duration_s)
 
     @property
@@ -158,13 +162,16 @@ class LeaseWatcher:
             self.seen[namespace] = ObservedLease(version, now_s, confirmed_s or now_s, lease, renewed=self.synced)
 
     def _quiet_s(self) -> float:
-        """Return the seconds for which a silent watch is trusted, which is until the first Lease would expire."""
+        """Return the seconds to wait for a watch event before listing the Leases again: until one would expire."""
         held = [lease for lease in self.seen.values() if not lease.expired(self._min_duration_s)]
         ends = [lease.since_s + lease.lasts_s(self._min_duration_s) - self._clock() for lease in held]
         return max(min(ends, default=LONGEST_S), RETRY_S)
 
     def _on_forbidden(self, refused: Forbidden) -> float:
-        """Switch to the fallback namespace if possible, or else record the error. Return the seconds until a retry."""
+        """Handle a 403 response to reading the Leases, and return the seconds until the next try.
+
+        If possible, watch only the fallback namespace from now on. Otherwise store the error.
+        """
         if self._fallback_namespace and self._namespace != self._fallback_namespace:
             log.info("%s; watching only namespace %s", refused, self._fallback_namespace)
             self._namespace = self._fallback_namespace

@@ -75,7 +75,7 @@ class WorkQueue(Generic[K]):
         return bool(self._heap) and self._heap[0][0] < asyncio.get_running_loop().time() - BEHIND_S
 
     def in_hand_s(self) -> list[float]:
-        """Return the seconds for which each key in progress has been processed so far."""
+        """Return, for each key that a worker is processing now, the seconds since the worker took it."""
         now = asyncio.get_running_loop().time()
         return [now - since for _, since in self._in_progress.values()]
 

@@ -56,11 +56,13 @@ def status_of(
     wrong: str = "",
     warnings: str | None = "",
 ) -> dict[str, Any]:
-    """Return the complete status of the Rollout object `declared`, except for the condition that holds the record.
+    """Return the complete new status of the Rollout object `declared`, except for the condition that holds the record.
 
-    If `snapshot` is None, the replica counts of `declared` are kept. `wrong` says why the spec is invalid, if `rollout`
-    is a fallback. `warnings` are the lint warnings; None keeps those of `declared`. The result replaces the old status,
-    so the caller must remove any field that it does not have.
+    If `snapshot` is None, the existing replica counts are kept. `wrong` is the error message if the object's spec is
+    invalid, in which case `rollout` is a substitute spec. `warnings` are the lint warnings; None keeps the existing
+    ones.
+
+    The result must replace the old status, not be merged into it: fields that it lacks have to be removed.
     """
     before = status_in(declared)
     requests = RequestFields.of(record)
@@ -155,7 +157,10 @@ def _request_fields(requests: RequestFields) -> dict[str, Any]:
 
 
 def run_name(rollout: str, run: AnalysisRun) -> str:
-    """Return the name of the run's AnalysisRun object. It follows Argo's, with the attempt as the revision number."""
+    """Return the name of the AnalysisRun object for `run`, such as `shop-3f2a91c0de-2-pre`.
+
+    The format is Argo's, except that it has the attempt number where Argo has the revision number.
+    """
     number = f".{run.number}" if run.number else ""
     return f"{rollout}-{run.revision}-{run.attempt}-{_RUN_SUFFIXES.get(run.name, run.name.lower())}{number}"
 
@@ -174,10 +179,10 @@ def _analysis_runs(rollout: str, record: Record) -> dict[str, Any]:
 
 
 def _observed_generations(declared: Object, record: Record, snapshot: Snapshot | None) -> dict[str, Any]:
-    """Return the observed generation fields of the status.
+    """Return `observedGeneration` and `workloadObservedGeneration` for the status.
 
-    They only advance once the record is for the declared template. Otherwise a client that waits for the new release
-    would mistake the end of the previous release for it.
+    They keep their old values until the record's phase refers to the pod template that is now in the spec. Otherwise a
+    client that waits for a new release would see the previous release's Healthy phase, and stop waiting too early.
     """
     before = status_in(declared)
     workloads = snapshot.workloads if snapshot else None

@@ -1,8 +1,8 @@
 """Applies the requests that Argo's clients (its kubectl plugin, Argo CD, scripts) write into a Rollout's status.
 
-A client changes one of the fields in `RequestFields`. The record alone determines the normal values of these fields, so
-any difference in the object is a new request. The next status write removes the difference, so each request is carried
-out once.
+A client makes a request by changing a status field, such as `abort` or `promoteFull`. The controller computes the
+values of these fields from the record, so any other value in the object is a new request. The next status write brings
+the fields and the record into agreement again, so each request is carried out only once.
 """
 
 from __future__ import annotations
@@ -45,7 +45,10 @@ class PauseCondition:
 
 @frozen
 class RequestFields:
-    """The values of the status fields that clients write, while no new request is pending."""
+    """The values that the controller writes to the status fields for pause, abort and full promotion.
+
+    Clients make requests by changing these fields, so a different value in the Rollout object is a new request.
+    """
 
     pause: PauseCondition | None
     aborted_at: datetime | None
@@ -53,15 +56,18 @@ class RequestFields:
 
     @staticmethod
     def of(record: Record) -> RequestFields:
-        """Return the field values for this record. A pause or abort that a client has already ended is left out."""
+        """Compute the status values for pause, abort and full promotion from the record.
+
+        A pause that a client has already resumed, or an abort that it has already retried, is left out.
+        """
         return RequestFields(_pause(record), _aborted_at(record), _promotes_fully(record))
 
 
 def apply_client_requests(declared: Object, record: Record, now: datetime) -> Record:
-    """Apply each client request in the object's status once. Return the same record object if there are none.
+    """Return the record with the requests in the Rollout's status applied, such as abort, retry or promote.
 
-    `declared` is the version of the object that the record was read from. A request that is stale, or not valid in the
-    current phase, is ignored, and a history entry says so.
+    `declared` is the Rollout object that `record` was read from. If it has no requests, `record` itself is returned. A
+    request that is stale, or not valid in the current phase, is ignored, and a history entry says so.
     """
     status = status_in(declared)
     revision = RevisionId(status.get("currentPodHash", ""))
@@ -82,7 +88,10 @@ def apply_client_requests(declared: Object, record: Record, now: datetime) -> Re
 
 
 def _requests(status: Mapping[str, Any], record: Record) -> Iterator[tuple[str, _Command]]:
-    """Yield each field that differs from the record, with the command that it requests. An abort overrides the rest."""
+    """Yield each request that a client has written into the status, as the field's name and the command to apply.
+
+    A request is a field whose value does not match the record. If an abort is requested, nothing else is yielded.
+    """
     expected = RequestFields.of(record)
     abort = status.get("abort")
     if abort and expected.aborted_at is None:
@@ -104,7 +113,10 @@ def _resume(pause: PauseCondition) -> _Command:
 
 
 def _client(declared: Object, field: str) -> str:
-    """Return the name of the client that last wrote this status field. A removed field has no field manager."""
+    """Return which client last wrote this status field, according to `metadata.managedFields`.
+
+    Returns `a client` if that is unknown, as it is for a field that was removed.
+    """
     managers = [
         entry
         for entry in declared["metadata"].get("managedFields") or ()

@@ -78,10 +78,11 @@ def replica_failure(snapshot: Snapshot | None) -> tuple[Condition, ...] | None:
 def merge_conditions(
     declared: Object, desired: Iterable[Condition], now: datetime, *, without: Iterable[str]
 ) -> list[Any]:
-    """Return the conditions of `declared`, updated in place with `desired`, and without the types in `without`.
+    """Return the status conditions of the Rollout object `declared`, merged with the `desired` conditions.
 
-    An unchanged condition keeps its timestamps, unless they are in the future. `argo.takeover` uses these timestamps to
-    find out which controller wrote last.
+    Existing conditions keep their order, and those whose type is in `without` are removed. An unchanged condition keeps
+    its timestamps, unless they are in the future. `argo.takeover` uses these timestamps to find out which controller
+    wrote last.
     """
     new = {condition.type: condition for condition in desired}
     replaced_types = {*without, *new}

@@ -18,7 +18,10 @@ from bluegreen.views.attempts import attempts, pause_of
 
 
 def duration_of(rollout: Rollout, record: Record, before: Mapping[str, Any], now: datetime) -> Mapping[str, Any]:
-    """Return `status.duration` for the latest attempt. `before` is its old value. A timed pause is not manual."""
+    """Return `status.duration` for the latest attempt: its start, end, result and time spent in manual pauses.
+
+    `before` is the field's previous value. A pause that ends on a timer does not count as a manual pause.
+    """
     unfinished = "rolloutStartedAt" in before and "finishedAt" not in before
     start_in_history = any(entry.what == stored_text.STARTED for entry in record.history)
     began = parse_time(before["rolloutStartedAt"], now) if unfinished and not start_in_history else None

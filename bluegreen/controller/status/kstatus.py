@@ -1,8 +1,11 @@
-"""Adapts the status for Flux, Helm and other tools that wait with kstatus, and converts the types of its generations.
+"""Adapts a Rollout's status for tools that use the kstatus library to wait for it, such as Flux and Helm.
 
-kstatus compares `observedGeneration` with the object's generation, as integers. If they match, the condition
-Reconciling means that a release is in progress, and Stalled that it has failed. Without either, it is complete. Up to
-Argo Rollouts 1.9, Argo's CRD stores the generations as strings.
+kstatus first checks that `observedGeneration` equals the object's generation, as integers. It then reads the
+conditions: Reconciling means that a release is in progress, Stalled that it has failed, and neither that it is
+complete.
+
+Up to Argo Rollouts 1.9, Argo's CRD stores `observedGeneration` as a string, so this module also converts between the
+two types.
 """
 
 from __future__ import annotations
@@ -21,10 +24,11 @@ STALLED: Final = "Stalled"
 
 
 def status_for_kind(kind: Kind, declared: Object, status: Mapping[str, Any], now: datetime) -> dict[str, Any]:
-    """Return the status in the form that this kind requires.
+    """Adapt the status to the CRD of this Rollout kind, which is either bluegreen's or Argo's.
 
-    bluegreen's kind gets integer generations and the kstatus conditions. Argo's kind keeps the type of the stored
-    generations, and gets strings by default.
+    For bluegreen's kind, the `observedGeneration` fields are integers, and the kstatus conditions Reconciling and
+    Stalled apply. For Argo's kind, those fields keep the type that they have in the object `declared`, which is string
+    by default.
     """
     is_own_kind = kind == OWN_ROLLOUT
     before = declared.get("status") or {}
@@ -37,7 +41,11 @@ def status_for_kind(kind: Kind, declared: Object, status: Mapping[str, Any], now
 
 
 def other_types(status: Mapping[str, Any], refusal: str) -> dict[str, Any]:
-    """Return the generation fields that the API server rejected in `refusal`, converted between string and integer."""
+    """Return the `observedGeneration` fields that the API server rejected, converted to the other type for a retry.
+
+    Some CRDs define these fields as strings, and others as integers. `refusal` is the API server's error message, which
+    names the rejected fields.
+    """
     refused = {name: status[name] for name in GENERATIONS if name in status and f"status.{name}:" in refusal}
     return {name: str(value) if isinstance(value, int) else _number(value) for name, value in refused.items()}
 

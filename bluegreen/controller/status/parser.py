@@ -1,6 +1,7 @@
-"""Reads the fields of a status that match Argo's names and types, and parses and formats its timestamps.
+"""Reads a Rollout's status defensively, and parses and formats its timestamps.
 
-Anyone with write access to the status can write anything there, because not every CRD has a schema for it.
+Only fields with the names and types that Argo defines are read. Not every CRD has a schema for the status, so it can
+contain anything.
 """
 
 from __future__ import annotations
@@ -59,7 +60,11 @@ def conditions_in(body: Object) -> list[Any]:
 
 
 def _matching(value: Any, shape: Any) -> Any:
-    """Return the parts of the value that match the shape, or None if nothing matches."""
+    """Return `value` without the parts that do not have the expected type, or None if nothing is left.
+
+    `shape` describes the expected types. It is a type, a tuple of types, a dict of shapes by field name, or a list with
+    the shape of the items. Example: `{"replicas": int}`.
+    """
     if value is None:
         return None
     if isinstance(shape, dict):

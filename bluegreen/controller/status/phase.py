@@ -43,10 +43,11 @@ class PhaseStatus:
 def phase_status(
     rollout: Rollout, record: Record, requests: RequestFields, counts: ReplicaCounts, *, restarts: bool
 ) -> PhaseStatus:
-    """Return the phase and message for the rollout's status. The Promoting phase is reported as Progressing.
+    """Return `status.phase` and `status.message` as Argo's clients expect them.
 
-    The message starts with Argo's wording, followed by the record's own message. A paused rollout only gets Argo's
-    wording, because scripts compare it.
+    Argo has no Promoting phase, so that is reported as Progressing. The message starts with the text that Argo would
+    write, followed by bluegreen's own message. A paused rollout only gets Argo's text, because scripts compare it
+    exactly.
     """
     phase = record.phase
     detail = record.phase.message

@@ -74,11 +74,16 @@ def _trim(run: AnalysisRun, count: int) -> AnalysisRun:
 
 
 def needs_write(before: Record, after: Record) -> bool:
-    """Return True if `after` must be written, because it could not be rebuilt from `before` by observing the cluster.
+    """Return True if the record's change from `before` to `after` must be written to the Rollout's status.
 
-    No write is needed if the records only differ in router propagation, replica counts, or pending writes that have
-    completed. A decision that moves traffic or scales down adds a pending write, which always needs a write. So does
-    the timer of a retained revision, unless its delay is short. A removed revision needs none: it is observed again.
+    A change needs no write if a restarted controller could recover it by observing the cluster. Such changes are:
+
+    - the progress of a traffic switch through a router, and replica counts
+    - the completion of an action that the record lists as in progress
+    - the removal of an old revision
+    - the scale-down timer of an old revision, if its delay is short
+
+    A decision to move traffic or scale down always needs a write, because it adds an action in progress.
     """
     still_retained = {entry.revision for entry in after.retained}
     return not (
@@ -89,7 +94,10 @@ def needs_write(before: Record, after: Record) -> bool:
 
 
 def _durable_part(record: Record, still_retained: Collection[RevisionId]) -> Record:
-    """Return the part of the record that cannot be observed again. Only revisions in `still_retained` are kept."""
+    """Return the record without the fields that can be recovered by observing the cluster, for comparing two records.
+
+    Entries for old revisions are dropped too, unless the revision is in `still_retained`.
+    """
     retained = tuple(_without_short_delay(entry) for entry in record.retained if entry.revision in still_retained)
     previous = record.previous if record.previous in still_retained else None
     phase = _without_progress(record.phase)

@@ -18,9 +18,12 @@ from bluegreen.core.spec import Rollout
 class ReplicaCounts:
     """The replica counts and selectors in a Rollout's status.
 
-    `ready`, `available` and `live` count the revision with live traffic, as in Argo. If no single revision has the
-    traffic, they count all revisions. An HPA divides the load by `live`. `current` is the number of available replicas
-    of the revision that is being released. `active` and `preview` are pod template hashes, or empty strings.
+    `ready`, `available` and `live` are the ready, available and total replicas of the revision with live traffic, as in
+    Argo. If no single revision has the traffic, they cover all revisions. An HPA uses `live` as the current replica
+    count.
+
+    `current` is the number of available replicas of the revision that is being released. `active` and `preview` are pod
+    template hashes, or empty strings.
     """
 
     active: str
@@ -66,7 +69,10 @@ def _previous(status: Mapping[str, Any]) -> ReplicaCounts:
 
 
 def _primary_router(rollout: Rollout, snapshot: Snapshot) -> RouterState | None:
-    """Return the state of the Service router, which is the one that Argo has, or else of the first router."""
+    """Return the observed state of the router that the status reports on, or None if it could not be observed.
+
+    That is the router that switches Kubernetes Services, as Argo does. Without one, it is the first router.
+    """
     services = [router.name for router in rollout.policy.routers if router.kind == "service"]
     states = {router.name: router.seen for router in snapshot.layers}
     name = next((service for service in services if service in states), next(iter(states), ""))

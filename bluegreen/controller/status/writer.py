@@ -10,7 +10,10 @@ from bluegreen.backends.kubernetes.client.kinds import Kind, Object
 
 
 class StatusWriter:
-    """Writes statuses for the whole process. After an update of a kind is forbidden, it uses patches for that kind."""
+    """Writes the status of objects. One instance serves the whole process.
+
+    It uses update (PUT) requests. If RBAC forbids those for a kind, it uses patch requests for that kind from then on.
+    """
 
     def __init__(self) -> None:
         self._patched: set[Kind] = set()

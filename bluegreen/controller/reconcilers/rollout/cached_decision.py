@@ -1,9 +1,13 @@
-"""Decides from the informer cache, which costs no API requests. Usually the result is that there is nothing to do.
+"""Makes a rollout's next decision from the informer cache, without API requests. Usually there is nothing to do.
 
-The cache is *trusted* only if it is no older than the observation that this process decided the record on, or a later
-one. Observations from a trusted cache may be stored in the record. The normal steps of a release may be saved as a
-`Draft`: an attempt starts, traffic is about to move, traffic has moved. Traffic only moves if an uncached read gives
-the same decision. Scale-downs, aborts, rollbacks and the work of gates are always decided again on an uncached read.
+The cache may be stale, so the use of such a decision is limited:
+
+- It is saved only if the cache is *trusted*. That means the cache is known to be at least as new as the data that the
+  stored record was based on.
+- Only the normal steps of a release are saved this way: an attempt starts, traffic is about to move, or traffic has
+  moved.
+- Traffic moves only after an uncached read has led to the same decision.
+- Scale-downs, aborts, rollbacks, measurements and hooks are always decided again on an uncached read.
 """
 
 from __future__ import annotations
@@ -86,7 +90,10 @@ class CachedDecision:
 
 
 def is_cached(rollout: Rollout) -> bool:
-    """Return True if the cache holds everything that this rollout's decisions depend on."""
+    """Return True if this rollout can be observed from the informer cache alone.
+
+    That requires that every router stores its state in Kubernetes objects, and that none has a `probe` configured.
+    """
     return all(router.kind in CACHED_ROUTERS and router.probe is None for router in rollout.policy.routers)
 
 
@@ -100,10 +107,12 @@ async def decide_from_cache(
     *,
     trusted: bool = False,
 ) -> CachedDecision:
-    """Observe the rollout through `cache`, and decide what to do.
+    """Build a snapshot of the rollout from the informer cache, and decide what to do next.
 
-    `since` is when this process started to observe. `tasks` holds the rollout's running measurements. `trusted` means
-    that this process has made an uncached read since the record was saved, so the cache is no older than the record.
+    `cache` is an API client that reads from the informers in `caches`. `stored` holds the spec and the record. `since`
+    is when this process started to observe. `tasks` holds the rollout's running measurements. Set `trusted` if this
+    process has made an uncached read since the record was saved, which proves that the cache is no older than the
+    record.
 
     Raises `BackendError` if an object is missing from the cache or is invalid.
     """

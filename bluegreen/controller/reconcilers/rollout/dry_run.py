@@ -40,7 +40,7 @@ class DryRun:
 
     @property
     def marks(self) -> set[Mark]:
-        """The cache entries that the last reconcile depended on."""
+        """The IDs of the cache entries that the last reconcile read. A change to any of them triggers a reconcile."""
         return self._cache.marks
 
     async def reconcile(self) -> float | None:
@@ -52,7 +52,7 @@ class DryRun:
             self._log((f"reject the spec: {error}",))
             return None
         if decision is None:
-            self._log(("query routers outside the cluster, which a dry run skips",))
+            self._log(("query external routers; a dry run does not, so it cannot predict the next action",))
             return None
         self._log(tuple(action_text(action) for action in decision.actions if not isinstance(action, Cancel)))
         now = self._shared.clock.now()
@@ -65,7 +65,11 @@ class DryRun:
         return (await self._defaults.read(self._cache, body, record_in(body))).rollouts[0]
 
     async def _decide(self) -> Decision | None:
-        """Return the next decision that has actions, or None if the rollout depends on state outside the cache."""
+        """Return the decision that the controller would act on next, using only the informer cache.
+
+        Decisions that only change the record are skipped, up to a limit. Returns None if one of the rollout's routers
+        cannot be observed from the cache.
+        """
         stored = await self._records.load()
         clock = self._shared.clock
         assert stored.rollout is not None, "a Rollout object always has a spec"

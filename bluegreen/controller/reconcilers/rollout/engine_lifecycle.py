@@ -81,7 +81,10 @@ async def open_engine(
     observers: Iterable[Observer],
     find_run: FindRun,
 ) -> AsyncGenerator[Engine]:
-    """Yield an engine whose steps the caller runs. Its measurements and hooks keep running between the steps."""
+    """Yield the engine for one Rollout object. It has no loop of its own: the caller calls `step` on it.
+
+    Measurements and hooks keep running in the background between those calls.
+    """
     kind = next(candidate for candidate in ROLLOUTS if candidate.version == owner["apiVersion"])
     journal = JobAnnotations(connection.api, kind, rollout.namespace, rollout.name)
     jobs = Jobs(connection.api, connection.caches, rollout, journal)
@@ -103,9 +106,10 @@ async def open_engine(
 
 
 def restricted_providers(connection: Connection, rollout: Rollout, find_run: FindRun) -> Mapping[str, MetricProvider]:
-    """Return the metric providers that override installed ones in the controller, by name.
+    """Return the controller's replacements for the `job` and `command` metric providers, by name.
 
-    The installed providers would give the controller's permissions to anyone who can write an AnalysisTemplate.
+    The standard providers would let anyone who can write an AnalysisTemplate run code with the controller's
+    permissions. The replacements run Jobs only in the rollout's namespace, and refuse commands.
     """
     return {"job": JobMetric(connection.api, connection.caches, rollout, find_run), "command": CommandsRefused()}
 
@@ -114,6 +118,6 @@ class CommandsRefused:
     """Replaces the `command` metric provider, whose commands would run with the controller's permissions."""
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON:
-        """Raise `PermanentBackendError`, always."""
+        """Always raise `PermanentBackendError`, because the controller does not run `command` metrics."""
         remedy = "use job: {spec: ...} instead, which runs in the rollout's namespace"
         raise PermanentBackendError("the controller does not run command metrics", remedy=remedy)

@@ -1,7 +1,7 @@
-"""Recognizes watch events that tell a reconciler nothing new.
+"""Recognizes watch events that do not need an immediate reconcile.
 
-These are the reconciler's own writes, and pods that appear or disappear without being available. Such events are
-delayed, never dropped, so that one reconcile handles many of them.
+Such an event is caused by the reconciler's own write, or by a pod change that leaves the number of available replicas
+the same. Its reconcile is delayed, never dropped, so that one reconcile handles many events.
 """
 
 from __future__ import annotations
@@ -23,7 +23,10 @@ EXPECTED_DELAY_S: Final = 2.0
 
 @frozen
 class Expectations:
-    """The state that the last reconcile of a Rollout has already handled. If it is empty, no change is expected."""
+    """The versions of a Rollout object and its ReplicaSets that the last reconcile has already seen.
+
+    A watch event that matches them brings no news, so its reconcile can be delayed. An empty instance matches nothing.
+    """
 
     version: str = ""
     """The resourceVersion of the Rollout object."""
@@ -32,12 +35,16 @@ class Expectations:
 
     @staticmethod
     def of(version: str, snapshot: Snapshot) -> Expectations:
-        """Return the expectations after a decision on this snapshot."""
+        """Remember the Rollout's resourceVersion (`version`), and the state of each ReplicaSet in `snapshot`."""
         revisions = snapshot.workloads.value.revisions if isinstance(snapshot.workloads, Observed) else ()
         return Expectations(version, tuple(hash((revision.version, revision.available)) for revision in revisions))
 
     def has_revision(self, informer: Informer, cached: CachedObject, rollout: str) -> bool:
-        """Return True if the changed object is an existing ReplicaSet of this rollout, in the expected state."""
+        """Return True if `cached` is a ReplicaSet of this rollout that the last reconcile has already seen as it is.
+
+        Its concurrency token and its number of available replicas must be unchanged. The result is False if the
+        ReplicaSet is being deleted or has status conditions.
+        """
         if informer.kind is not REPLICA_SET or not self.revisions or cached.label != rollout:
             return False
         if (body := informer.get(cached.namespace, cached.name)) is None:

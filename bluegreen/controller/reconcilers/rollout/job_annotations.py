@@ -1,7 +1,8 @@
 """Records which Jobs a Rollout's hooks have started, in annotations on the Rollout object.
 
-Without the controller this list is kept in a ConfigMap. The controller would need permission to create and patch every
-ConfigMap in the cluster for that. Annotations are deleted with the Rollout, so a new one with its name starts afresh.
+When a rollout runs without the controller, this list is kept in a ConfigMap. The controller uses annotations instead,
+so that it needs no permission to create and patch ConfigMaps cluster-wide. The annotations are deleted with the
+Rollout, so a new Rollout with the same name starts with an empty list.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ JOBS_MAX: Final = 20
 
 
 class JobAnnotations:
-    """Implements the `Journal` of started Jobs for one Rollout object."""
+    """Stores the list of hook Jobs that were started, in a Rollout object's annotations. Implements `Journal`."""
 
     def __init__(self, api: Api, kind: Kind, namespace: str, name: str) -> None:
         self._api = api

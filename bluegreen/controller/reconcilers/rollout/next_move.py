@@ -17,7 +17,7 @@ STALE_CACHE_S: Final = 0.5
 
 
 class CacheResult(Enum):
-    """The result of deciding from the cache."""
+    """The result of trying to decide a rollout's next step from the informer cache, without API requests."""
 
     NOT_READ = auto()
     """The cache was not read: the last step needs a retry, or a router's state is not in the cache."""
@@ -34,7 +34,7 @@ class CacheResult(Enum):
 
 
 class Move(Enum):
-    """The next thing that a reconcile does."""
+    """What a reconcile does after reading the cache: wait, only update the status, or run an engine step."""
 
     WAIT = auto()
     """Do nothing until the cache has caught up."""
@@ -48,7 +48,7 @@ class Move(Enum):
 
 @frozen
 class Situation:
-    """The facts that the next move depends on."""
+    """The inputs from which `choose_move` decides whether a reconcile waits, updates the status or runs a step."""
 
     cache: CacheResult
     new_generation: bool = False
@@ -63,7 +63,7 @@ class Situation:
 
 @frozen
 class NextMove:
-    """A move, and how soon to reconcile again after it."""
+    """What a reconcile does next (wait, update the status or run an engine step), and how soon to reconcile again."""
 
     move: Move
     requeue_s: float | None = None
@@ -71,7 +71,7 @@ class NextMove:
 
 
 def choose_move(situation: Situation) -> NextMove:
-    """Return what a reconcile does in this situation."""
+    """Decide whether the reconcile waits for the cache, only updates the status, or runs an engine step."""
     cache = situation.cache
     if cache is CacheResult.NOT_READ:
         return NextMove(Move.LIVE_STEP)

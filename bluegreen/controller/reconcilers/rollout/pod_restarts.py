@@ -133,10 +133,13 @@ def _max_unavailable(rollout: Rollout) -> int:
 
 
 def _to_evict(old: Sequence[Object], available: Sequence[Object], spare: int, max_unavailable: int) -> list[Object]:
-    """Return the old pods to evict now. At most `spare` of them are available pods.
+    """Choose which pods to evict now for a restart, out of the `old` pods that still need one.
 
-    An unavailable pod already counts as missing. Even so, at most `max_unavailable` pods are evicted in total. If all
-    pods briefly fail their probes, a restart must not turn that into an outage.
+    `available` lists the pods that are available. At most `spare` of those are chosen. Evicting an unavailable pod
+    costs no capacity, so it does not count against `spare`.
+
+    At most `max_unavailable` pods are chosen in total. Otherwise, if all pods briefly failed their probes, they would
+    all be evicted at once.
     """
     victims = list[Object]()
     for pod in old:

@@ -76,7 +76,7 @@ class Reconciler:
 
     @property
     def marks(self) -> set[Mark]:
-        """The cache entries that the last reconcile depended on."""
+        """The IDs of the cache entries that the last reconcile read. A change to any of them triggers a reconcile."""
         return self._cache.marks
 
     async def reconcile(self) -> float | None:
@@ -109,7 +109,7 @@ class Reconciler:
         await self._engine.close()
 
     async def _read(self, body: Object) -> RolloutVersion:
-        """Read the spec and then the record from one version of the object. Raises `SpecError`."""
+        """Parse the spec and the record from the Rollout object `body`. Raises `SpecError` if the spec is invalid."""
         spec = await self._resolver.resolve(body, self._store.stored_record(body), surge=self._restarts.needs_surge)
         before = self._store.current_record(body)
         record = effective_record(body, spec.rollout, before, self._clock.now())
@@ -146,13 +146,16 @@ class Reconciler:
             return choice.requeue_s  # or sooner, when the watch catches up
         if choice.move is Move.LIVE_STEP:
             return _soonest(await self._step(cached, None), choice.requeue_s)
-        assert from_cache is not None, "the remaining moves are only chosen after a decision from the cache"
+        assert from_cache is not None, "SETTLE and CACHED_STEP require a decision from the cache, but there is none"
         if choice.move is Move.CACHED_STEP:
             return _soonest(await self._step(cached, from_cache), choice.requeue_s)
         return await self._settle(cached, from_cache)
 
     async def _decide_from_cache(self, cached: RolloutVersion) -> tuple[CacheResult, CachedDecision | None]:
-        """Decide from the cache, if it can be used. Return the result, and the decision if there is one."""
+        """Try to decide the next step from the informer cache, without API requests.
+
+        Returns a `CacheResult` that says how this went, and the decision, which is None if the cache was not usable.
+        """
         if self._step_needs_retry or not is_cached(cached.spec.rollout):
             return CacheResult.NOT_READ, None
         now = self._clock.now()
@@ -174,7 +177,7 @@ class Reconciler:
         return CacheResult.SAVABLE if decision.can_be_saved() else CacheResult.NEEDS_LIVE_READ, decision
 
     def _is_new_generation(self, body: Object) -> bool:
-        """Return True if neither this process nor the status has seen the current generation of the spec."""
+        """Return True if `metadata.generation` differs from `observedGeneration` and has had no engine step yet."""
         generation = body["metadata"].get("generation")
         if generation == self._stepped_generation:
             return False
@@ -183,8 +186,8 @@ class Reconciler:
     async def _step(self, cached: RolloutVersion, from_cache: CachedDecision | None) -> float | None:
         """Run one engine step, and return the seconds until the next reconcile.
 
-        The engine saves and carries out `from_cache`. If that is None, the engine first observes with uncached reads
-        and decides.
+        `from_cache` is a decision that was already made from the informer cache. The engine saves it and carries it
+        out. If it is None, the engine observes the cluster with uncached reads and makes the decision itself.
         """
         body = cached.body
         rollout = cached.spec.rollout
@@ -212,7 +215,11 @@ class Reconciler:
         return _soonest(wait_s, runs_s, await self._update_stale_status(body, version.spec, step))
 
     async def _update_stale_status(self, body: Object, spec: ResolvedSpec, step: Step) -> float | None:
-        """Update the status after a record change that needed no write, once the record has stopped changing."""
+        """Update the Rollout's status if the latest record change was only kept in memory, and so did not update it.
+
+        If this step changed the record again, the update is left to a later reconcile. Returns the seconds until that
+        reconcile, or None if none is needed.
+        """
         if not self._store.status_is_stale:
             return None
         record = step.decision.record
@@ -267,7 +274,10 @@ class Reconciler:
         return _soonest(due_s, None if annotated else self._pace.again_s, runs_s)
 
     async def _report_invalid_spec(self, body: Object, error: SpecError) -> float | None:
-        """Write the spec's problems into the status, unless the grace period is still running."""
+        """Write the spec's errors into the status, unless the spec became invalid less than `GRACE_S` seconds ago.
+
+        The delay gives an AnalysisTemplate that is applied together with the Rollout time to arrive.
+        """
         if self._resolver.in_grace_period():
             return GRACE_S
         await self._write_status(body, self._store.build_invalid_status(body, format_problems(error.problems)))
@@ -295,5 +305,8 @@ def _soonest(*delays_s: float | None) -> float | None:
 
 
 def _with_step_fields(rollout: Rollout, source: Rollout) -> Rollout:
-    """Return `rollout` with those fields of `source` that the engine reads at every step and that need no reopening."""
+    """Return `rollout` with `replicas`, `paused` and `restart_at` copied from `source`.
+
+    The engine reads these fields again at every step, so a change to them does not require a new engine.
+    """
     return evolve(rollout, replicas=source.replicas, paused=source.paused, restart_at=source.restart_at)

@@ -24,7 +24,7 @@ GRACE_S: Final = 1.0
 
 @frozen
 class ResolvedSpec:
-    """The spec that a reconcile uses, and what the status reports about that spec."""
+    """The parsed spec that a reconcile uses, with the errors, warnings and default policies to show in the status."""
 
     rollout: Rollout
     problems: str
@@ -36,9 +36,10 @@ class ResolvedSpec:
 
 
 class SpecResolver:
-    """Resolves the spec of one Rollout object from the cache.
+    """Chooses the spec to reconcile one Rollout object with. All reads come from the informer cache.
 
-    A fallback spec and a handover spec are not linted, so they keep the warnings from the last valid spec.
+    Normally that is the object's own spec. A substitute is used while that spec is invalid, or while the Rollout is
+    handed to another controller. A substitute is not linted, and keeps the warnings of the last valid spec.
     """
 
     __slots__ = ("_cache", "_clock", "_defaults", "_invalid_since_s", "_linter", "_problems", "_specs", "_warnings")
@@ -56,17 +57,20 @@ class SpecResolver:
     async def resolve(self, body: Object, record: Record | None, *, surge: bool) -> ResolvedSpec:
         """Return the spec that the Rollout object `body` declares, or a fallback if that spec is invalid.
 
-        With the fallback, aborts, scaling and scale-downs continue until an operator fixes the spec. With `surge`, a
+        With the fallback, aborts, scaling and scale-downs continue until a user fixes the spec. If `surge` is True, a
         valid spec with one replica gets a second replica, so that the old pod keeps serving during a restart.
 
-        Raises `SpecError` if the spec is invalid and there is no record yet, the grace period is still running, or the
-        fallback is invalid too.
+        An invalid spec raises `SpecError` instead in three cases: there is no record yet, the spec became invalid less
+        than `GRACE_S` seconds ago, or the fallback is invalid too.
         """
         rollout = await self._read_rollout(body, record, surge=surge)
         return ResolvedSpec(rollout, self._problems, self._warnings, self._defaults.current)
 
     def in_grace_period(self) -> bool:
-        """Return True if the spec became invalid less than `GRACE_S` ago. The first call starts the period."""
+        """Return True if the spec became invalid less than `GRACE_S` seconds ago, too recently to report it.
+
+        Call this only while the spec is invalid. The time is counted from the first such call.
+        """
         uptime_s = self._clock.uptime_s()
         if self._invalid_since_s is None:
             self._invalid_since_s = uptime_s

@@ -36,7 +36,7 @@ def effective_record(body: Object, rollout: Rollout, record: Record | None, now:
 def check_not_deleted(body: Object) -> None:
     """Raise `RecordConflict` if the object is being deleted. An uncached read can show this before the cache does."""
     if "deletionTimestamp" in body["metadata"]:
-        raise RecordConflict("the object is being deleted")
+        raise RecordConflict("the Rollout object is being deleted")
 
 
 @frozen
@@ -54,7 +54,10 @@ class StatusRecords:
     now: Callable[[], datetime]
 
     async def load(self) -> Stored:
-        """Fetch the object, and return its spec and effective record. Raises `SpecError` if the spec is invalid."""
+        """Fetch the Rollout object, and return its spec and its record, with pending client requests applied.
+
+        Raises `SpecError` if the spec is invalid.
+        """
         body = await self.api.get(self.kind, self.namespace, self.name)
         check_not_deleted(body)
         rollout = await self.read_spec(body)
@@ -69,7 +72,10 @@ class StatusRecords:
 
 
 def read_only_records(api: Api, kind: Kind, namespace: str, name: str) -> Records:
-    """Return read-only `Records` for a Rollout object. The spec is read with the defaults of the current attempt."""
+    """Return a read-only `Records` store that loads the spec and the record from a Rollout object.
+
+    The spec is parsed with the default policies that the current attempt started with.
+    """
 
     async def read_spec(body: Object) -> Rollout:
         record = record_in(body)

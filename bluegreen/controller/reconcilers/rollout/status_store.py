@@ -63,25 +63,25 @@ class StatusStore:
 
     @property
     def version(self) -> str:
-        """The resourceVersion of the tracked object. Empty before the first step or write."""
+        """The resourceVersion of the Rollout object as this store last read or wrote it. Empty before that."""
         return str(self._object["metadata"]["resourceVersion"]) if self._object else self._idle_summary[0]
 
     @property
     def record_json(self) -> str:
-        """The JSON of the record in the tracked object."""
+        """The record's JSON in the Rollout object as this store last read or wrote it."""
         return record_text(self._object) if self._object else self._idle_summary[1]
 
     @property
     def status_is_stale(self) -> bool:
-        """True if the latest record was not written, so the status may be out of date."""
+        """True if the latest record change was only kept in memory, so the Rollout's status may be out of date."""
         return self._unwritten is not None and self._unwritten[0] == self.record_json
 
     def track(self, body: Object) -> None:
-        """Make `body` the tracked object, which the next `save` is based on."""
+        """Remember `body` as the current Rollout object. The next `save` updates this copy."""
         self._object = body
 
     def is_ahead_of(self, body: Object) -> bool:
-        """Return True if the tracked object is newer than `body`."""
+        """Return True if this store has already seen a newer resourceVersion of the Rollout object than `body` has."""
         return bool(self.version) and is_newer(self.version, body["metadata"]["resourceVersion"])
 
     def free_memory(self) -> None:
@@ -103,7 +103,10 @@ class StatusStore:
         return self.stored_record(body)
 
     def keep_in_memory(self, body: Object, record: Record) -> None:
-        """Replace the record of `body` in memory only. Use this for changes that need no write."""
+        """Remember `record` as the current record of the Rollout object `body`, without writing it to the cluster.
+
+        Use this for changes that can be recovered by observing the cluster again.
+        """
         self._unwritten = record_text(body), record
 
     def build_status(
@@ -123,7 +126,10 @@ class StatusStore:
         return status_for_kind(self._kind, body, invalid(body, message, now), now)
 
     async def save(self, spec: ResolvedSpec, record: Record, snapshot: Snapshot | None, *, if_version: str) -> str:
-        """Save the record and the matching status in the tracked object, and return its resourceVersion."""
+        """Save the record and a matching status in the Rollout object, and return the object's resourceVersion.
+
+        Raises `RecordConflict` if the object's resourceVersion is no longer `if_version`.
+        """
         before = self.stored_record(self._object)
         if if_version == self.version and before and not needs_write(before, record):
             self.keep_in_memory(self._object, record)
@@ -137,9 +143,10 @@ class StatusStore:
         await self._write(status, self.current_record(body), self.version)
 
     async def remove_record(self, body: Object) -> None:
-        """Remove the record from the status, because another controller takes over the object.
+        """Remove the record from the status, because another controller takes over the Rollout.
 
-        An abort that was only made for the handover is removed too. The other controller would treat it as manual.
+        If bluegreen aborted the release only because the strategy changed to canary, the abort fields are removed too.
+        The other controller would mistake them for a user's abort.
         """
         record = self.stored_record(body)
         self.track(body)
@@ -166,7 +173,7 @@ class StatusStore:
         try:
             self._object = await self._writer.write(self._api, self._kind, self._object, status, version)
         except (Conflict, NotFound) as error:
-            raise RecordConflict("the object has changed since it was read") from error
+            raise RecordConflict("the Rollout object has changed since it was read") from error
         self._object["metadata"].pop("managedFields", None)  # not needed here, and they use memory
         if status.get(DURATION) and DURATION not in self._object["status"]:
             self._missing_fields.add((self._kind, DURATION))

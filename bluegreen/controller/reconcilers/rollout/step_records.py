@@ -1,4 +1,4 @@
-"""The `Records` port that the controller gives to the engine of a Rollout object."""
+"""Lets the engine load and save its record in a Rollout object's status, by implementing the `Records` interface."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from bluegreen.ports import Stored
 
 @frozen
 class RolloutVersion:
-    """One version of a Rollout object, with the spec and the record that were read from it."""
+    """A Rollout object at one resourceVersion, with the spec and the record that were parsed from it."""
 
     body: Object
     spec: ResolvedSpec
@@ -30,10 +30,11 @@ class RolloutVersion:
 
 
 class StepRecords:
-    """Gives the engine one `RolloutVersion` for each step, and saves the engine's decision in that version's status.
+    """The engine's record store in the controller. It keeps the record in the status of a Rollout object.
 
-    The reconciler reads the version before the step starts, so the record is always read before the cluster is
-    observed. The save fails with `RecordConflict` if a newer version exists.
+    Before each engine step, the reconciler reads the Rollout object and passes it to `step_from`. The record is
+    therefore always read before the cluster is observed. A save raises `RecordConflict` if the object has changed since
+    that read.
     """
 
     __slots__ = ("_defaults", "_snapshot", "_store", "_version")
@@ -46,7 +47,10 @@ class StepRecords:
 
     @contextmanager
     def step_from(self, version: RolloutVersion) -> Generator[None]:
-        """Load from and save to `version` inside the block. The port cannot be used outside such a block."""
+        """Use `version`, a Rollout object that was already read, for all loads and saves in the `with` block.
+
+        This store cannot be used outside such a block.
+        """
         self._store.track(version.body)
         self._version = version
         try:
@@ -72,5 +76,5 @@ class StepRecords:
             self._snapshot = event.snapshot
 
     def _current_version(self) -> RolloutVersion:
-        assert self._version is not None, "the engine only uses its records during a step"
+        assert self._version is not None, "the record was loaded or saved outside a `step_from` block"
         return self._version

@@ -17,16 +17,20 @@ YIELD_S: Final = 10.0
 
 
 def is_awaited(before: Mapping[str, Any], after: Mapping[str, Any]) -> bool:
-    """Return True if the status has a change that clients wait for, so that it must be written at once.
+    """Return True if the change from status `before` to `after` must be written at once, because clients wait for it.
 
-    That is a new phase or observed generation. Outside the Progressing phase, new selectors and `replicas` count too.
+    That applies to a change of `phase` or `observedGeneration`. Unless the phase is Progressing, it also applies to a
+    change of `blueGreen` (the selectors) or `replicas`.
     """
     settled_fields = () if after.get("phase") == "Progressing" else ("blueGreen", "replicas")
     return any(before.get(name) != after.get(name) for name in ("phase", "observedGeneration", *settled_fields))
 
 
 class WritePace:
-    """Throttles low-priority writes for one Rollout object. `busy` returns True if objects wait for a worker."""
+    """Throttles the low-priority writes (replica counts and annotations) for one Rollout object.
+
+    `busy` is a callback that returns True while other objects are waiting in the controller's work queue.
+    """
 
     __slots__ = ("_busy", "_clock", "_written_s", "_yields_since_s")
 
@@ -48,12 +52,16 @@ class WritePace:
         self._written_s = self._clock.uptime_s()
 
     def stepped(self) -> None:
-        """Note that the release has advanced by a step, which also wrote the status."""
+        """Note that an engine step has just written the status. This restarts the timers that throttle other writes."""
         self.wrote_status()
         self._yields_since_s = None
 
     def holds_counts(self) -> bool:
-        """Return True if a status write that no client waits for should be postponed."""
+        """Return True if a low-priority status write, such as new replica counts, should be postponed.
+
+        That is the case within `COUNTS_S` seconds of the last status write, and for a limited time while the controller
+        is busy.
+        """
         return self._clock.uptime_s() < self._written_s + COUNTS_S or self.yields()
 
     def yields(self) -> bool:
