@@ -1,4 +1,7 @@
-"""Backends and routers. Each adapter depends on the ports and the core's data types, and never on another adapter."""
+"""Adapters that run workloads and switch traffic on real systems.
+
+Each adapter depends on the interfaces in `bluegreen.ports` and on the core's data types, never on another adapter.
+"""
 
 from typing import TYPE_CHECKING
 

@@ -1,4 +1,4 @@
-"""Tracks the last state that a waiter observed, so that `changed()` misses nothing that other callers read first."""
+"""Remembers what the engine last read from an adapter, so that the adapter's `changed()` can detect later changes."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ T = TypeVar("T")
 
 
 class LastObserved(Generic[T]):
-    """The version or state last observed by the caller of `changed()`. That is the first observation after a wait.
+    """The state that the engine last read from an adapter. The adapter's `changed()` waits for a change from it.
 
-    A program may observe through the same adapter that an engine waits on. Those observations are ignored, because the
-    engine has not seen their results.
+    Other code may read through the same adapter. Those reads must not count, or the engine would miss a change that
+    only the other code has seen. So only the first read after each wait is stored, and is taken to be the engine's.
     """
 
     def __init__(self, nothing: T) -> None:
@@ -20,12 +20,12 @@ class LastObserved(Generic[T]):
         self._waited = True
 
     def observe(self, value: T) -> None:
-        """Record an observed value, if this is the first observation since `wait` was called."""
+        """Store a value that was just read, but only if it is the first read since `wait` was called."""
         if self._waited:
             self.value = value
             self._waited = False
 
     def wait(self) -> T:
-        """Start a wait, and return the value to compare against to detect a change."""
+        """Return the stored value, for `changed()` to compare against. The next `observe` call will replace it."""
         self._waited = True
         return self.value

@@ -25,16 +25,16 @@ POLL_S: Final = 1.0
 
 
 class Probed:
-    """Wraps a router so that a slot counts as converged only after probes have reached the revision it routes to.
+    """Wraps a router, and reports a traffic switch as propagated only after HTTP probes reach the new revision.
 
     Each probe is a GET of `url` on a new connection. The response header `header` names the revision that answered,
     and the status is ignored. Confirmation takes five consecutive probes, spread over at least a second. A probe that
     fails or reaches another revision restarts the count.
 
-    Each observation sends at most one probe for each slot. After confirmation, no more probes are sent until the slot
-    routes to something else or is written again.
+    Each observation sends at most one probe for the active route and one for the preview route. After confirmation, no
+    more probes are sent until that route points to something else or is written again.
 
-    The preview slot is probed too if `preview_url` or `preview_headers` is set. Those probes go to `preview_url`, or
+    The preview route is probed too if `preview_url` or `preview_headers` is set. Those probes go to `preview_url`, or
     else to `url`, and carry `preview_headers`.
     """
 
@@ -89,7 +89,10 @@ class Probed:
             await close()
 
     async def changed(self) -> None:
-        """Wait until the wrapped router changes. While a slot is unconfirmed, return after a short delay instead."""
+        """Wait until the wrapped router changes.
+
+        While probes have not yet confirmed a switch, wait at most `AGAIN_S` seconds, so that the caller probes again.
+        """
         inner = self._router.changed() if isinstance(self._router, Watched) else asyncio.sleep(POLL_S)
         if not any(probe.waiting for probe in self._probes.values()):
             return await inner
@@ -101,7 +104,7 @@ class Probed:
 
 
 class _SlotProbe:
-    """Probes one slot, and counts the consecutive responses from the expected revision."""
+    """Probes the active or the preview route, and counts consecutive responses from the expected revision."""
 
     def __init__(self, url: str, header: str, request_headers: Mapping[str, str]) -> None:
         self._url = url
@@ -121,7 +124,11 @@ class _SlotProbe:
         self._confirmed = False
 
     async def check(self, shown: Shown | None, *, ready: bool) -> str:
-        """Send a probe if the slot is `ready` and routes to an unconfirmed revision. Return a progress note, if any."""
+        """Probe the route unless it is already confirmed, and return a progress message or an empty string.
+
+        `shown` is what the router says the route points to. No probe is sent unless that is a revision and `ready` is
+        True, which means that the router itself reports the switch as propagated.
+        """
         target = RevisionId(shown) if isinstance(shown, str) else None
         if target != self._target or target is None or not ready:
             self.reset(target)
@@ -132,7 +139,7 @@ class _SlotProbe:
         self.waiting = not self._confirmed
         if self._confirmed:
             return ""
-        return failure or f"probes answered by revision {target} so far: {len(self._answers)}"
+        return failure or f"confirming the switch: revision {target} has answered {len(self._answers)} probes"
 
     async def _probe_once(self, target: RevisionId) -> str:
         """Send a probe, unless one was just sent. Return the reason if it fails, and otherwise an empty string."""

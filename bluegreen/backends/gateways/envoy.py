@@ -37,7 +37,7 @@ class Envoy(FileRouter):
         super().__init__(layer, options, api, like="/etc/envoy/bluegreen/shop.json", settle_s=SETTLE_S)
 
     def render(self, routes: FileRoutes) -> str:
-        """Return Envoy configuration with a cluster for each revision and an aggregate cluster for each slot."""
+        """Return Envoy configuration with a cluster for each revision, and active and preview aggregate clusters."""
         clusters = [_cluster(name, addresses) for name, addresses in routes.pools.items()]
         slots = [_slot(f"{self._label}_{slot}", pool) for slot, pool in routes.slots.items()]
         return json.dumps({"version_info": str(routes.stamp), "resources": clusters + slots}, indent=1)

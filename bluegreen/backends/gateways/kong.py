@@ -1,6 +1,6 @@
 """The `kong` router, for Kong with a database outside Kubernetes. It switches traffic through the Admin API.
 
-    clients -> routes -> the service of a slot -> its `host`, an upstream -> the replicas of one revision
+clients -> routes -> the active or preview service -> its `host`, an upstream -> the replicas of one revision
 
 Each running revision has an upstream that is named after it. A switch changes the service's `host`. Routes, plugins and
 the service's other settings are not changed. See docs/gateways.md for the required Kong configuration.
@@ -47,8 +47,8 @@ _NAME: Final = r"[A-Za-z0-9._~-]{1,100}"
 class Kong:
     """A router for one Kong installation.
 
-    Options: `admin` is the URL of the Admin API. `service` and `previewService` are the Kong services of the two slots.
-    `token` refers to a Secret, whose value is sent in the header `tokenHeader`.
+    Options: `admin` is the URL of the Admin API. `service` and `previewService` are the Kong services for live traffic
+    and for the preview. `token` refers to a Secret, whose value is sent in the header `tokenHeader`.
     """
 
     def __init__(self, layer: RouterContext) -> None:
@@ -98,12 +98,12 @@ class Kong:
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
         if slot not in self._services:
-            raise PermanentBackendError(f"router {self.name} has no preview slot", remedy="set previewService: NAME")
+            raise PermanentBackendError(f"router {self.name} has no preview route", remedy="set previewService: NAME")
         changes: dict[str, Any] = {"enabled": not isinstance(revision, Nothing)}
         if not isinstance(revision, Nothing):
             changes["host"] = self._upstream(revision)
             if (await self._request("GET", f"/upstreams/{changes['host']}", missing=True)) is None:
-                raise BackendError(f"revision {revision} is not prepared on router {self.name} yet")
+                raise BackendError(f"router {self.name} has no backend for revision {revision} yet")
         name = self._services[slot]
         async with self._claimed(name, if_version):
             service = await self._service(slot)
@@ -114,7 +114,10 @@ class Kong:
 
     @asynccontextmanager
     async def _claimed(self, service: str, version: str) -> AsyncGenerator[None]:
-        """Hold the lock for replacing this version of a service. Raises `Conflict` if another writer holds it."""
+        """Hold a lock in Kong, so that only one writer can update the service from its current `version`.
+
+        `version` is the concurrency token in the service's tags. Raises `Conflict` if another writer holds the lock.
+        """
         claim = "bluegreen-" + hashlib.sha256(f"{service} {version}".encode()).hexdigest()[:32]
         claim_id = str(uuid.uuid4())
         now_s = asyncio.get_running_loop().time()
@@ -131,7 +134,7 @@ class Kong:
                 await asyncio.shield(self._request("DELETE", f"/key-sets/{claim_id}"))
 
     async def _read_state(self) -> tuple[dict[Slot, _Service], dict[RevisionId, tuple[str, ...]]]:
-        """Return the service of each slot, and the addresses in the upstream of each of this rollout's revisions."""
+        """Return the active and preview Kong services, and the addresses in each revision's upstream."""
         if not self._checked:
             node = await self._request("GET", "/")
             if node.get("configuration", {}).get("database") == "off":
@@ -172,7 +175,9 @@ class Kong:
         name = self._services[slot]
         service = await self._request("GET", f"/services/{quote(name)}", missing=True)
         if service is None:
-            raise PermanentBackendError(f"Kong has no service {name}", remedy="create it, and add a route to it")
+            raise PermanentBackendError(
+                f"Kong has no service {name}", remedy="create the service in Kong, and add a route to it"
+            )
         tags = service.get("tags") or []
         if "managed-by-ingress-controller" in tags:
             remedy = "use the gatewayApi router, because the Ingress Controller would revert changes made here"
@@ -224,7 +229,7 @@ class Kong:
 
 @frozen
 class _Service:
-    """A Kong service as it was read. `tags` excludes the version tag."""
+    """A Kong service as it was read. `tags` excludes the tag in which the router stores its concurrency token."""
 
     host: str
     enabled: bool

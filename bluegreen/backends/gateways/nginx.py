@@ -55,7 +55,7 @@ class Nginx(FileRouter):
         self._warned = False
 
     def render(self, routes: FileRoutes) -> str:
-        """Return nginx configuration with a `map` for each slot and an `upstream` for each revision."""
+        """Return nginx configuration: `map` variables for the active and preview routes, and revision upstreams."""
         name = self._label
         status = ", ".join(f'"{value}"' for value in (routes.stamp, *(f"${name}_{slot}" for slot in Slot)))
         lines = [
@@ -86,7 +86,7 @@ class Nginx(FileRouter):
         status = response.json_or_none()
         if not response.ok or not isinstance(status, list):
             message = f"{response.place} returned HTTP {response.status} without the routing status"
-            remedy = f"add this to that server block: location = /.bluegreen {{ return 200 ${self._label}_status; }}"
+            remedy = f"add to the status server block: location = /.bluegreen {{ return 200 ${self._label}_status; }}"
             raise PermanentBackendError(message, remedy=remedy)
         return LoadedRoutes(tuple(map(str, status)))
 

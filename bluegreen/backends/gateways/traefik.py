@@ -2,8 +2,9 @@
 
     router -> the weighted service shop_active -> the service shop-REVISION -> the replicas
 
-A weighted service with one member works with any weight, so the weight stores the file's stamp. Traefik's API shows
-that weight once the file is loaded. See docs/gateways.md for the required Traefik configuration.
+A weighted service with one member works with any weight, so the weight holds a random number that identifies each
+write. Traefik's API shows that weight once the file is loaded. See docs/gateways.md for the required Traefik
+configuration.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ from bluegreen.ports.options import OptionReader
 
 SETTLE_S: Final = 0.1
 """Default settle time, in seconds. Entry points get new routes one at a time, and the API's may be the first."""
-_API_REMEDY: Final = "expose api@internal at that address, without authentication"
+_API_REMEDY: Final = "expose Traefik's api@internal service at the `api` URL, without authentication"
 _HEADING: Final = "# A rollout writes this file. Keep your own routers and services in another one.\n"
 
 
@@ -37,7 +38,7 @@ class Traefik(FileRouter):
         super().__init__(layer, options, api, like="/etc/traefik/dynamic/shop.yaml", settle_s=SETTLE_S)
 
     def render(self, routes: FileRoutes) -> str:
-        """Return Traefik configuration with a service for each slot and for each revision."""
+        """Return Traefik configuration with an active service, a preview service, and a service for each revision."""
         slots = {
             f"{self._label}_{slot}": {"weighted": {"services": [{"name": pool, "weight": routes.stamp}]}}
             for slot, pool in routes.slots.items()
@@ -66,7 +67,7 @@ class Traefik(FileRouter):
         )
 
     async def in_force(self) -> LoadedRoutes:
-        """Return the routes that Traefik's API reports for both slots."""
+        """Return the active and preview routes that Traefik has loaded, according to its API."""
         (active, stamp), (preview, _) = await asyncio.gather(self._slot(Slot.ACTIVE), self._slot(Slot.PREVIEW))
         return LoadedRoutes((str(stamp), active, preview))
 
@@ -92,7 +93,7 @@ class Traefik(FileRouter):
 
 
 def _only_service(service: Mapping[str, Any]) -> tuple[str, int]:
-    """Return the name and weight of the only member of a slot's weighted service."""
+    """Return the name and weight of the only member of the active or preview weighted service."""
     (only,) = service["weighted"]["services"]
     return str(only["name"]), int(only.get("weight", 1))
 

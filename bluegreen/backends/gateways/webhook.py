@@ -5,6 +5,8 @@
                 A null REVISION means no revision. It is only ever sent for the preview slot.
 
 Every request is signed. docs/gateways.md describes the protocol and has an example server.
+
+SLOT is `active` or `preview`. VERSION is the concurrency token that the last GET returned.
 """
 
 from __future__ import annotations
@@ -56,7 +58,7 @@ class Webhook:
 
     def __init__(self, layer: RouterContext) -> None:
         options = OptionReader(layer.options)
-        remedy = "use a URL like https://edge.example/shop, without a password or query string: it is stored and shown"
+        remedy = "use a URL like https://edge.example/shop, without a password or query string, which would be exposed"
         url = options.required("url", Expected("the http or https URL of your server", _is_plain_url, remedy))
         secret_ref = options.secret_ref("secret", wanted=True)
         options.finish()
@@ -188,7 +190,10 @@ def _parse_state(document: Any) -> RouterState:
 
 
 def _parse_slot(document: Mapping[str, Any], slot: str, prepared: Collection[Target] | None) -> Shown:
-    """Return what a slot routes to. A name that was never prepared is `Foreign`."""
+    """Return the revision that the server's response names for the active or the preview route (`slot`).
+
+    A name that is not in `prepared`, the revisions that the server has backends for, is returned as `Foreign`.
+    """
     value = document.get(slot, 0)
     if value is None:
         return NOTHING

@@ -93,8 +93,8 @@ async def connection(
 ) -> AsyncGenerator[Connection]:
     """Connect to the cluster of a kubeconfig context, or to the cluster that this process runs in.
 
-    `qps` limits the requests per second, and `burst` is how many may be sent at once (None: twice `qps`).
-    `interceptor` sees each request and may reject it.
+    `qps` limits the requests per second, and `burst` is how many may be sent at once (None: twice `qps`). `interceptor`
+    is called with each request and may reject it.
     """
     opening = connect_api(context=context, kubeconfig=kubeconfig, qps=qps, burst=burst or 0, interceptor=interceptor)
     async with opening as api, Informers(api) as caches:
@@ -135,8 +135,9 @@ async def backend_for(
 ) -> AsyncGenerator[Backend]:
     """Yield the backend for one rollout, on a connection that may be shared.
 
-    With `drive`, each observation also updates the workloads' metadata (see `workloads.replicaset_metadata`).
-    Without it, observations change nothing, and include the addresses of all replicas.
+    Set `drive` if this process runs the rollout. Each read of the workloads then also updates their labels and
+    annotations (see `workloads.replicaset_metadata`). Without `drive`, reads change nothing, and include the addresses
+    of all replicas.
 
     By default, `hooks` runs only Jobs, `secrets` reads the cluster's Secrets, and `records` uses a ConfigMap. `gates`
     are the gates defined in code. `owner` becomes the ReplicaSets' owner reference.

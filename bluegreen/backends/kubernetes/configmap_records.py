@@ -83,7 +83,7 @@ class ConfigMapRecords:
         return version
 
     async def changed(self) -> None:
-        """Wait until another process has saved."""
+        """Wait until another process has written the record's ConfigMap."""
         await self._caches.newer(CONFIG_MAP, self._namespace, self._seen.wait()[1], name=self._name)
 
     def _check_size(self, data: dict[str, str]) -> None:

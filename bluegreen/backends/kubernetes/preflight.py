@@ -33,9 +33,10 @@ LABEL_MAX: Final = 63
 
 
 def in_series(rollout: Rollout, documents: Collection[Object]) -> list[Problem]:
-    """Return the problems that keep the routes in `documents` from serving as the rollout's routers.
+    """Return the reasons why the rollout's routers cannot switch the routing objects among `documents`.
 
-    An example is a route to a Service that another router switches. Each path starts with the object's kind and name.
+    For example, an HTTPRoute may point to a Service whose selector another router already switches. Each problem's path
+    starts with the object's kind and name.
     """
     problems = list[Problem]()
     objects = {(doc.get("kind"), doc["metadata"]["name"]): doc for doc in documents if doc.get("metadata")}
@@ -116,7 +117,7 @@ def check_around(rollout: Rollout, objects: Sequence[JSON]) -> tuple[list[Findin
 
 def _missing_images(spec: Mapping[str, Any]) -> list[Problem]:
     """Return a problem for each container without an image. Only the local backend can run such a container."""
-    message = "missing: Kubernetes needs an image"
+    message = "the container has no image, which Kubernetes requires"
     remedy = "write image: NAME:TAG"
     return [
         Problem(("spec", "template", "spec", key, index, "image"), message, remedy)
@@ -127,7 +128,10 @@ def _missing_images(spec: Mapping[str, Any]) -> list[Problem]:
 
 
 def object_warnings(rollout: Rollout, declared: JSON, objects: Sequence[Object]) -> list[Finding]:
-    """Return the warnings about these objects, except those that the object or `declared` (the Rollout) allows."""
+    """Return lint warnings about `objects`, the other Kubernetes objects that accompany the rollout.
+
+    A warning is omitted if its lint rule is suppressed on that object, or on `declared`, the Rollout manifest.
+    """
     return [
         finding
         for finding in warnings_of(Surroundings(rollout, objects))

@@ -125,7 +125,7 @@ def _rule(kind: Kind, verbs: Collection[str]) -> dict[str, Any]:
 
 
 def _features(rollout: Rollout) -> Iterator[str]:
-    """Yield the keys of `RIGHTS` for the optional features that a rollout uses."""
+    """Yield the optional features that a rollout uses, as keys into `RIGHTS`, the table of RBAC permissions."""
     yield from (router.kind for router in rollout.policy.routers)
     yield from (hook.kind for hook in rollout.policy.hooks)
     for analysis in _analyses(rollout):

@@ -1,6 +1,6 @@
 """The `alb` router, which switches an AWS Application Load Balancer with a listener rule.
 
-    clients -> listener -> the rule for the active slot -> one of `targetGroups` -> the replicas of one revision
+clients -> listener -> the rule for live traffic -> one of `targetGroups` -> the replicas of one revision
 
 Each running revision has a target group, which AWS health-checks before any traffic moves. The user's own rule for the
 service is never changed. It comes after the router's rule, so deleting the router's rule restores the original routing.
@@ -112,18 +112,21 @@ class Alb:
             raise Conflict("the listener's rule changed since it was read")
         conditions = self._options.active if slot is Slot.ACTIVE else self._options.preview
         if conditions is None:
-            raise PermanentBackendError(f"router {self.name} has no preview slot", remedy="set previewHosts: [HOST]")
+            raise PermanentBackendError(f"router {self.name} has no preview route", remedy="set previewHosts: [HOST]")
         if isinstance(revision, Nothing):
             return await self._listener.write(rules, position, conditions, _RESPOND_503)
         name = next((name for name, assigned in _ledger(rules).items() if assigned == revision), None)
         if name is None:
-            raise BackendError(f"revision {revision} is not prepared on router {self.name} yet")
+            raise BackendError(f"router {self.name} has no backend for revision {revision} yet")
         if position is Position.ACTIVE and rules.at(position) is None:
             self._check_behind(rules)
         await self._listener.write(rules, position, conditions, _forward_to_group((await self._groups.arns())[name]))
 
     def _shown(self, rules: ListenerRules, slot: Slot, groups: Collection[TargetGroup]) -> Shown:
-        """Return what a slot routes to. If the slot has no rule yet, one of the user's rules may get its requests."""
+        """Return which revision the active or the preview rule (`slot`) forwards to.
+
+        Before the router has created its active rule, the result describes the user's rule that gets the requests.
+        """
         rule = rules.at(_POSITIONS[slot])
         if rule is None:
             fallback = behind(rules, self._options.active)[0] if slot is Slot.ACTIVE else None
@@ -136,16 +139,20 @@ class Alb:
         )
 
     def _check_behind(self, rules: ListenerRules) -> None:
-        """Check that the router's first active rule would shadow only the rule that it replaces."""
+        """Before creating the rule for live traffic, check that it would not bypass anything that the user set up.
+
+        Raises `PermanentBackendError` if it would take requests from a more specific rule, or skip an action such as
+        authentication.
+        """
         fallback, partial = behind(rules, self._options.active)
         if partial:
             raise PermanentBackendError(
-                f"{_describe(partial[0])} matches some of the rollout's requests, and would be shadowed by its rule",
+                f"{_describe(partial[0])} matches some of the rollout's requests, which the router's rule would take",
                 remedy=f"set `priorities` between {partial[-1].priority} and the rule that routes to the service",
             )
         if fallback and len(fallback.actions) > 1:
             raise PermanentBackendError(
-                f"{_describe(fallback)} has the action {fallback.actions[0]['Type']}, which an earlier rule would skip",
+                f"{_describe(fallback)} has the action {fallback.actions[0]['Type']}, which the router would bypass",
                 remedy="authenticate in the service itself, or switch traffic at a router behind this load balancer",
             )
 
@@ -160,7 +167,10 @@ def _refuse_used(groups: Collection[TargetGroup], replicas: Collection[str]) -> 
 
 
 def _forward_to_group(arn: str) -> dict[str, Any]:
-    """Return an action that forwards to one group. The random weight only tells this write from a manual edit."""
+    """Return a rule action that forwards to one target group.
+
+    The weight has no effect on traffic. It is random so that this write can be told apart from a manual edit.
+    """
     return _forward([{"TargetGroupArn": arn, "Weight": random.randrange(2, 1000)}], {"Enabled": False})
 
 
@@ -187,7 +197,7 @@ def _group(rule: ListenerRule | None, groups: Collection[TargetGroup]) -> Target
 
 
 def _ledger(rules: ListenerRules) -> dict[str, RevisionId]:
-    """Return the revision of each target group, as stored in the ledger rule's tags."""
+    """Return the revision assigned to each target group. This is stored in the tags of a dedicated listener rule."""
     rule = rules.owned(Position.LEDGER)
     tags = rule.tags.items() if rule else ()
     return {key.removeprefix(GROUP): RevisionId(value) for key, value in tags if key.startswith(GROUP)}

@@ -28,7 +28,7 @@ _PATH: Final = r"/[^\s]{0,127}"
 class AlbOptions:
     """The validated options of the `alb` router.
 
-    `preview` is None if the router has no preview slot. If `keys` is None, the default AWS credential chain is used.
+    `preview` is None if the router has no preview rule. If `keys` is None, the default AWS credential chain is used.
     """
 
     listener: str
@@ -69,7 +69,7 @@ def read(values: Mapping[str, JSON]) -> AlbOptions:
         r"[A-Za-z0-9-]{1,32}",
         range(2, 6),
         "the names of two to five target groups",
-        "create three with target type ip that nothing else uses, for example [shop-1, shop-2, shop-3]",
+        "create three dedicated target groups with target type ip, for example [shop-1, shop-2, shop-3]",
     )
     active = (*_condition("host-header", hosts), *_condition("path-pattern", paths))
     preview = _preview(options, hosts, paths)
@@ -104,7 +104,10 @@ def _preview(options: OptionReader, hosts: tuple[str, ...], paths: tuple[str, ..
 
 
 def _section(options: OptionReader, key: str) -> OptionReader | None:
-    """Return a reader for a nested mapping. If the value is not a mapping, its fields are reported as missing too."""
+    """Return a reader for the nested options under `key`.
+
+    If that value is not a mapping, its required fields are also reported as missing.
+    """
     return options.section(key) or (options.nested({}, key) if key in options else None)
 
 
@@ -127,6 +130,6 @@ def _keys(options: OptionReader) -> tuple[SecretKeyRef, SecretKeyRef] | None:
     if key_id and secret_key:
         return key_id, secret_key
     if len(options.problems) == problems_before:
-        remedy = "set both keys, or remove credentials to use the default AWS credential chain"
+        remedy = "set both access key fields, or remove credentials to use the default AWS credential chain"
         section.wrong(MISSING, remedy, "secretAccessKey" if key_id else "accessKeyId")
     return None

@@ -14,7 +14,7 @@ _CONFIG: Final = {"host-header": "HostHeaderConfig", "path-pattern": "PathPatter
 
 
 class Overlap(Enum):
-    """How many of the rollout's requests a rule matches."""
+    """Whether a listener rule matches none, some or all of the rollout's requests."""
 
     NONE = "none"
     SOME = "some"
@@ -22,7 +22,10 @@ class Overlap(Enum):
 
 
 def overlap(rule: ListenerRule, conditions: Conditions) -> Overlap:
-    """Return how many of the requests selected by `conditions` a rule matches. Rules with regexes count as none."""
+    """Return whether `rule` matches none, some or all of the requests that `conditions` select.
+
+    A rule that uses regular expressions is treated as matching none.
+    """
     configs = (config for condition in rule.conditions for config in condition.values() if isinstance(config, dict))
     if any(config.get("RegexValues") for config in configs):
         return Overlap.NONE
@@ -47,7 +50,10 @@ def ahead(rules: ListenerRules, conditions: Conditions) -> ListenerRule | None:
 
 
 def behind(rules: ListenerRules, conditions: Conditions) -> tuple[ListenerRule | None, list[ListenerRule]]:
-    """Return the rule that would get all these requests without the rollout's rule, and earlier partial matches."""
+    """Find the user's rules that come after the router's rules and match the requests that `conditions` select.
+
+    Return the first rule that matches all of those requests (or None), and the rules before it that match only some.
+    """
     others = [rule for rule in rules.all if rule.priority > rules.first + Position.ACTIVE and OWNER not in rule.tags]
     partial = list[ListenerRule]()
     for rule in others:

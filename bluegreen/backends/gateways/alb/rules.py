@@ -35,10 +35,10 @@ _TRIES: Final = 3
 
 
 class Position(IntEnum):
-    """The router's rules, as offsets from its first priority.
+    """The three listener rules that the router owns, as offsets from its first reserved priority.
 
     The preview rule comes before the active rule, whose conditions may also match preview requests. The ledger rule
-    matches no requests. Its tags store the revision of each target group.
+    matches no requests. It is used for storage: its tags record the revision of each target group.
     """
 
     PREVIEW = 0
@@ -78,16 +78,19 @@ class ListenerRules:
     owner: str
 
     def at(self, position: Position) -> ListenerRule | None:
-        """Return the rule at a position, even if this router did not create it."""
+        """Return the rule at the priority reserved for `position`, even if this router did not create it."""
         return next((rule for rule in self.all if rule.priority == self.first + position), None)
 
     def owned(self, position: Position) -> ListenerRule | None:
-        """Return the rule at a position if this router created it."""
+        """Return the rule at the priority reserved for `position`, if this router created it."""
         rule = self.at(position)
         return rule if rule is not None and rule.tags.get(OWNER) == self.owner else None
 
     def hidden(self, position: Position) -> list[ListenerRule]:
-        """Return the shadowed rules that interrupted writes to this position have left behind."""
+        """Return the leftover rules from interrupted attempts to replace the rule at `position`.
+
+        They get no requests, because the current rule comes before them.
+        """
         behind = range(self.first + len(Position), self.first + PRIORITIES)
         owned = (rule for rule in self.all if rule.priority in behind and rule.tags.get(OWNER) == self.owner)
         return [rule for rule in owned if rule.tags.get(POSITION) == position.name]
@@ -166,12 +169,15 @@ class Listener:
         action: Mapping[str, Any],
         tags: Mapping[str, str] | None = None,
     ) -> None:
-        """Replace the rule at a position. Raises `Conflict` if the rule in `seen` has been replaced or deleted."""
+        """Replace the router's active, preview or bookkeeping rule, as chosen by `position`.
+
+        `seen` is the caller's earlier read of the rules. Raises `Conflict` if the rule was replaced or deleted since.
+        """
         before = seen.at(position)
         if before is not None and seen.owned(position) is None:
             raise PermanentBackendError(
                 f"the listener's rule with priority {before.priority} does not belong to {self._owner}",
-                remedy=f"move that rule, or change `priorities`: the router needs {PRIORITIES} in a row from there",
+                remedy=f"move that rule, or change `priorities`: the router needs {PRIORITIES} consecutive ones",
             )
         named = {OWNER: self._owner, POSITION: position.name, **(tags or {})}
         rule = {
@@ -195,7 +201,7 @@ class Listener:
             with suppress(Conflict):
                 return await self._create(rule, priority), priority
         start = self._first + len(Position)
-        message = f"the listener has no free priority from {start} on, among the router's {PRIORITIES} priorities"
+        message = f"the router's range of {PRIORITIES} listener priorities has no free one at or above {start}"
         raise BackendError(message)
 
     async def _create(self, rule: Mapping[str, Any], priority: int) -> str:

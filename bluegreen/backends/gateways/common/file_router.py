@@ -44,9 +44,10 @@ crashed, or failed to trigger a reload."""
 
 @frozen
 class FileRoutes:
-    """The routes in a proxy's file. `slots` maps each slot to a pool name, and `pools` maps that name to addresses.
+    """The routing that a proxy's configuration file describes.
 
-    `stamp` is a random number that changes with every write.
+    `pools` maps the name of each upstream (a group of replicas) to its addresses. `slots` names the upstream for live
+    traffic and for the preview. `stamp` is a random number that changes with every write.
     """
 
     slots: Mapping[Slot, str] = field(factory=dict[Slot, str])
@@ -55,13 +56,19 @@ class FileRoutes:
 
     @property
     def mark(self) -> tuple[str, ...]:
-        """A short fingerprint that identifies these routes: the stamp, and the pool of each slot."""
+        """A fingerprint for checking whether the proxy has loaded this file.
+
+        It consists of the file's random `stamp` and the names of the active and preview upstreams.
+        """
         return (str(self.stamp), *(self.slots.get(slot, "") for slot in Slot))
 
 
 @frozen
 class LoadedRoutes:
-    """The routes that a proxy has loaded, as a `FileRoutes.mark`. `busy` lists pools with open requests, if known."""
+    """The routing that a proxy reports as loaded.
+
+    `mark` is a fingerprint to compare with the file's. `busy` lists the upstreams with open requests, if known.
+    """
 
     mark: tuple[str, ...]
     busy: frozenset[str] | None = None
@@ -84,7 +91,11 @@ class FileRouter(ABC):
     def __init__(
         self, layer: RouterContext, options: OptionReader, api: JsonApi, *, like: str, settle_s: float
     ) -> None:
-        """`like` is an example path for error messages. The real file must have the same extension."""
+        """Read the options that all file-based routers share.
+
+        `like` is an example path for error messages, and the configured file must have the same extension. `settle_s`
+        is the default for the `settleSeconds` option.
+        """
         name = rf"/([^\s;]*/)?[A-Za-z][A-Za-z0-9_]*{re.escape(Path(like).suffix)}"
         remedy = f"use a path like {like}; the file name prefixes the route names, so use only letters, digits and _"
         self._file = Path(options.required("file", matching(name, "the path of the file that the proxy reads", remedy)))
@@ -167,12 +178,12 @@ class FileRouter(ABC):
             if file.version != if_version:
                 raise Conflict(f"{self._file} changed since it was read")
             if pool not in {self._empty_pool, *file.routes.pools}:
-                raise BackendError(f"revision {revision} is not prepared on router {self.name} yet")
+                raise BackendError(f"router {self.name} has no backend for revision {revision} yet")
             self._write(evolve(file.routes, slots={**file.routes.slots, slot: pool}))
 
     @property
     def _empty_pool(self) -> str:
-        """The name of the pool without replicas, for a slot that routes to no revision."""
+        """The name of an upstream without replicas, which a route points to while it has no revision."""
         return f"{self._label}_nobody"
 
     def _pool(self, revision: RevisionId) -> str:
@@ -207,7 +218,10 @@ class FileRouter(ABC):
         return _FileState(routes, version, time.time() - stat.st_mtime)
 
     def _write(self, routes: FileRoutes) -> None:
-        """Replace the file and reload the proxy. It is synchronous, so no task runs between a read and this write."""
+        """Replace the file and reload the proxy.
+
+        This is synchronous, so that no other asyncio task can run between the caller's read and this write.
+        """
         new = self._file.with_name(f".{self._file.name}.new")
         slots = {slot: routes.slots.get(slot, self._empty_pool) for slot in Slot}
         stamped = FileRoutes(slots, {self._empty_pool: (), **routes.pools}, secrets.randbelow(2**31 - 1) + 1)

@@ -1,4 +1,4 @@
-"""Assigns each running revision to one of a fixed set of named pools, such as target groups."""
+"""Assigns each running revision to a pool: one of a fixed set of backend groups, such as ALB target groups."""
 
 from __future__ import annotations
 
@@ -14,11 +14,14 @@ def assign(
     routed: Collection[object],
     members: Mapping[str, Collection[str]],
 ) -> dict[str, RevisionId]:
-    """Return the revision of each pool. Every desired or routed revision gets a pool, as long as one is free.
+    """Assign revisions to pools (backend groups, such as ALB target groups), and return each pool's revision.
 
-    `before` is the previous assignment, and `members` has the addresses in each pool. A revision without a pool gets a
-    free pool that already contains its replicas, which happens if the stored assignment was lost. Otherwise it gets the
-    free pool with the fewest members.
+    `desired` has the replica addresses of each revision that needs a pool. `routed` has the revisions that get traffic.
+    Both keep the pool that they have in `before`, the previous assignment. `members` has the addresses now in each
+    pool.
+
+    A desired revision without a pool gets a free pool that already contains its replicas, which happens if the stored
+    assignment was lost. Otherwise it gets the free pool with the fewest members, or none if no pool is free.
     """
     assigned = {
         name: revision
@@ -35,7 +38,11 @@ def assign(
 
 
 def require_all(assigned: Mapping[str, RevisionId], desired: Collection[RevisionId], pool: str, option: str) -> None:
-    """Raise `BackendError` if a desired revision has no pool. The message uses the terms `pool` and `option`."""
+    """Raise `BackendError` if a revision in `desired` was not assigned a backend group.
+
+    For the message, `pool` is the load balancer's term for a group ("target group"), and `option` is the router option
+    that lists the groups ("targetGroups").
+    """
     if unassigned := sorted(set(desired) - set(assigned.values())):
         message = f"no {pool} is free for revision {unassigned[0]}: other revisions use {', '.join(sorted(assigned))}"
         raise BackendError(f"{message} (add one to `{option}`, or wait until an old revision is scaled down)")

@@ -16,7 +16,8 @@ LAST_S: Final = 30.0
 class Throttle:
     """Tracks the backoff for one rate-limited API. The delay doubles with each consecutive rate-limit error.
 
-    Observations respect the backoff. A traffic switch is sent regardless, because it is rare and may be a rollback.
+    Reads are not sent during the backoff. A traffic switch is sent regardless, because it is rare and may be a
+    rollback.
     """
 
     def __init__(self, system: str) -> None:

@@ -35,8 +35,8 @@ from bluegreen.errors import BackendError, Conflict, PermanentBackendError
 class GoogleCloud:
     """A router for one Google Cloud URL map.
 
-    Options: `urlMap` is the URL map. `pathMatcher` and `previewPathMatcher` are the path matchers of the two slots.
-    `backendServices` lists the backend services that the router may fill with replicas.
+    Options: `urlMap` is the URL map. `pathMatcher` and `previewPathMatcher` are the path matchers for live traffic and
+    for the preview. `backendServices` lists the backend services that the router may fill with replicas.
     """
 
     def __init__(self, layer: RouterContext) -> None:
@@ -106,7 +106,7 @@ class GoogleCloud:
         name = self._options.active if slot is Slot.ACTIVE else self._options.preview
         if not name:
             raise PermanentBackendError(
-                f"router {self.name} has no preview slot", remedy="set previewPathMatcher: NAME"
+                f"router {self.name} has no preview route", remedy="set previewPathMatcher: NAME"
             )
         matcher = url_map.matcher(name)
         active = url_map.matcher(self._options.active)
@@ -117,7 +117,7 @@ class GoogleCloud:
             else next((service for service in assigned if assigned[service] == revision), "")
         )
         if not destination:
-            raise BackendError(f"revision {revision} is not prepared on router {self.name} yet")
+            raise BackendError(f"router {self.name} has no backend for revision {revision} yet")
         new = pointed(matcher, self._urls, destination)
         if slot is Slot.ACTIVE:
             return await self._write(url_map.changed(with_stored_revisions(new, assigned)))

@@ -76,7 +76,10 @@ class ComputeClient:
                 await self._finish(submission, path)
 
     async def _finish(self, submission: asyncio.Task[Any], path: str) -> Any:
-        """Wait for an operation and return it, or `{}` if it never started. If cancelled, it remains unfinished."""
+        """Wait for a submitted Compute Engine operation to finish, and return it, or `{}` if it never started.
+
+        If this wait is cancelled, the operation stays on the list that `finish_changes` waits for.
+        """
         scope = path.split("/networkEndpointGroups/")[0].split("/urlMaps/")[0]
         await asyncio.wait([submission])
         operation = {} if submission.exception() else submission.result()

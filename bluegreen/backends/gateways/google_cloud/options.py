@@ -24,7 +24,8 @@ _MAP: Final = rf"projects/[a-z0-9.:-]{{1,100}}/(global|regions/[a-z0-9-]{{1,60}}
 class GoogleCloudOptions:
     """The validated options of the `googleCloud` router.
 
-    `preview` is empty if the router has no preview slot. If `key` is None, Application Default Credentials are used.
+    `preview` is empty if the router has no preview path matcher. If `key` is None, Application Default Credentials are
+    used.
     """
 
     url_map: str
@@ -59,7 +60,7 @@ def read(values: Mapping[str, JSON]) -> GoogleCloudOptions:
         _NAME,
         range(2, 11),
         "the names of two to ten backend services",
-        "create three that nothing else uses, each with a network endpoint group, for example [shop-1, shop-2, shop-3]",
+        "create three dedicated backend services, each with a network endpoint group, e.g. [shop-1, shop-2, shop-3]",
     )
     settle_s = options.optional("settleSeconds", SETTLE_SECONDS, SETTLE_S)
     key = options.secret_ref("credentials")

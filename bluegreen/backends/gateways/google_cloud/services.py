@@ -21,7 +21,7 @@ _BATCH_SIZE: Final = 500
 
 @frozen
 class BackendService:
-    """An observed backend service. `url` is its name in routes, and `group` is the URL of its endpoint group."""
+    """A backend service as it was read. Routes refer to it by `url`. `group` is its network endpoint group's URL."""
 
     name: str
     url: str
@@ -70,7 +70,7 @@ class BackendServices:
             groups = [backend.get("group", "") for backend in service.get("backends", ())]
             if len(groups) != 1 or "/networkEndpointGroups/" not in groups[0]:
                 message = f"the backend service {name} must have exactly one network endpoint group"
-                remedy = "give it one group of type NON_GCP_PRIVATE_IP_PORT that nothing else uses"
+                remedy = "give the backend service one group of type NON_GCP_PRIVATE_IP_PORT that nothing else uses"
                 raise PermanentBackendError(message, remedy=remedy)
             self._groups[name] = groups[0]
 

@@ -1,4 +1,4 @@
-"""Uses a URL map's path matcher as a slot. Its default route selects the backend service that gets the traffic.
+"""Reads and edits a URL map's path matchers. A matcher's default route selects the backend service that gets traffic.
 
 A URL map's `fingerprint` is a hash of its content, and Google rejects a write with an outdated one. To keep a
 fingerprint from ever repeating, each write puts a random nonce into the active path matcher's description. The
@@ -45,11 +45,14 @@ class UrlMap:
         if match := next((matcher for matcher in self.matchers if matcher["name"] == name), None):
             return match
         names = [matcher["name"] for matcher in self.matchers]
-        remedy = f"create it with a host rule that routes to it, or use one of {names}"
+        remedy = f"create the path matcher with a host rule that routes to it, or use one of {names}"
         raise PermanentBackendError(f"the URL map {self.name} has no path matcher {name}", remedy=remedy)
 
     def changed(self, *matchers: Matcher) -> dict[str, Any]:
-        """Return a PATCH body that replaces these path matchers. It has all others too: a PATCH replaces the list."""
+        """Return a PATCH body that replaces the given path matchers.
+
+        The body includes the unchanged path matchers too, because a PATCH replaces the whole list.
+        """
         new = {matcher["name"]: matcher for matcher in matchers}
         return {
             "fingerprint": self.fingerprint,
@@ -65,7 +68,10 @@ def stored_revisions(matcher: Matcher) -> dict[str, RevisionId]:
 
 
 def with_stored_revisions(matcher: Matcher, services: Mapping[str, RevisionId]) -> Matcher:
-    """Return a copy of the path matcher whose description stores these revisions and a new nonce."""
+    """Return a copy of the path matcher whose description records the revision of each backend service.
+
+    The description also gets a new random value, so that the URL map's fingerprint never repeats.
+    """
     pairs = "".join(f" {name}={revision}" for name, revision in sorted(services.items()))
     user_text = _STORED.sub("", matcher.get("description", ""))
     return {**matcher, "description": f"{user_text} [bluegreen {secrets.token_hex(4)}{pairs}]".strip()}
@@ -111,7 +117,10 @@ def _weights(matcher: Matcher) -> dict[str, int]:
 
 
 def _routed(matcher: Matcher, weights: Mapping[str, int]) -> dict[str, Any]:
-    """Return a copy with these weights. Google allows only one of a default service, a redirect and weights."""
+    """Return a copy of the path matcher whose default route has these backend service weights.
+
+    Any default service or redirect is removed, because Google does not allow those together with weights.
+    """
     kept = {key: value for key, value in matcher.items() if key not in ("defaultService", "defaultUrlRedirect")}
     listed = [{"backendService": url, "weight": weight} for url, weight in weights.items()]
     return {**kept, "defaultRouteAction": {**matcher.get("defaultRouteAction", {}), "weightedBackendServices": listed}}

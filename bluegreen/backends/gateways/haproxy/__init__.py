@@ -30,7 +30,9 @@ _SOCKET: Final = matching(
     "use the path after `stats socket` in the configuration, or host:port",
 )
 _MAP: Final = matching(
-    r"[^\s;\\]+", "the name of the map that HAProxy's frontends use", "copy it from map(...) in the configuration"
+    r"[^\s;\\]+",
+    "the name of the map that HAProxy's frontends use",
+    "copy the name from map(...) in HAProxy's configuration",
 )
 
 
@@ -91,7 +93,7 @@ class HAProxy:
             if entry.version != if_version:
                 raise Conflict(f"HAProxy's map {self._map.name} changed since it was read")
             if not isinstance(revision, Nothing) and revision not in entry.routes.pools:
-                raise BackendError(f"revision {revision} is not prepared on router {self.name} yet")
+                raise BackendError(f"router {self.name} has no backend for revision {revision} yet")
             await self._map.write(haproxy, entry, entry.routes.pointed(slot, revision))
 
     async def _entry(self, haproxy: RuntimeConnection) -> MapEntry:
@@ -128,10 +130,11 @@ class HAProxy:
 def _assign_backends(
     routes: MapRoutes, desired: Mapping[RevisionId, Collection[str]], backends: Mapping[str, Pool]
 ) -> MapRoutes:
-    """Return the same slots, with a backend for each desired or routed revision, as long as one is free.
+    """Return `routes` with an HAProxy backend assigned to each revision that is `desired` or gets traffic.
 
-    A revision gets a backend that already contains its replicas, even if the map does not record that. This happens if
-    the map was lost or edited manually.
+    The active and preview routes are unchanged. A revision gets no backend if none is free. A backend that already
+    contains a revision's replicas is preferred, even if the map does not record that. This happens if the map was lost
+    or edited manually.
     """
     shown = {routes.active, routes.preview}
     kept = {revision: name for revision, name in routes.pools.items() if revision in desired or name in shown}

@@ -1,4 +1,4 @@
-"""HAProxy's routing map. Its single entry holds the backend of each slot and of each revision.
+"""HAProxy's routing map. Its single entry names the active backend, the preview backend and each revision's backend.
 
 HAProxy has no compare-and-swap, so the router builds one from map generations. One generation is in effect. Later ones
 are filled in the background, and `commit` activates one unless a newer one is already active.
@@ -56,11 +56,14 @@ class MapRoutes:
         return f"{self.active}/{self.preview}/{self.nonce}/{pools}"
 
     def backend(self, slot: Slot) -> str:
-        """Return the name of the backend that a slot routes to."""
+        """Return the name of the HAProxy backend that the active or the preview route (`slot`) points to."""
         return self.active if slot is Slot.ACTIVE else self.preview
 
     def shown(self, slot: Slot) -> Shown:
-        """Return the revision that a slot routes to, `NOTHING`, or `Foreign` for a backend without a revision."""
+        """Return the revision that the active or the preview route (`slot`) points to.
+
+        The result is `NOTHING` if the route is empty, and `Foreign` if its backend is not assigned to any revision.
+        """
         name = self.backend(slot)
         if not name:
             return NOTHING
@@ -72,14 +75,17 @@ class MapRoutes:
         )
 
     def pointed(self, slot: Slot, revision: RevisionId | Nothing) -> MapRoutes:
-        """Return a copy in which the slot routes to this revision."""
+        """Return a copy in which the active or the preview route (`slot`) points to this revision's backend."""
         name = "" if isinstance(revision, Nothing) else self.pools[revision]
         return evolve(self, active=name) if slot is Slot.ACTIVE else evolve(self, preview=name)
 
 
 @frozen
 class MapEntry:
-    """The map entry as it was read. `version` changes with the HAProxy process, the generation and the value."""
+    """The map entry as it was read.
+
+    `version` is a concurrency token. It changes when the HAProxy process, the map's generation or the value changes.
+    """
 
     routes: MapRoutes
     version: str
@@ -98,7 +104,11 @@ class RoutingMap:
         return re.sub("^(file|opt)@", "", self.name)
 
     async def read(self, haproxy: RuntimeConnection) -> MapEntry:
-        """Return the entry in effect. An uncommitted write is committed first, since it could land at any time."""
+        """Return the map entry that HAProxy is using.
+
+        If a writer has prepared a new entry but not committed it, this commits it first. Otherwise that entry could
+        take effect at any time after the read.
+        """
         process = "".join(re.findall(r"^(?:Pid|Start_time_sec): \d+", await haproxy.run("show info"), re.MULTILINE))
         while True:
             generation, newest = await self._generations(haproxy)
@@ -130,7 +140,7 @@ class RoutingMap:
             raise Conflict(f"HAProxy's map {self.name} changed since it was read")
 
     async def _generations(self, haproxy: RuntimeConnection) -> tuple[int, int]:
-        """Return the generation in effect and the newest generation."""
+        """Return two generation numbers of the HAProxy map: the one in use, and the newest one prepared."""
         for line in (await haproxy.run("show map")).splitlines():
             match = re.search(r"curr_ver=(\d+) next_ver=(\d+)", line)
             if match and f"({self._id})" in line:
@@ -141,7 +151,7 @@ class RoutingMap:
         )
 
     async def _values(self, haproxy: RuntimeConnection, generation: int) -> list[str]:
-        """Return the entry's values in a generation. HAProxy uses the first one."""
+        """Return all values stored under the routing key in this generation of the map. HAProxy uses the first."""
         lines = [line.split(" ", 2) for line in (await haproxy.run(f"show map @{generation} {self._id}")).splitlines()]
         if any(not line[0].startswith("0x") for line in lines):
             raise BackendError(f"HAProxy cannot show its map {self.name}: {' '.join(lines[0])}")

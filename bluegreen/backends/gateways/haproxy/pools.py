@@ -1,4 +1,4 @@
-"""The servers of an HAProxy backend: predeclared slots that the router fills with one revision's replicas."""
+"""The servers of an HAProxy backend. They are declared in advance, and the router sets them to replica addresses."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from bluegreen.errors import BackendError, PermanentBackendError
 
 @frozen
 class Server:
-    """One server slot in a backend. `sessions` is the number of requests in flight."""
+    """One predeclared server of an HAProxy backend. `sessions` is the number of requests in flight."""
 
     name: str
     address: str
@@ -59,7 +59,7 @@ async def read(haproxy: RuntimeConnection, name: str) -> Pool:
     rows = list(csv.DictReader(reply.removeprefix("# ").splitlines()))
     servers = tuple(_server(row) for row in rows if row["svname"] != "BACKEND")
     if not servers:
-        remedy = "add one for each replica: server-template pod 1-20 unset:80 init-addr last,0.0.0.0 disabled"
+        remedy = "add a server for each replica: server-template pod 1-20 unset:80 init-addr last,0.0.0.0 disabled"
         raise PermanentBackendError(f"HAProxy's backend {name} has no servers", remedy=remedy)
     return Pool(name, servers, sum(int(row["scur"]) for row in rows if row["svname"] == "BACKEND"))
 
@@ -72,8 +72,9 @@ def _server(row: dict[str, str]) -> Server:
 async def fill(haproxy: RuntimeConnection, pool: Pool, addresses: Collection[str], *, live: bool) -> None:
     """Put exactly these addresses in service in the backend. Raises `BackendError` if it has too few servers.
 
-    If a slot routes to the backend (`live`), new addresses are added before old ones are removed. Otherwise the old
-    ones are removed first, because they may belong to another revision. Requests in flight are allowed to finish.
+    If the backend gets active or preview traffic (`live`), new addresses are added before old ones are removed.
+    Otherwise the old ones are removed first, because they may belong to another revision. Requests in flight are
+    allowed to finish.
     """
     gone = [server for server in pool.servers if server.used and server.address not in addresses]
     free = sorted((server for server in pool.servers if not server.used), key=lambda server: server.sessions)
@@ -92,7 +93,9 @@ async def _enable_servers(haproxy: RuntimeConnection, pool: Pool, free: list[Ser
         await haproxy.change(f"set server {pool.name}/{server.name} state ready")
     if len(addresses) > len(free):
         message = f"HAProxy's backend {pool.name} has {len(pool.servers)} servers, which is too few"
-        raise PermanentBackendError(message, remedy="raise the number in its server-template, and reload HAProxy")
+        raise PermanentBackendError(
+            message, remedy="increase the count in the backend's server-template, and reload HAProxy"
+        )
 
 
 def _split(address: str) -> tuple[str, int]:

@@ -46,9 +46,10 @@ _POD_STATUS: Final = ("phase", "reason", "message", "podIP", "conditions", "cont
 
 @frozen
 class CachedObject:
-    """An object stored as JSON text, which needs a tenth of the memory and decodes faster than an API request takes.
+    """A Kubernetes object in the informer cache, stored as JSON text.
 
-    `label` is the value of its indexed label, and `version` is its resourceVersion.
+    Text needs a tenth of the memory of the decoded object, and decoding it is still faster than an API request. `label`
+    is the object's value for the label by which the cache indexes its kind. `version` is its resourceVersion.
     """
 
     namespace: str
@@ -65,7 +66,10 @@ class CachedObject:
 
     @classmethod
     def of(cls, kind: Kind, obj: Object, indexed: str | None) -> CachedObject:
-        """Build the cache entry for an object, modifying the object in the process. `indexed` is the index label."""
+        """Build the cache entry for `obj`. This modifies `obj`, for example by dropping its `managedFields`.
+
+        `indexed` is the key of the label by which the cache indexes this kind, or None if there is no index.
+        """
         metadata: Any = obj["metadata"]
         written = last_controller(obj) if kind == ROLLOUT else []
         metadata.pop("managedFields", None)
@@ -84,7 +88,10 @@ class CachedObject:
 
 
 def is_newer(version: str, seen: str) -> bool:
-    """Return True if `version` is later than `seen`. Non-numeric versions count as later whenever they differ."""
+    """Return True if the resourceVersion `version` is later than `seen`.
+
+    Non-numeric versions cannot be ordered, so they count as later whenever they differ.
+    """
     if version.isdecimal() and (seen.isdecimal() or not seen):
         return int(version) > int(seen or 0)
     return version != seen
@@ -109,15 +116,18 @@ def _rollout_of(obj: Object) -> str | None:
 
 
 def default_label(scope: str) -> str:
-    """Return the index value for the default policies of a `namespace` or the `cluster`.
+    """Return the key under which the cache indexes default RolloutPolicies. `scope` is `namespace` or `cluster`.
 
-    The value is not a valid rollout name, so it cannot collide with one.
+    Other policies are indexed by the name of their Rollout. This key is not a valid name, so the two cannot collide.
     """
     return f"_{scope}"
 
 
 def _policy_for(obj: Object) -> str | None:
-    """Return a RolloutPolicy's index value: the name of its Rollout, or the `default_label` of its scope."""
+    """Return the key under which the cache indexes a RolloutPolicy.
+
+    This is the name of the Rollout that the policy refers to. A default policy has the key from `default_label`.
+    """
     spec = obj.get("spec") or {}
     if scope := spec.get("defaultFor"):
         return default_label(str(scope))

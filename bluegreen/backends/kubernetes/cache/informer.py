@@ -96,18 +96,21 @@ class Informer:
             yield from by_name.values()
 
     def marks(self, namespace: str, selector: tuple[Term, ...]) -> list[Mark]:
-        """Return the marks that the result of `select` depends on."""
+        """Return the subscription keys ("marks") under which changes to objects that match `selector` are announced."""
         values = self._values(selector)
         if values is None:
             return [self._mark(namespace, "")]
         return [self._mark(namespace, f"={value}") for value in values]
 
     def mark(self, namespace: str, name: str) -> Mark:
-        """Return the mark for one object."""
+        """Return the subscription key ("mark") under which changes to the named object are announced."""
         return self._mark(namespace, f"/{name}")
 
     def has_strays(self, namespace: str, labels: Mapping[str, str]) -> bool:
-        """Return True if objects with these labels may exist that lack the indexed label."""
+        """Return True if some cached object mentions all of `labels`, but lacks the label that the cache indexes by.
+
+        This finds ReplicaSets that belong to no rollout yet. It is a quick text search, so it may give false positives.
+        """
         pairs = [f"{json.dumps(key)}:{json.dumps(value)}" for key, value in labels.items()]
         return any(all(pair in cached.text for pair in pairs) for cached in self._labelled.of(namespace, ""))
 
@@ -123,11 +126,17 @@ class Informer:
             self._unseen.add(key, version, (self.mark(*key), self._mark(key[0], ""), self._mark(key[0], f"={label}")))
 
     def lags(self, marks: Iterable[Mark]) -> bool:
-        """Return True if, for any of these marks, the cache is behind a version that this process has seen."""
+        """Return True if the cache is stale for any of `marks`, which are keys for an object, label or namespace.
+
+        Stale means that an API response had a newer version of such an object than the watch has delivered so far.
+        """
         return self._unseen.any(marks)
 
     async def newer(self, version: str, namespace: str = "", *, name: str = "", labels: str = "") -> None:
-        """Wait until the named object, or one that may match `labels` or did before, has changed after `version`.
+        """Wait until an object has changed after the resourceVersion `version`.
+
+        With `name`, only that object counts. Otherwise any object counts that may match the selector `labels`, either
+        now or before the change.
 
         `version` is the resourceVersion of a list that the caller read, or of an object that it wrote. `namespace` is
         optional if the informer watches only one.
@@ -162,8 +171,8 @@ class Informer:
     def listed(self, found: list[CachedObject], version: str) -> None:
         """Replace the cache's content with a complete list, and notify listeners of the differences.
 
-        Waiters that have seen a later version than the cache had are woken too: their object may have been created
-        and deleted in between.
+        Callers of `newer` are also woken if they wait on a resourceVersion that the cache had not reached. Their object
+        may have been created and deleted while the watch was down, which the list would not show.
         """
         known = self.version
         self.refusal = None
@@ -181,7 +190,10 @@ class Informer:
         )
 
     def changed(self, what: str, one: CachedObject, version: str) -> None:
-        """Apply a watch event, and notify the listeners of the object's new and old state."""
+        """Apply a watch event to the cache, and notify listeners. `what` is `ADDED`, `MODIFIED` or `DELETED`.
+
+        If the object's indexed label changed, the listeners for both the old and the new value are notified.
+        """
         self.version = version
         self._unseen.arrived((one.namespace, one.name), version)
         before = self._objects.get(one.namespace, {}).pop(one.name, None)
@@ -205,7 +217,7 @@ class Informer:
         self.version = version
 
     def failed(self, error: BackendError) -> None:
-        """Record that the kind cannot be watched, and raise the error in all waiters."""
+        """Record that the kind cannot be watched, and raise `error` in every task that is waiting in `newer`."""
         self.refusal = error
         self.known.set()
         self._wake([waiter for waiters in self._waiting.values() for waiter in waiters], error)
@@ -237,7 +249,7 @@ class Informer:
         return [cached for value in sorted(values) for cached in self._labelled.of(namespace, value)]
 
     def _values(self, selector: tuple[Term, ...]) -> frozenset[str] | None:
-        """Return the values that the selector allows for the indexed label, or None if it allows any."""
+        """Return the values that `selector` allows for the label that the cache indexes by, or None for any value."""
         restrictions = (
             term.values for term in selector if term.key == self._label and term.positive and term.values is not None
         )
@@ -250,7 +262,7 @@ class Informer:
 class Informers:
     """The informers of one connection, each started on first use. Use it as an async context manager.
 
-    `namespace` is the default namespace to watch (empty: all). `heard` is called with every change.
+    `namespace` is the default namespace to watch (empty: all). `heard` is a callback for changed objects.
     """
 
     def __init__(self, api: Api, namespace: str = "", heard: Handler = _ignore) -> None:

@@ -23,6 +23,9 @@ def written_by_argo(obj: Object) -> str:
 
 
 def last_controller(obj: Object) -> list[Any]:
-    """Return `managedFields` reduced to what `written_by_argo` needs."""
+    """Return a minimal `managedFields` list to cache, which has only the Argo Rollouts controller's last write time.
+
+    The list is empty if Argo never wrote the object, or if bluegreen has written it since.
+    """
     at = written_by_argo(obj)
     return [{"manager": ARGO, "time": at}] if at else []

@@ -35,7 +35,7 @@ class ReflectorStore(Protocol[T]):
         ...
 
     def listed(self, items: list[T], version: str, /) -> None:
-        """Replace the content with the complete list at this resourceVersion. Other objects have been deleted."""
+        """Replace the store's content with a complete list of objects. Any object not in the list has been deleted."""
         ...
 
     def changed(self, event_type: str, item: T, version: str, /) -> None:
@@ -85,7 +85,11 @@ async def reflect(api: Api, kind: Kind, namespace: str, store: ReflectorStore[T]
 
 
 def _report_failure(kind: Kind, error: Exception, store: ReflectorStore[T], *, again: bool) -> bool:
-    """Return True if the kind is forbidden or not installed. That is logged once, and always reported to the store."""
+    """Report a failed watch, and return whether the kind now counts as unavailable (forbidden or not installed).
+
+    `again` is True if it already did. An unavailable kind is logged only the first time, but is always passed to
+    `store.failed`. For any other error, `again` is returned unchanged.
+    """
     if not isinstance(error, BackendError):
         log.error("the watch on %s failed and will be restarted", kind.plural, exc_info=error)
         return again

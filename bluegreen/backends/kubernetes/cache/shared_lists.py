@@ -43,7 +43,7 @@ class _ListScope:
 
 @define
 class _Batch:
-    """The state of one scope: requests in flight, queued callers with their label values, and the queue's timer."""
+    """List requests that can be merged: those in flight, the queued callers with their label values, and a timer."""
 
     in_flight: int = 0
     waiting: dict[_Result, str] = field(factory=dict)
@@ -58,9 +58,10 @@ class SharedLists:
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def labelled(self, api: Api, kind: Kind, namespace: str, label: str, value: str) -> Listed:
-        """Return the same result as `Api.list` with the selector `LABEL=VALUE`.
+        """List the objects that have `label=value`, like `Api.list`, but share one request with concurrent callers.
 
-        Urgent calls are never queued. If a shared request fails, each caller retries alone, and gets its own error.
+        Calls made inside `flow_control.urgent` never wait for a batch. If a shared request fails, each caller retries
+        alone, and gets its own error.
         """
         scope = _ListScope(api, kind, namespace, label)
         if not api.live or is_urgent():
@@ -122,7 +123,10 @@ class SharedLists:
 
 
 async def _share(scope: _ListScope, waiting: Mapping[_Result, str]) -> None:
-    """Run a shared request, and give each caller the objects with its label value. On failure, set no results."""
+    """Send one list request for all `waiting` callers, and give each caller the objects with its label value.
+
+    If the request fails, no caller gets a result from it.
+    """
     with suppress(BackendError):
         objects, version = await _list(scope, set(waiting.values()))
         by_value = defaultdict[str, list[Object]](list)

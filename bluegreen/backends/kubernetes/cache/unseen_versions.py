@@ -19,7 +19,10 @@ class UnseenVersions:
         self._marks: dict[str, set[tuple[str, str]]] = {}
 
     def add(self, key: tuple[str, str], version: str, marks: Iterable[str]) -> None:
-        """Record that the API server returned this version, which the cache does not have yet."""
+        """Record that an API response had this resourceVersion of an object, which the cache does not have yet.
+
+        `key` is the object's namespace and name. `marks` are the index keys of the cache reads that are now stale.
+        """
         if key in self._versions:
             if not is_newer(version, self._versions[key][0]):
                 return
@@ -29,21 +32,25 @@ class UnseenVersions:
             self._marks.setdefault(mark, set()).add(key)
 
     def arrived(self, key: tuple[str, str], version: str) -> None:
-        """Record that the cache has received this version."""
+        """Record that the watch has delivered this resourceVersion of the object `key` (namespace and name)."""
         if key in self._versions and not is_newer(self._versions[key][0], version):
             self._drop(key)
 
     def listed(self, version: str, *, restored: bool = False) -> None:
-        """Record that the cache is complete up to `version`. Responses received during a slow list may be newer.
+        """Stop waiting for resourceVersions up to `version`, because a full list has brought the cache up to there.
 
-        `restored` means that the cluster's versions went backwards, so the pending ones will never arrive.
+        Newer versions, from responses received during a slow list, are still awaited. `restored` means that the
+        cluster's resourceVersions went backwards, as after a restore from backup. Then none are awaited any longer.
         """
         for key, (unseen, _) in list(self._versions.items()):
             if restored or not (unseen.isdecimal() and is_newer(unseen, version)):
                 self._drop(key)
 
     def any(self, marks: Iterable[str]) -> bool:
-        """Return True if, for any of these marks, the cache is behind a version that this process has seen."""
+        """Return True if the cache is stale for any of `marks`, which are keys for an object, label or namespace.
+
+        Stale means that an API response had a newer version of such an object than the watch has delivered so far.
+        """
         return bool(self._marks) and any(mark in self._marks for mark in marks)
 
     def _drop(self, key: tuple[str, str]) -> None:

@@ -276,7 +276,8 @@ class Api:
     async def _error_for(self, request: ApiRequest, response: Response) -> BackendError:
         """Return the error for a failed request.
 
-        A server that has just started does not know its RBAC roles yet, so no error is permanent until it is ready.
+        An API server that has just started has not loaded its RBAC roles, and may wrongly reject requests. So while the
+        server is not ready, every error is reported as transient.
         """
         error = error_for_response(request, response)
         if error.permanent and (await self._transport.call(WireRequest("GET", "/readyz"))).status != 200:

@@ -40,7 +40,8 @@ HEADER_LIMITS: Final = {"max_field_size": 2**16, "max_headers": 2048}
 class TlsSettings:
     """The kubeconfig entries that hold the TLS settings.
 
-    Instances are compared by identity, because the files that they name may have changed.
+    Instances are compared by identity. Two with the same file paths may still differ, because a certificate file may
+    have been replaced in between.
     """
 
     cluster: Mapping[str, Any] = field(repr=False)
@@ -118,7 +119,7 @@ def _new_configuration(server: str) -> Configuration:
 def _replace_session(client: ApiClient) -> None:
     """Replace the client's aiohttp session, keeping its connector, for options that `Configuration` does not offer.
 
-    This is the only use of the library's internals. The client's tests pin each option.
+    This is the only use of `kubernetes_asyncio` internals. Tests check that each option takes effect.
     """
     rest_client: Any = client.rest_client
     connector = rest_client.pool_manager.connector
@@ -171,7 +172,9 @@ def _authorization(user: Mapping[str, Any]) -> dict[str, str]:
 
 @contextmanager
 def _as_file(entry: Mapping[str, Any], name: str) -> Generator[str | None]:
-    """Yield the path of a file that holds the kubeconfig's `NAME-data`, or else the path in `NAME`.
+    """Yield a file path for a kubeconfig setting such as `client-key`, which may be inline or in a file.
+
+    If `entry` has the inline form (`client-key-data`), the data is written to a temporary file.
 
     `ssl` reads keys only from files. A temporary file is readable only by its owner, and is deleted after the block.
     """

@@ -60,9 +60,10 @@ class Credentials:
                 await self.renew(self.generation)
 
     async def renew(self, generation: int) -> bool:
-        """Reload the credentials, unless they were renewed after `generation`. Return True if a retry may succeed.
+        """Reload the credentials, and return True if retrying the rejected request may now succeed.
 
-        Raises `BackendError`. The error is always transient, because logging in again fixes it.
+        `generation` identifies the credentials that the request used. If they have been replaced since, nothing is
+        reloaded. Raises `BackendError`, which is always transient, because the user can fix it by logging in again.
         """
         async with self._lock:
             if self.generation != generation:
@@ -101,7 +102,11 @@ class Credentials:
 
 
 async def _user_fields(context: KubeContext) -> tuple[dict[str, Any], float | None]:
-    """Log in, and return the user's kubeconfig fields and the seconds until renewal (None: when rejected)."""
+    """Get credentials for the context, running its exec plugin if it has one.
+
+    Return them as the fields of a kubeconfig user entry, together with the seconds until they must be renewed. If that
+    is None, they are renewed only when the server rejects them.
+    """
     user = dict(context.user)
     if impersonation := sorted(key for key in user if key == "as" or key.startswith("as-")):
         remedy = "use a context with that account's own credentials"
@@ -124,7 +129,7 @@ async def _user_fields(context: KubeContext) -> tuple[dict[str, Any], float | No
 
 @contextmanager
 def _translating_errors(context: KubeContext) -> Generator[None]:
-    """Translate errors caused by the kubeconfig's content. Their text is dropped, because it may contain secrets."""
+    """Convert errors from an unusable kubeconfig to bluegreen errors, without their text, which may hold secrets."""
     try:
         yield
     except (ValueError, TypeError, LookupError, OSError) as error:  # SSLError is an OSError

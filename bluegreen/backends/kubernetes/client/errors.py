@@ -10,7 +10,7 @@ class NotFound(BackendError):
 
 
 class Missing(NotFound):
-    """A required object does not exist, and an operator has to create it."""
+    """A required object does not exist, and a person has to create it."""
 
     permanent = True
 

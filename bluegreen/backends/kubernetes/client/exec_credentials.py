@@ -79,9 +79,10 @@ def _environment(context: KubeContext) -> dict[str, str]:
 
 
 def _cluster_info(context: KubeContext) -> dict[str, Any]:
-    """Return the `cluster` field of an `ExecCredential`.
+    """Return the `cluster` field of the `ExecCredential` that is passed to a credential plugin.
 
-    It always has the CA certificate inline, and has the kubeconfig's plugin extension as `config`.
+    The CA certificate is always included inline. `config` holds the plugin's settings from the `extensions` of the
+    kubeconfig's cluster entry.
     """
     cluster = context.cluster
     info = {key: cluster[key] for key in _CLUSTER_FIELDS if cluster.get(key)}
@@ -104,6 +105,6 @@ def _credentials(status: Mapping[str, str]) -> tuple[dict[str, str], float | Non
         user["client-certificate-data"] = b64encode(certificate.encode()).decode()
         user["client-key-data"] = b64encode(status["clientKeyData"].encode()).decode()
     if not user:
-        raise ValueError("neither a token nor a certificate")
+        raise ValueError("the plugin returned neither a token nor a certificate")
     expires = status.get("expirationTimestamp")
     return user, datetime.fromisoformat(expires).timestamp() - time.time() if expires else None

@@ -104,7 +104,10 @@ class FlowControl:
         loop.call_at(self._paused_until_s, self._admit_waiters)
 
     def _shrink(self) -> None:
-        """Lower the limit, at most once per `SLOW_S`, because concurrent requests all report the same overload."""
+        """Lower the limit on concurrent requests, at most once every `SLOW_S` seconds.
+
+        Otherwise one overload would lower it many times, once for each request that was in flight.
+        """
         now_s = asyncio.get_running_loop().time()
         if now_s >= self._shrunk_at_s + SLOW_S:
             self.bound = max(self.bound * SHRINK_FACTOR, MIN_IN_FLIGHT)

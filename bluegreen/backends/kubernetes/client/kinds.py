@@ -61,7 +61,10 @@ def annotations_of(obj: Object) -> Mapping[str, str]:
 
 
 def new_write() -> dict[str, str]:
-    """Return the annotation `bluegreen.dev/write` with a new random value."""
+    """Return the annotation `bluegreen.dev/write` with a new random value.
+
+    Adding it to a patch makes the object's resourceVersion change, even if the patch changes nothing else.
+    """
     return {WRITE: secrets.token_hex(8)}
 
 

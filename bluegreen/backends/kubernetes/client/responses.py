@@ -76,15 +76,18 @@ async def read_list(text: str | bytes, keep: Callable[[Object], _Kept]) -> tuple
             await asyncio.sleep(0)
             began = monotonic()
     if "resourceVersion" not in meta:
-        raise ValueError("a list without a resourceVersion")
+        raise ValueError("the list response has no resourceVersion")
     return items, meta
 
 
 def _members_at_once(text: str | bytes) -> Iterator[tuple[str, Any]]:
-    """Yield the same members as `_members`. This is faster for a small list."""
+    """Yield the top-level fields of a JSON list response, with each element of `items` separately.
+
+    Unlike `_members`, this decodes the whole response at once, which is faster for a small list.
+    """
     decoded = json_text.loads(text)
     if not isinstance(decoded, dict) or not isinstance(items := decoded.get("items") or [], list):
-        raise ValueError("not a list")
+        raise ValueError("the response is not a Kubernetes list")
     yield "metadata", decoded.get("metadata", {})
     yield from (("items", item) for item in items)
 

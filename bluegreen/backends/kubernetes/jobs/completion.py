@@ -154,7 +154,8 @@ class JobWatcher:
 def log_tail(text: str) -> str:
     """Return the end of a log, with unprintable characters replaced.
 
-    A truncated log starts with "… " and a whole word, so that secret masking can find the remainder of a secret.
+    A truncated log starts with "… " followed by a whole word. The cut may fall inside a secret, and this lets the code
+    that masks secrets recognize the part that is left.
     """
     plain = "".join(char if char.isprintable() or char in "\n\t" else "\ufffd" for char in text.replace("\r\n", "\n"))
     last = "\n".join(plain.strip().splitlines()[-LOG_LINES:])

@@ -1,4 +1,4 @@
-"""Runs hooks as Jobs. Each Job is started only once for its key, even after repeated calls or a crash."""
+"""Runs hooks as Jobs. Each hook run has an idempotency key, and starts only one Job, even after a retry or a crash."""
 
 from __future__ import annotations
 
@@ -32,10 +32,10 @@ _GONE: Final = "was deleted before its result was read, and is not run again: ch
 
 
 class Jobs:
-    """Implements the `Hooks` port for one rollout's hooks of the kind `job`.
+    """Runs one rollout's hooks of the kind `job` as Kubernetes Jobs. Implements the `Hooks` interface.
 
-    A Job's name is derived from its key, so it can be found after a crash. Because Jobs get deleted, the `journal`
-    (by default a `JobJournal`) records which ones were started.
+    A Job's name is derived from the hook run's idempotency key, so the Job can be found after a crash. Finished Jobs
+    get deleted, so `journal` (by default a `JobJournal`) remembers which ones were started.
     """
 
     def __init__(self, api: Api, caches: Informers, rollout: Rollout, journal: Journal | None = None) -> None:
@@ -45,17 +45,20 @@ class Jobs:
         self._journal = journal or JobJournal(api, rollout.namespace, rollout.name)
 
     async def start(self, key: Key, hook: Mapping[str, JSON]) -> None:
-        """Create the Job, unless it was created before.
+        """Create the Job for this hook run, unless one was already created for the idempotency key `key`.
 
-        While it is unknown whether the Job exists, this retries. Raising would make the engine start a second Job
-        under another key.
+        If a request fails in a way that leaves it unknown whether the Job exists, this retries instead of raising. An
+        error would make the engine retry the hook with a new key, which could start a second Job.
         """
         job = self._job(key, hook)
         while not await self._create(job):  # noqa: ASYNC110 (this polls the API server)
             await asyncio.sleep(RETRY_S)
 
     async def poll(self, key: Key) -> Outcome | None:
-        """Return the Job's outcome, or None while it runs. The value is `{"job": NAME, "output": END_OF_LOG}`."""
+        """Return the result of the hook's Job, or None while it runs.
+
+        The result's value is `{"job": NAME, "output": END_OF_LOG}`.
+        """
         name = self._name(key)
         try:
             result = await self._watcher.result(name)
@@ -75,7 +78,10 @@ class Jobs:
             await self._watcher.stop(self._name(key), "cancelled")
 
     async def _create(self, job: Object) -> bool:
-        """Create and journal the Job. Return False if the result is unknown. Raises if the Job was not created."""
+        """Create the Job, and note in the journal of started Jobs that it was created.
+
+        Return False if it is unknown whether that succeeded. Raises if the Job was certainly not created.
+        """
         name = job["metadata"]["name"]
         try:
             known = await self._journal.read()
@@ -134,11 +140,17 @@ class Journal(Protocol):
     """Records which Jobs a rollout has started, for longer than the Jobs exist."""
 
     async def read(self) -> dict[str, str]:
-        """Return each Job's start time in ISO 8601, by name. Raises `BackendError` if `add` would fail too."""
+        """Return the start time (ISO 8601) of each recorded Job, by Job name.
+
+        Raises `BackendError` if the journal is unusable, so that this is known before a Job is started.
+        """
         ...
 
     async def add(self, name: str, known: Mapping[str, str]) -> None:
-        """Add a Job to the `known` entries, and drop the oldest entries beyond the limit."""
+        """Record that the Job `name` has started. `known` is the result of `read`.
+
+        If the journal is full, its oldest entries are dropped.
+        """
         ...
 
 
@@ -168,13 +180,19 @@ class JobJournal:
             return {}
 
     async def add(self, name: str, known: Mapping[str, str]) -> None:
-        """Add a Job to the `known` entries, and drop the oldest entries beyond the limit."""
+        """Record that the Job `name` has started. `known` is the result of `read`.
+
+        If the journal is full, its oldest entries are dropped.
+        """
         await self._api.patch(
             CONFIG_MAP, self._namespace, self._name, {"data": with_start(name, known, JOURNAL_LENGTH)}
         )
 
 
 def with_start(name: str, known: Mapping[str, str], most: int) -> dict[str, str | None]:
-    """Return a merge patch that adds a Job's start time to `known`, and keeps at most `most` entries."""
+    """Return a merge patch that adds the Job `name` to the journal of started Jobs.
+
+    `known` holds the current entries. The patch removes the oldest ones, so that at most `most` remain.
+    """
     oldest = sorted(known, key=lambda job: known[job])[: max(0, len(known) + 1 - most)]
     return {**dict.fromkeys(oldest), name: datetime.now(UTC).isoformat()}

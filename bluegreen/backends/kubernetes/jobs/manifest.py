@@ -30,7 +30,9 @@ def problems(job: Mapping[str, JSON]) -> Iterator[Problem]:
                 yield Problem((*path, key), "a mapping is needed")
     pod = ("spec", "template", "spec")
     if not _value_at(job, *pod, "containers"):
-        yield Problem((*pod, "containers"), "at least one container is needed", "write its name, image and command")
+        yield Problem(
+            (*pod, "containers"), "at least one container is needed", "give the container a name, image and command"
+        )
     for group in _GROUPS:
         yield from _container_problems(_value_at(job, *pod, group), (*pod, group))
 
@@ -43,7 +45,9 @@ def _container_problems(containers: Any, path: tuple[str, ...]) -> Iterator[Prob
         return
     for number, container in enumerate(containers):
         if not isinstance(container, Mapping):
-            yield Problem((*path, number), "a container must be a mapping", "write its name, image and command")
+            yield Problem(
+                (*path, number), "a container must be a mapping", "give the container a name, image and command"
+            )
             continue
         env = container.get("env") or []
         if not isinstance(env, list) or not all(isinstance(pair, Mapping) for pair in env):

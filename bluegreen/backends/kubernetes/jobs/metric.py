@@ -132,7 +132,10 @@ def _owned_by(run: Object, query: Mapping[str, JSON]) -> dict[str, Any]:
 
 
 def job_in(value: JSON) -> str:
-    """Return the Job name in a measured value, which may be truncated. It is empty if no Job produced the value."""
+    """Return the name of the Job that produced a measurement, read from the measurement's stored `value`.
+
+    This works even if `value` was truncated. The result is empty if the measurement did not come from a Job.
+    """
     match = _NAMED.match(value if isinstance(value, str) else json.dumps(value, separators=(",", ":")))
     return match[1] if match else ""
 

@@ -71,7 +71,11 @@ class ServiceField:
 
 @frozen
 class IngressWeightsOptions:
-    """The field to switch for each slot, and the Service that selects all revisions."""
+    """The options of the `ingressWeights` router.
+
+    `fields` has the field to write for live traffic and, optionally, for the preview. `root_service` is the Service
+    that selects all revisions.
+    """
 
     fields: Mapping[Slot, ServiceField]
     root_service: str
@@ -109,7 +113,7 @@ def _conflicts(options: IngressWeightsOptions, layer: RouterContext) -> Iterator
             message = "this option needs a preview, but the rollout has no previewService"
             yield Problem(("preview",), message, "set blueGreen.previewService, or remove this option")
         if preview == options.fields[Slot.ACTIVE]:
-            yield Problem(("preview",), "this field already routes live traffic", "set path to another field")
+            yield Problem(("preview",), "the preview uses the same field as live traffic", "set path to another field")
 
 
 def problems(resource: Object, layer: RouterContext) -> list[Problem]:
@@ -166,7 +170,7 @@ class IngressWeightsRouter:
         active = shown[Slot.ACTIVE]
         notes = [_rejection(item) for item in resources.values()]
         if isinstance(active, str) and active not in revisions:
-            notes.append(f"revision {active} is unreachable until it is prepared again")
+            notes.append(f"revision {active} is unreachable until its Service is recreated")
         separate_objects = (
             Slot.PREVIEW in resources
             and self._options.fields[Slot.PREVIEW].where != self._options.fields[Slot.ACTIVE].where
@@ -198,7 +202,7 @@ class IngressWeightsRouter:
         if _version(resource) != if_version:
             raise Conflict(f"{self._describe(target)} changed since it was read")
         if name not in await self._services.revisions():
-            raise BackendError(f"revision {name} is not prepared on router {self.name} yet")
+            raise BackendError(f"router {self.name} has no backend for revision {name} yet")
         reference = _SERVICE.sub(
             rf"\g<scheme>{self._options.root_service}-{name}\g<rest>", target.text(resource), count=1
         )
@@ -220,7 +224,7 @@ class IngressWeightsRouter:
         await first_of(*newer, self._services.changed(self._caches, seen))
 
     async def _find(self, slot: Slot) -> tuple[Object, str]:
-        """Read the slot's object without the cache, and return it with the resourceVersion of the read.
+        """Read the object that holds the active or preview route, and the resourceVersion, bypassing the cache.
 
         Raises `PermanentBackendError` if the object cannot be switched.
         """

@@ -84,7 +84,10 @@ class RevisionServices:
 
 
 def _selects(service: Object, revision: RevisionId) -> bool:
-    """Return True if the Service selects the revision. After its Rollout was deleted, it selects all revisions."""
+    """Return True if the Service's selector has this revision's hash.
+
+    The hash may be missing, because it is removed from the selector when the Rollout is deleted.
+    """
     return bool((service["spec"].get("selector") or {}).get(HASH_LABEL) == revision)
 
 
@@ -99,7 +102,11 @@ def switched_services(rollout: Rollout) -> frozenset[str]:
 
 
 def combined_shown(targets: Iterable[Shown | None]) -> Shown:
-    """Combine the targets of a slot's routes. Different targets become one `Foreign` value."""
+    """Reduce the destinations of several routes to one value: what the routes as a group point to.
+
+    The caller passes distinct values, and None is ignored. No destination gives `NOTHING`. Several give a `Foreign`
+    value that lists them, which means that traffic does not go to one known revision.
+    """
     several = [target for target in targets if target is not None]
     if len(several) < 2:
         return several[0] if several else NOTHING

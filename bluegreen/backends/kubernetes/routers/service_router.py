@@ -38,11 +38,14 @@ NO_VERSION: Final = ""
 
 
 class ServiceRouter:
-    """Implements `Router` with the rollout's active and preview Services.
+    """A router that switches the selectors of the rollout's active and preview Services.
 
-    The options `{active: NAME, preview: NAME}` name other Services, so that several can be promoted together. A
-    missing or unusable active Service is an error, but such a preview Service does not block the release. Open
-    connections cannot be observed, so `drained` is always true, and old requests get `drain.minSeconds` to finish.
+    The options `{active: NAME, preview: NAME}` choose other Services, so that a rollout can switch several pairs.
+
+    A missing or unusable active Service is an error. A missing or unusable preview Service does not block the release.
+
+    The router cannot see open connections, so it always reports them as drained. Requests to the old revision get
+    `drain.minSeconds` to finish.
     """
 
     def __init__(self, api: Api, caches: Informers, layer: RouterContext) -> None:
@@ -79,7 +82,7 @@ class ServiceRouter:
         return RouterState(selected, version, *preview[:2], converged=not problem, note=note)
 
     async def _read_both(self) -> tuple[Object, tuple[Shown | None, str | None, str]]:
-        """Read the active Service and the preview slot concurrently, because a release may be waiting."""
+        """Read the active and the preview Service concurrently, to keep a traffic switch fast."""
         if not self._api.live or Slot.PREVIEW not in self._services:
             return await self._get(Slot.ACTIVE), await self._preview()
         preview_task = asyncio.create_task(self._preview())
@@ -127,7 +130,7 @@ class ServiceRouter:
         return service
 
     async def _convergence_problem(self, selected: Shown) -> str:
-        """Return why the active Service has not converged, or an empty string if it has."""
+        """Return why the active Service's endpoints do not match its selector yet, or an empty string if they do."""
         self._slices = ""
         if not isinstance(selected, str):
             return ""
@@ -147,7 +150,7 @@ class ServiceRouter:
         return ""
 
     async def _preview(self) -> tuple[Shown | None, str | None, str]:
-        """Return the preview slot's target, its version, and a description of any problem with its Service."""
+        """Return what the preview Service selects, its resourceVersion, and a message if it is missing or unusable."""
         if Slot.PREVIEW not in self._services:
             return None, None, ""
         try:
@@ -160,7 +163,7 @@ class ServiceRouter:
 
 
 def services_of(router: RouterContext) -> Mapping[Slot, str]:
-    """Return the Service name for each slot. The preview is omitted if there is none. Raises `SpecError`."""
+    """Return the names of the active Service and, if there is one, the preview Service. Raises `SpecError`."""
     strategy = router.rollout.strategy
     given = router.options or {Slot.ACTIVE: strategy.active_service, Slot.PREVIEW: strategy.preview_service or None}
     problems = [Problem((key,), "unknown field: use active and preview") for key in given if key not in set(Slot)]
@@ -169,10 +172,14 @@ def services_of(router: RouterContext) -> Mapping[Slot, str]:
         if not isinstance(name, str) or not name:
             problems.append(Problem((slot,), f"{name!r} is not the name of a Service"))
     if Slot.ACTIVE not in names:
-        problems.append(Problem((Slot.ACTIVE,), "missing: the Service for live traffic", "write active: NAME"))
+        problems.append(
+            Problem((Slot.ACTIVE,), "the name of the Service for live traffic is required", "write active: NAME")
+        )
     others = [spec.options.get(Slot.ACTIVE) for spec in router.rollout.policy.routers if spec.kind == "service"]
     if Slot.PREVIEW in names and names[Slot.PREVIEW] in (names.get(Slot.ACTIVE), strategy.active_service, *others):
-        problems.append(Problem((Slot.PREVIEW,), "this Service has live traffic", "use another Service, or none"))
+        problems.append(
+            Problem((Slot.PREVIEW,), "this Service has live traffic", "use another Service, or no preview Service")
+        )
     if problems:
         raise SpecError(problems)
     return names

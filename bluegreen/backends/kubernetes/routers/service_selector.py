@@ -23,14 +23,15 @@ SLICE_CONTROLLER: Final = "endpointslice-controller.k8s.io"
 
 
 class UnusableService(PermanentBackendError):
-    """The Service cannot carry this rollout's traffic until an operator changes it."""
+    """The Service cannot carry this rollout's traffic until a person fixes it."""
 
 
 def selected_revision(service: Object, rollout: Rollout) -> Shown:
     """Return the revision that the Service's selector selects. Raises `UnusableService`.
 
-    A selector that matches other pods is `Foreign` if the manifest declares the right selector, because the next write
-    restores that. Otherwise it is an error, because only an operator knows the right selector.
+    The selector may not match the rollout's pods at all. If the manifest declares the correct selector, the result is
+    `Foreign` (traffic goes elsewhere), and the next switch repairs the selector. Otherwise this raises, because a
+    person has to supply the correct selector.
     """
     name = f"Service {service['metadata']['namespace']}/{service['metadata']['name']}"
     _check_usable(service, rollout, name)
@@ -52,7 +53,10 @@ def selected_revision(service: Object, rollout: Rollout) -> Shown:
 
 
 def declared_selector(rollout: Rollout, name: str) -> Mapping[str, str]:
-    """Return the selector that the manifest declares for this Service, without a hash. It is empty if there is none."""
+    """Return the selector that the manifest declares for the Service `name`, without the revision hash label.
+
+    The result is empty if the manifest does not declare the Service.
+    """
     return next((service.selector for service in rollout.services if service.name == name), {})
 
 
@@ -87,7 +91,7 @@ def _format_labels(labels: Mapping[str, Any]) -> str:
 def endpoint_problem(slices: Sequence[Object], pods: Collection[Object], *, wanted: bool = True) -> str:
     """Return why new connections may not reach exactly these pods, or an empty string if they do.
 
-    If no replicas are `wanted`, having no endpoints is fine.
+    `wanted` is False if the rollout is scaled to zero. Having no endpoints is then fine.
 
     An empty result proves that the selector has propagated, because the endpoint controller adds new addresses first
     and removes old ones last. Unready addresses are ignored because they get no traffic. Slices from other managers,
@@ -106,11 +110,14 @@ def endpoint_problem(slices: Sequence[Object], pods: Collection[Object], *, want
     else:
         return ""
     names = ", ".join(sorted({labels_of(part).get(SLICE_MANAGER) or part["metadata"]["name"] for part in added}))
-    return f"{problem} (the EndpointSlices of {names} do not count)" if added else problem
+    return f"{problem} (EndpointSlices from {names} are ignored)" if added else problem
 
 
 def _follows_selector(part: Object) -> bool:
-    """Return True if this cluster's endpoint controller manages the slice. Old versions set an owner but no label."""
+    """Return True if Kubernetes' own controller manages this EndpointSlice, so that it follows the selector.
+
+    Old Kubernetes versions set no managed-by label, so a slice without one counts if a Service owns it.
+    """
     owners = (part.get("metadata") or {}).get("ownerReferences") or ()
     manager = labels_of(part).get(SLICE_MANAGER)
     return manager == SLICE_CONTROLLER or (manager is None and any(owner["kind"] == "Service" for owner in owners))

@@ -50,8 +50,9 @@ async def adopt_replicasets(
 
     If `owner` is given, the adopted ReplicaSets are deleted with it.
 
-    Raises `PermanentBackendError` if no revision is `known` and a Deployment manages the live pods. The Deployment
-    would undo changes to its pods, and the first revision's pods would receive traffic beside them, before any gate.
+    Raises `PermanentBackendError` if the rollout has no revisions yet (`known` is empty) and a Deployment manages the
+    live pods. The Deployment would undo changes to its pods, and the first revision's pods would receive traffic beside
+    them, before any gate.
     """
     selector, pinned = await _active_selector(api, rollout)
     if not selector:
@@ -89,8 +90,8 @@ def may_find_any(caches: Informers, rollout: Rollout) -> bool:
 async def _find_unowned(api: Api, namespace: str, selector: Mapping[str, str]) -> list[Object]:
     """Return the ReplicaSets that belong to no rollout and whose pods match the selector.
 
-    Those of a Deployment or of Argo carry their pods' labels. One of bluegreen's that lost its rollout label is found
-    by its managed-by label.
+    ReplicaSets created by a Deployment or by Argo have the same labels as their pods, so the selector finds them. A
+    second query, by the managed-by label, finds ReplicaSets that bluegreen created but that lost their rollout label.
     """
     labels = ",".join(f"{key}={value}" for key, value in sorted(selector.items()))
     by_uid: dict[str, Object] = {}

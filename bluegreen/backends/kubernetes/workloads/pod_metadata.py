@@ -102,9 +102,10 @@ def _changes(
 async def sync_ephemeral_metadata(
     api: Api, rollout: Rollout, replica_sets: Collection[ReplicaSetRevision], declared: RevisionId, *, thorough: bool
 ) -> bool:
-    """Give each revision's pods the metadata for its role. Return True if anything was updated.
+    """Apply `activeMetadata` and `previewMetadata` to the right revisions' pods. Return True if anything changed.
 
-    `thorough` checks the pods even if their ReplicaSet is up to date, in case a process crashed between the two.
+    Each ReplicaSet's template is updated first, then its pods. With `thorough`, the pods are checked even if the
+    template is up to date, in case a process crashed between those two steps.
     """
     others = any(replica_set.replicas for replica_set in replica_sets if replica_set.id != declared)
     by_revision = await ephemeral_metadata(api, rollout, declared, first=not others)
@@ -124,10 +125,11 @@ async def sync_ephemeral_metadata(
 async def ephemeral_metadata(
     api: Api, rollout: Rollout, declared: RevisionId, *, first: bool
 ) -> Mapping[RevisionId, Metadata]:
-    """Return the ephemeral metadata that each revision's pods should have.
+    """Return the labels and annotations from `activeMetadata` or `previewMetadata` that each revision should have.
 
-    The active revision is the one that the active Service selects. The declared revision is the preview, even without
-    a preview Service, unless it is the `first` to run and so will become active.
+    The revision that the active Service selects gets `activeMetadata`. `declared`, the revision of the current pod
+    template, otherwise gets `previewMetadata`, even without a preview Service. The exception is a first deployment
+    (`first`): if the active Service selects no revision yet, `declared` gets `activeMetadata`.
     """
     strategy = rollout.strategy
     if not (strategy.preview_metadata or strategy.active_metadata):
@@ -154,12 +156,12 @@ async def _selected_hash(api: Api, namespace: str, service: str) -> RevisionId |
 
 
 def ephemeral_note(metadata: Metadata) -> dict[str, str | None]:
-    """Return the annotation that records which metadata in a ReplicaSet's template is ephemeral."""
+    """Return the annotation that records what `activeMetadata` or `previewMetadata` added to a pod template."""
     return {EPHEMERAL_METADATA: template_text(metadata) if metadata else None}
 
 
 async def _patch_template(api: Api, replica_set: ReplicaSetRevision, had: Metadata, wanted: Metadata) -> Object:
-    """Replace the ephemeral metadata in a ReplicaSet's template."""
+    """Patch a ReplicaSet's template, replacing the active or preview labels and annotations `had` with `wanted`."""
     declared = replica_set.template.get("metadata") or {}
     changes: dict[str, Any] = {}
     for kind in ("labels", "annotations"):

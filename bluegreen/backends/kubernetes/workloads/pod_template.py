@@ -90,7 +90,10 @@ def template_hash(text: str) -> str:
 
 
 def revision_name(digest: str, taken: Collection[str]) -> RevisionId:
-    """Return the ID for a new revision: the first ten-character slice of its template's hash that is not taken."""
+    """Return the ID for a new revision: the first ten characters of `digest`, the hash of its pod template.
+
+    If that ID is already in `taken`, a later ten-character slice of the hash is used.
+    """
     names = (digest[at : at + _NAME_LENGTH] for at in range(len(digest) - _NAME_LENGTH))
     return RevisionId(next(name for name in names if name not in taken))
 
@@ -132,9 +135,9 @@ def without_added_metadata(
 def with_anti_affinity(
     template: Mapping[str, JSON], how: Mapping[str, JSON] | None, others: Collection[str]
 ) -> Mapping[str, JSON]:
-    """Return the template with Argo's `antiAffinity` against the revisions in `others`.
+    """Return the template with pod anti-affinity rules that keep its pods away from the revisions in `others`.
 
-    Its pods must not (`required...`) or should not (`preferred...`, with a weight) share a node with their pods.
+    `how` is Argo's `antiAffinity` setting. It makes a separate node either required, or preferred with a weight.
     """
     if not how or not others:
         return template
@@ -178,7 +181,10 @@ def _is_by_revision(rule: Mapping[str, JSON]) -> bool:
 
 
 def _normalized(place: str, value: JSON) -> JSON:
-    """Return a value without defaults and with canonical quantities. `place` is the name of its field."""
+    """Return part of a pod template with Kubernetes' defaults removed and quantities in canonical form.
+
+    `place` is the name of the field that holds `value`.
+    """
     if place in _VERBATIM:
         return value
     if isinstance(value, list):

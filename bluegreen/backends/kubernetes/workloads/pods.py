@@ -65,7 +65,11 @@ def _revision(pod: Object) -> str:
 
 
 def ready_addresses(pods: Iterable[Object], available: int, port: int | None) -> tuple[str, ...]:
-    """Return the sorted `ip:port` of the available pods, which are the `available` pods that became ready first."""
+    """Return the sorted `ip:port` addresses of the available pods.
+
+    `available` is how many pods are available. Pods do not report that themselves, so this takes that many ready pods,
+    starting with the one that has been ready longest.
+    """
     ready = sorted((since, pod["status"]["podIP"]) for pod in pods if (since := ready_since(pod)))
     if port is None:
         return ()

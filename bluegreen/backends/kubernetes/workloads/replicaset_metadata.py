@@ -30,7 +30,11 @@ class ReplicaSetSync:
         self.last_error = ""
 
     async def sync(self, rollout: Rollout, replica_sets: Sequence[ReplicaSetRevision], declared: RevisionId) -> bool:
-        """Return True if anything was written, so the caller must read again. Raises as `adopt_replicasets` does."""
+        """Adopt unmanaged ReplicaSets, and update the existing ones to match the rollout's spec.
+
+        Return True if anything was written, in which case the caller must read them again. Raises
+        `PermanentBackendError` if a Deployment still manages the pods that would have to be adopted.
+        """
         own = [replica_set for replica_set in replica_sets if not replica_set.referenced]
         now = {replica_set.id for replica_set in own}
         first = self._known is None
@@ -61,7 +65,10 @@ class ReplicaSetSync:
     async def _sync_revision_number(
         self, rollout: Rollout, own: Sequence[ReplicaSetRevision], declared: RevisionId
     ) -> bool:
-        """Give the declared revision the highest number, as Argo does, because `undo` picks the next highest."""
+        """Give the current template's ReplicaSet (`declared`) the highest revision number, as Argo does.
+
+        `undo` depends on this, because it rolls back to the second highest number. Return True if it was changed.
+        """
         if (current := _misnumbered(own, declared)) is None:
             return False
         metadata = {"annotations": {ARGO_REVISION: str(max(replica_set.number for replica_set in own) + 1)}}
@@ -82,9 +89,10 @@ class ReplicaSetSync:
 def is_up_to_date(
     caches: Informers, rollout: Rollout, replica_sets: Sequence[ReplicaSetRevision], declared: RevisionId
 ) -> bool:
-    """Return True if `ReplicaSetSync` certainly has nothing to do.
+    """Return True if it is certain that no ReplicaSet needs to be adopted or updated to match the rollout's spec.
 
-    With ephemeral metadata or a `workloadRef`, the ReplicaSets alone cannot show that, so the result is False.
+    The result is always False if the rollout has `activeMetadata`, `previewMetadata` or a `workloadRef`, because
+    checking those would require reading other objects.
     """
     strategy = rollout.strategy
     if not replica_sets or rollout.workload_ref or strategy.active_metadata or strategy.preview_metadata:
@@ -103,7 +111,7 @@ def _has_min_ready_seconds(rollout: Rollout, replica_set: ReplicaSetRevision) ->
 
 
 def _misnumbered(own: Sequence[ReplicaSetRevision], declared: RevisionId) -> ReplicaSetRevision | None:
-    """Return the declared revision if it exists but does not have the highest number."""
+    """Return the current template's ReplicaSet (`declared`) if its revision number is not the highest, else None."""
     current = next((replica_set for replica_set in own if replica_set.id == declared), None)
     return (
         current

@@ -76,7 +76,8 @@ async def create_replicaset(
 def replicaset_labels(rollout: str, revision: RevisionId) -> dict[str, str]:
     """Return the labels of a rollout's ReplicaSet.
 
-    A ReplicaSet without an owner must have no others, because a Deployment adopts any that has its pods' labels.
+    These do not include the pods' labels. A Deployment whose selector matches those would adopt a ReplicaSet that has
+    no owner.
     """
     return {HASH_LABEL: revision, ROLLOUT_LABEL: rollout, MANAGED_BY: MANAGER}
 
@@ -86,7 +87,8 @@ async def add_anti_affinity(
 ) -> Mapping[str, JSON]:
     """Return the template with the rollout's `antiAffinity` applied.
 
-    It avoids the revision that the active Service selects, or all running revisions if that selects no single one.
+    The new pods avoid the nodes of the revision that the active Service selects. If the Service does not select one
+    specific revision, they avoid all running revisions.
     """
     how = rollout.strategy.anti_affinity
     if not how:

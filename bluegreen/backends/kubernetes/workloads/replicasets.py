@@ -51,7 +51,7 @@ class _Listing:
 
     @cached_property
     def declared(self) -> RevisionId:
-        """The revision of the declared template, whether it exists yet or not."""
+        """The revision ID for the rollout's current pod template, whether or not its ReplicaSet exists yet."""
         digest = template_hash(template_text(self.template))
         same = (replica_set.id for replica_set in self.replica_sets if replica_set.digest == digest)
         undone = (replica_set.id for replica_set in self.replica_sets if replica_set.is_template_of(self.template))
@@ -65,12 +65,14 @@ class _Listing:
 
 
 class ReplicaSets:
-    """Implements the `Workloads` port with ReplicaSets.
+    """Runs a rollout's revisions as ReplicaSets. Implements the `Workloads` interface.
 
-    A revision's version changes only when its spec is written, unlike its resourceVersion, which changes with every
-    pod. `owner`, if given, owns the ReplicaSets. With `drives`, `observe` also updates the ReplicaSets (see
-    `replicaset_metadata`); without it, `observe` changes nothing. With `addressed`, replica addresses are reported
-    even if no router needs them.
+    `owner`, if given, becomes the ReplicaSets' owner reference. With `drives`, `observe` also adopts and updates
+    ReplicaSets (see `replicaset_metadata`); without it, `observe` is read-only. With `addressed`, pod addresses are
+    reported even if no router needs them.
+
+    The concurrency token reported for a revision changes only when its spec is written. The resourceVersion is not used
+    for that, because it changes with every pod.
     """
 
     def __init__(
@@ -116,14 +118,14 @@ class ReplicaSets:
         return WorkloadsState(listing.declared, states)
 
     def is_up_to_date(self) -> bool:
-        """Return True if observing with `drives` would have written nothing."""
+        """Return True if the ReplicaSets that were last read need no adoption and no update to match the spec."""
         listing = self._observed
         return listing is not None and is_up_to_date(
             self._caches, self._rollout, listing.replica_sets, listing.declared
         )
 
     def continue_from(self, other: ReplicaSets) -> None:
-        """Use the other instance's last observation for the next write."""
+        """Take over the ReplicaSets that `other` last read, so that the next write need not read them again."""
         self._rollout = other._rollout
         self._observed = other._observed
 
@@ -133,7 +135,7 @@ class ReplicaSets:
             known = listing.get(revision)
             if known is None:
                 if revision != listing.declared:
-                    raise Conflict(f"revision {revision} no longer exists, and the declared template is different")
+                    raise Conflict(f"cannot recreate deleted revision {revision}: the pod template has since changed")
                 done = await create_replicaset(
                     self._api, rollout, revision, listing.template, replicas, listing.replica_sets, self._owner
                 )
@@ -158,7 +160,7 @@ class ReplicaSets:
         for attempt in range(MAX_WRITE_ATTEMPTS):
             known = await self._get_unchanged(revision, if_version, attempt)
             if known is None:
-                raise Conflict(f"revision {revision} is gone")
+                raise Conflict(f"cannot scale down revision {revision}: it no longer exists")
             annotations = {} if replicas else {DEADLINE: None}
             change = {"metadata": {"annotations": annotations}, "spec": {"replicas": min(known.replicas, replicas)}}
             if await self._write(known, scaled_down(self._rollout, known, replicas) if known.referenced else change):
@@ -171,7 +173,7 @@ class ReplicaSets:
             if known is None:
                 return
             if known.replicas or known.status.get("replicas"):
-                raise Conflict(f"revision {revision} has replicas left")
+                raise Conflict(f"cannot delete revision {revision}: it still has replicas")
             version = known.body["metadata"]["resourceVersion"]
             with suppress(Conflict, NotFound):
                 await self._api.delete(known.kind, self._rollout.namespace, known.name, if_version=version)
@@ -205,13 +207,19 @@ class ReplicaSets:
         return _Listing([*([referenced] if referenced else []), *read_revisions(bodies)], template, version)
 
     async def _read_for_write(self, rollout: Rollout, attempt: int) -> _Listing:
-        """Return the last observation if it is for the same spec and no write has failed since. Else read again."""
+        """Return the ReplicaSets to base a write on.
+
+        The first try (`attempt` 0) reuses the last read, if the spec is unchanged. A retry reads them again.
+        """
         observed = self._observed
         self._observed = None
         return observed if observed and not attempt and rollout is self._rollout else await self._read(rollout)
 
     async def _get_unchanged(self, revision: RevisionId, version: str, attempt: int) -> ReplicaSetRevision | None:
-        """Return the revision, or None if it does not exist. Raises `Conflict` if it has another version."""
+        """Return the revision's ReplicaSet, or None if it does not exist.
+
+        Raises `Conflict` if its concurrency token is no longer `version`, which means that its spec was written.
+        """
         known = (await self._read_for_write(self._rollout, attempt)).get(revision)
         if known is not None and known.token != version:
             raise Conflict(f"revision {revision} changed since it was read")
@@ -244,7 +252,11 @@ class ReplicaSets:
 
 
 def _state(replica_set: ReplicaSetRevision, pods: list[Object] | None, addressed: Rollout | None) -> RevisionState:
-    """Return a revision's state. `pods` is None if all pods are available and no addresses are needed."""
+    """Build the `RevisionState` for a ReplicaSet.
+
+    `pods` is None if they were not listed, because all are available and no addresses are needed. Pod addresses are
+    included only if `addressed` is given, which is the rollout that determines their port.
+    """
     available = replica_set.count(AVAILABLE)
     own = pods_of(replica_set, pods or ())
     template = replica_set.template or None

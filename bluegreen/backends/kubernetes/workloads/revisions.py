@@ -48,7 +48,10 @@ class ReplicaSetRevision:
 
     @property
     def number(self) -> int:
-        """The revision number shown to users. Unlike `ordinal`, it increases when the template is declared again."""
+        """The revision number shown to users, as in Argo.
+
+        It increases when the rollout returns to this pod template. `ordinal`, the creation order, does not.
+        """
         annotation = annotations_of(self.body).get(ARGO_REVISION, "")
         return int(annotation) if annotation.isdecimal() else self.ordinal
 
@@ -68,9 +71,9 @@ class ReplicaSetRevision:
         return template_hash(self.text)
 
     def is_template_of(self, template: Mapping[str, JSON]) -> bool:
-        """Return True if `template` is this ReplicaSet's template including the fields that controllers added.
+        """Return True if `template` is a copy of this ReplicaSet's pod template, with added fields such as the hash.
 
-        Argo's kubectl plugin declares such a template when it undoes a release.
+        `kubectl argo rollouts undo` writes such a copy into the Rollout. It must not count as a new revision.
         """
         plain = without_added_metadata(template, ephemeral_metadata_in(self.body))
         return plain != template and template_hash(template_text(plain)) == self.digest
@@ -103,7 +106,7 @@ class ReplicaSetRevision:
 
     @property
     def token(self) -> str:
-        """A version that changes with each write to the spec, but not with the status as resourceVersion does."""
+        """A concurrency token like resourceVersion, except that status updates do not change it."""
         metadata = self.body["metadata"]
         written = (metadata.get("annotations") or {}).get(WRITE, "")
         return f"{metadata['uid']}/{metadata['generation']}/{written}"
@@ -121,8 +124,8 @@ def revision_of(body: Object) -> RevisionId | None:
 def read_revisions(bodies: Iterable[Object]) -> list[ReplicaSetRevision]:
     """Return the ReplicaSets that have a revision label, oldest first.
 
-    Two ReplicaSets that were created concurrently may have the same ordinal. The later one, by creation time and then
-    by name, is given the next ordinal.
+    They are ordered by their ordinal, a sequence number in an annotation. Two that were created concurrently may have
+    the same ordinal. The later one, by creation time and then by name, is given the next ordinal.
     """
     last = 0
     revisions = list[ReplicaSetRevision]()
@@ -136,7 +139,10 @@ def read_revisions(bodies: Iterable[Object]) -> list[ReplicaSetRevision]:
 
 
 def declared_template_text(body: Object) -> str:
-    """Return the template that a ReplicaSet was declared with, or else its own without the added fields."""
+    """Return a ReplicaSet's pod template as the user wrote it, as JSON.
+
+    It is read from an annotation. Without that, it is the ReplicaSet's template minus the fields that controllers add.
+    """
     text: str | None = annotations_of(body).get(TEMPLATE)
     return text or template_text(without_added_metadata(body["spec"]["template"], ephemeral_metadata_in(body)))
 

@@ -7,7 +7,8 @@ A Deployment is paused meanwhile. Otherwise it would replace its pods as soon as
 gates. Its pods are labelled individually, because a label in its template would replace them too.
 
 With `scaleDown: never`, the workload is finally left alone with its pods running. Otherwise it is scaled down once it
-is not needed for a rollback. `progressively` is no earlier than `onsuccess`, because pods that may have traffic stay.
+is not needed for a rollback. `progressively` behaves like `onsuccess`, because pods that may still get traffic are
+never removed.
 """
 
 from __future__ import annotations
@@ -87,7 +88,10 @@ def scaled_down(rollout: Rollout, workload: ReplicaSetRevision, replicas: int) -
 
 
 def _running_revision(rollout: Rollout, ref: WorkloadRef, body: Object) -> ReplicaSetRevision | None:
-    """Return the workload's own pods as a revision, or None if it has none or the rollout has left it alone."""
+    """Return a revision that represents the pods of the workload that `workloadRef` names.
+
+    Return None if the workload has no replicas, or if the rollout has stopped managing it (`scaleDown: never`).
+    """
     metadata = body["metadata"]
     spec = body.get("spec", {})
     if not spec.get("replicas") or (metadata.get("annotations") or {}).get(LET_GO) == rollout.name:

@@ -1,4 +1,7 @@
-"""Manages the Services behind a route's rules: one for each revision, or a fixed set that revisions take in turn."""
+"""Manages the Services that a Gateway API route points to.
+
+Either each revision gets its own Service, or a fixed set of Services (`pools`) is reused for new revisions.
+"""
 
 from __future__ import annotations
 
@@ -24,14 +27,18 @@ from bluegreen.errors import BackendError
 class Backends:
     """The router's Services by name, with what each one selects.
 
-    `root` is the Service that selects all revisions. It is empty when fixed `pools` are used.
+    `root` is the Service that selects all revisions. It is empty when the router reuses a fixed set of Services (the
+    `pools` option).
     """
 
     services: Mapping[str, Shown]
     root: str = ""
 
     def shown(self, name: str) -> Shown | None:
-        """Return what a Service selects, or None if it is not the router's. A revision's Service need not exist."""
+        """Return which revision the Service `name` selects, or None if this router does not manage that Service.
+
+        A name of the form `ROOT-REVISION` counts as that revision, even if no such Service exists.
+        """
         if name in self.services:
             return self.services[name]
         revision = name.removeprefix(f"{self.root}-")
@@ -50,7 +57,10 @@ class RevisionBackends(Protocol):
         ...
 
     async def ensure(self, revisions: Collection[RevisionId], named: Collection[str]) -> None:
-        """Provide a Service for exactly these revisions. The Services in `named`, which rules use, are not changed."""
+        """Make sure that each of `revisions` has a Service, and that no other revision has one.
+
+        `named` lists the Services that the route's rules currently use. They are not changed.
+        """
         ...
 
     async def changed(self, caches: Informers, version: str) -> None:
@@ -59,9 +69,9 @@ class RevisionBackends(Protocol):
 
 
 class ServiceForEach(RevisionServices):
-    """Implements `RevisionBackends` with one Service for each revision, next to the Service that selects all.
+    """Creates a separate Service for each revision, modelled on the user's Service `root`, which selects them all.
 
-    With `has_preview` there is also a Service that selects no pods.
+    With `has_preview`, it also creates a Service that selects no pods, for use while there is no preview revision.
     """
 
     def __init__(self, api: Api, rollout: Rollout, root: str, *, has_preview: bool) -> None:
@@ -98,7 +108,10 @@ class Pools:
         return Backends({name: _selected(service) for name, service in (await self._services()).items()})
 
     async def ensure(self, revisions: Collection[RevisionId], named: Collection[str]) -> None:
-        """Assign idle Services to the revisions that have none, and make the remaining idle ones select no pods."""
+        """Point an unused Service at each of `revisions` that has none. Make the other unused ones select no pods.
+
+        `named` lists the Services that currently get requests. They are not changed.
+        """
         services = await self._services()
         shown = {name: _selected(service) for name, service in services.items()}
         taken = dict[object, str]()  # Services with traffic come first, so a duplicate without traffic is idle
@@ -109,7 +122,7 @@ class Pools:
         for revision in sorted(set(revisions) - set(taken)):
             if not idle:
                 pools = ", ".join(f"{name} ({selected})" for name, selected in shown.items())
-                raise BackendError(f"revision {revision} is waiting for a free pool: {pools}; or add another pool")
+                raise BackendError(f"no Service in `pools` is free for revision {revision}: {pools}; wait, or add one")
             await self._select(services[idle.pop(0)], revision)
         for name in idle:
             if isinstance(shown[name], str):
@@ -137,7 +150,7 @@ class Pools:
             return await self._api.get(SERVICE, self._rollout.namespace, name)
         except NotFound as error:
             where = f"{self._rollout.namespace}/{name}"
-            raise Missing(f"Service {where}, one of the pools, does not exist: create it") from error
+            raise Missing(f"Service {where} is listed in `pools`, but does not exist: create it") from error
 
 
 def _selected(service: Object) -> Shown:

@@ -21,7 +21,7 @@ async def check_mirror(api: Api, route: Object) -> None:
     remedy = "remove mirror"
     for parent in route["spec"].get("parentRefs") or ():
         if parent.get("kind", "Gateway") != "Gateway":
-            raise PermanentBackendError(f"a mesh does not report whether it supports {feature}", remedy=remedy)
+            raise PermanentBackendError(f"cannot check whether the service mesh supports {feature}", remedy=remedy)
         namespace = parent.get("namespace", route["metadata"]["namespace"])
         try:
             gateway = await api.get(GATEWAY, namespace, parent["name"])

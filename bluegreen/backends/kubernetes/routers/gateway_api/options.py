@@ -24,9 +24,9 @@ _PERCENT: Final = between(1, 100, "an integer from 1 to 100", integer=True)
 class GatewayApiOptions:
     """The route and rules that a `gatewayApi` router switches, and how they reach a revision.
 
-    Exactly one of `root_service` and `pools` is set. If `rules` is empty, every rule that routes to the rollout belongs
-    to the active slot. A `mirror_percent` of 0 disables mirroring. `settle_s` is how long gateways may keep their old
-    routing after they have accepted a change.
+    Exactly one of `root_service` and `pools` is set. If `rules` is empty, every rule that routes to the rollout is
+    switched as live traffic. A `mirror_percent` of 0 disables mirroring. `settle_s` is how long gateways may keep their
+    old routing after they have accepted a change.
     """
 
     kind: Kind
@@ -40,7 +40,7 @@ class GatewayApiOptions:
 
     @property
     def has_preview(self) -> bool:
-        """True if the router has a preview slot, through preview rules or a mirror."""
+        """True if the router sends traffic to the preview revision, through preview rules or by mirroring requests."""
         return bool(self.preview_rules or self.mirror_percent)
 
 
@@ -81,11 +81,11 @@ def _conflicts(options: Mapping[str, JSON], layer: RouterContext) -> Iterator[Pr
     root_service = options.get("rootService")
     if (pools is None) == (root_service is None):
         message = "either rootService or pools is required" if pools is None else "rootService and pools are both set"
-        remedy = "set rootService to a Service that selects all revisions, or pools to Services that are used in turn"
+        remedy = "set rootService to a Service that selects all revisions, or pools to a list of Services to reuse"
         yield Problem(("rootService",), message, remedy)
     if pools is not None and len(set(pools)) < max(2, len(pools)):
         message = "expected at least two Services, all different: one for live traffic and one for the next revision"
-        yield Problem(("pools",), message, "three suit most rollouts, which leaves one for rollback")
+        yield Problem(("pools",), message, "list three Services, so that one is left for a rollback")
     for key, names in (("rootService", [root_service]), ("pools", pools or ())):
         for name in switched_services(layer.rollout) & set(names):
             message = f"another router already switches the selector of Service {name}"

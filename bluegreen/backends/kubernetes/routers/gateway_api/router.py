@@ -26,10 +26,11 @@ from bluegreen.errors import BackendError, Conflict, PermanentBackendError
 
 
 class GatewayApiRouter:
-    """Implements `Router` with a Gateway API route. The constructor raises `SpecError` if the options are invalid.
+    """A router that switches an HTTPRoute or a GRPCRoute. The constructor raises `SpecError` for invalid options.
 
-    An observation reports converged once every parent has accepted the current route. Requests follow later: a probe
-    detects when, and without one the router waits `settleSeconds`. Requests in flight cannot be observed.
+    The router reports a switch as converged once every parent Gateway has accepted the route. Traffic moves somewhat
+    later. A configured probe detects when; without one, the release waits `settleSeconds`. The router cannot see
+    requests in flight.
     """
 
     def __init__(self, api: Api, caches: Informers, layer: RouterContext) -> None:
@@ -85,9 +86,9 @@ class GatewayApiRouter:
         if rules.version != if_version:
             raise Conflict(f"{self._where} changed since it was read")
         if empty and not rules.backends.service_of(revision):
-            raise BackendError(f"router {self.name} has no Service without pods for its empty preview")
+            raise BackendError(f"router {self.name} cannot clear the preview: it has no Service that selects no pods")
         if not empty and revision not in rules.prepared():
-            raise BackendError(f"revision {revision} is not prepared on router {self.name} yet")
+            raise BackendError(f"router {self.name} has no backend for revision {revision} yet")
         mirrors = bool(self._options.mirror_percent)
         if mirrors and slot is Slot.PREVIEW:
             await check_mirror(self._api, {"kind": self._options.kind.name, **rules.route})
@@ -105,7 +106,10 @@ class GatewayApiRouter:
         )
 
     async def _set_backends(self, rules: SlotRules, revisions: Collection[RevisionId], *, more: bool) -> SlotRules:
-        """Apply the patch from `SlotRules.naming`, and return the resulting rules."""
+        """Remove revisions other than `revisions` from the route's `backendRefs`, and return the updated rules.
+
+        Backends that get requests are kept. With `more`, missing revisions are also added, with weight 0.
+        """
         if not (steps := rules.naming(revisions, more=more)):
             return rules
         if more:
@@ -139,7 +143,7 @@ class GatewayApiRouter:
         return (routes[0] if routes else None), version
 
     async def _rules(self, route: Object | None) -> SlotRules:
-        """Interpret the route. Raises `PermanentBackendError` if it cannot serve as this router."""
+        """Sort the route's rules into active and preview. Raises `PermanentBackendError` if it cannot be switched."""
         if route is None:
             raise Missing(f"{self._where} does not exist: create it, and the release continues")
         if errors := problems(route, self._rollout, self._options, await self._service_profiles(route)):

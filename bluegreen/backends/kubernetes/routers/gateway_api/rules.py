@@ -1,4 +1,4 @@
-"""Finds a slot's rules in a route, reads their targets, and builds the patches that switch them."""
+"""Finds a Gateway API route's active and preview rules, reads where they point, and builds patches to switch them."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ def service_in(reference: Object, namespace: str) -> str:
 
 @frozen
 class SlotRules:
-    """A snapshot of a route, with the rules of each slot."""
+    """A Gateway API route as it was read, with its rules sorted into those for live traffic and for the preview."""
 
     route: Object
     backends: Backends
@@ -76,7 +76,10 @@ class SlotRules:
 
     @classmethod
     def of(cls, route: Object, options: GatewayApiOptions, backends: Backends) -> SlotRules:
-        """Assign the rules to slots. If the options name none, all rules that route to the rollout are active."""
+        """Sort the route's rules into active and preview, by the rule names in `options`.
+
+        If `options` names no active rules, every non-preview rule that points to the rollout's Services is active.
+        """
         rules = rules_of(route)
         namespace = route["metadata"]["namespace"]
         preview = tuple(rule for rule in rules if rule.name and rule.name in options.preview_rules)
@@ -89,11 +92,14 @@ class SlotRules:
 
     @property
     def version(self) -> str:
-        """The version of the route's spec."""
+        """A concurrency token that changes whenever the route's spec does."""
         return version_of(self.route)
 
     def shown(self, slot: Slot) -> Shown:
-        """Return what the slot's rules point to. For the preview, this includes where live traffic is mirrored."""
+        """Return which revision the active or the preview rules (`slot`) point to.
+
+        For the preview, the destination of mirrored live traffic counts too.
+        """
         if slot is Slot.ACTIVE:
             return combined_shown({self._shown(ref) for rule in self.active for ref in rule.live})
         targets = {self._shown(ref) for rule in self.preview for ref in rule.live}
@@ -110,7 +116,7 @@ class SlotRules:
         return frozenset(service_in(ref, self._namespace) for ref in refs) - {""}
 
     def prepared(self) -> frozenset[RevisionId]:
-        """Return the revisions that every managed rule refers to."""
+        """Return the revisions that are ready for a switch: those listed in every active and preview rule."""
         rules = [{service_in(ref, self._namespace) for ref in rule.backends} for rule in (*self.active, *self.preview)]
         return frozenset(
             RevisionId(shown)
@@ -119,7 +125,7 @@ class SlotRules:
         )
 
     def is_settled(self, revisions: Collection[RevisionId]) -> bool:
-        """Return True if exactly these revisions are prepared, with no leftovers of others."""
+        """Return True if the Services and rules need no update: they cover all of `revisions`, and no others."""
         reached = {target for target in self.backends.services.values() if isinstance(target, str)}
         empty = self.backends.service_of(NOTHING) or not (self.options.has_preview and self.options.root_service)
         return bool(empty) and reached == set(revisions) == self.prepared()
@@ -140,9 +146,10 @@ class SlotRules:
         return steps
 
     def pointed(self, slot: Slot, revision: RevisionId | Nothing, *, can_mirror: bool = False) -> list[Object]:
-        """Return the JSON patch that routes the slot to the revision, or to the Service without pods.
+        """Return the JSON patch that points the active or the preview rules (`slot`) at `revision`.
 
-        A mirror is added only with `can_mirror`, because a gateway that cannot mirror may fail all of the requests.
+        For `NOTHING`, they point at a Service that selects no pods. A mirror filter is added only with `can_mirror`,
+        because a gateway that cannot mirror may fail all of the requests.
         """
         shown: dict[Slot, Any] = {any_slot: self.shown(any_slot) for any_slot in Slot} | {slot: revision}
         steps = list(self._switch(self.active if slot is Slot.ACTIVE else self.preview, revision))
@@ -151,7 +158,10 @@ class SlotRules:
         return steps or [self._renewed(self.active[0])]
 
     def _renewed(self, rule: RouteRule) -> Object:
-        """Return a patch that changes only the weights, so that a write without effect still creates a new version."""
+        """Return a patch that gives the rule's live backends a new weight, without moving traffic.
+
+        This changes the route's `generation`, so that a delayed write based on an earlier read is rejected.
+        """
         weight = _new_weight(rule)
         return _set(
             rule, "backendRefs", [{**ref, "weight": weight} if ref in rule.live else ref for ref in rule.backends]
@@ -165,7 +175,10 @@ class SlotRules:
             yield _set(rule, "backendRefs", [target, *idle])
 
     def _is_idle(self, reference: Object, live: str) -> bool:
-        """Return True if the backend stays in the rule with weight 0: another revision's Service, or a pool."""
+        """Return True if this `backendRef` should stay in its rule with weight 0 when traffic moves to `live`.
+
+        This applies to the router's other Services: those of other revisions, and those in the `pools` option.
+        """
         name = service_in(reference, self._namespace)
         managed = isinstance(self.backends.services.get(name), str) or name in self.options.pools
         return managed and name != live
@@ -216,7 +229,7 @@ def _template(rule: RouteRule) -> Mapping[str, Any]:
 
 
 def _new_weight(rule: RouteRule) -> int:
-    """Return a weight that none of the rule's backends has, so that the spec changes even if the target does not."""
+    """Return a random weight that none of the rule's backends has, so that every write changes the route's spec."""
     weight = 1 + randbelow(WEIGHT_MAX)
     return weight if all(ref.get("weight", 1) != weight for ref in rule.backends) else _new_weight(rule)
 

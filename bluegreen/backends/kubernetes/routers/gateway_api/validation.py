@@ -1,4 +1,7 @@
-"""Finds why a route cannot be switched: routers in series, missing rules, or session persistence."""
+"""Finds why a Gateway API route cannot be switched.
+
+For example, a rule is missing, uses session persistence, or points to a Service that another router switches.
+"""
 
 from __future__ import annotations
 
@@ -56,7 +59,7 @@ def _rule_problems(
     path = ("spec", "rules", rule.index)
     for service in (service_in(backend, rollout.namespace) for backend in rule.backends):
         if service in switched:
-            message = f"it routes to Service {service}, whose selector the `service` router already switches"
+            message = f"this route points to Service {service}, whose selector the `service` router already switches"
             unswitched = options.root_service or " or ".join(options.pools)
             remedy = (
                 "remove the `gatewayApi` router, which this route does not need; or, to let the gateway switch, "
@@ -67,9 +70,9 @@ def _rule_problems(
     if not rule.backends:
         service = options.root_service or options.pools[0]
         remedy = f"write backendRefs: [{{name: {service}, port: ...}}]"
-        yield Problem((*path, "backendRefs"), "it has no backend, so the port is unknown", remedy)
+        yield Problem((*path, "backendRefs"), "the rule has no backend, so the port is unknown", remedy)
     if rule.body.get("sessionPersistence"):
-        message = "it pins each client to the revision that answered first, even after a promotion or a rollback"
+        message = "sessionPersistence keeps each client on its first revision, even after a promotion or a rollback"
         remedy = "remove it, and store sessions where all revisions can read them"
         yield Problem((*path, "sessionPersistence"), message, remedy)
 

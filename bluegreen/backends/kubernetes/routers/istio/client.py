@@ -25,7 +25,7 @@ class IstioClient:
         self._old = False
 
     def kind(self, kind: Kind) -> Kind:
-        """Return the kind in the API version that the cluster is currently believed to serve."""
+        """Return `kind` with the Istio API version to use: v1, or v1beta1 if the cluster turned out not to serve v1."""
         return evolve(kind, version=_OLD) if self._old and kind.version == VIRTUAL_SERVICE.version else kind
 
     async def find(self, kind: Kind, name: str) -> tuple[Object | None, str]:

@@ -25,10 +25,11 @@ def service_of(host: str, namespace: str) -> str:
 
 @frozen
 class Root:
-    """The Service that selects all revisions, and the way to address a single revision behind it.
+    """Describes how Istio routes address the revisions behind `service`, the Service that selects all of them.
 
-    With `subsets`, a revision is a subset with its name. Otherwise it is a Service `SERVICE-REVISION`. `revisions` are
-    the revisions that have such a destination. `foreign` are the subsets that bluegreen did not create.
+    If `subsets` is True, each revision is a DestinationRule subset named after it. Otherwise each revision has a
+    Service named `SERVICE-REVISION`. `revisions` lists those whose subset or Service exists. `foreign` lists the
+    subsets that bluegreen did not create.
     """
 
     service: str
@@ -69,7 +70,7 @@ def _named(name: str) -> Shown:
 
 
 def root_of(destination_rule: Object, namespace: str) -> Root:
-    """Return the `Root` for a DestinationRule, sorting its subsets into revisions and others."""
+    """Read a DestinationRule into a `Root`: its Service, the subsets that are revisions, and its other subsets."""
     host = destination_rule["spec"]["host"]
     subsets = destination_rule["spec"].get("subsets") or ()
     return Root(
@@ -158,7 +159,7 @@ class SubsetDestinations:
 
 
 class ServiceDestinations(RevisionServices):
-    """Implements `RevisionDestinations` with one Service for each revision, next to the Service that selects all."""
+    """Gives each revision its own Service for Istio to route to, as an alternative to DestinationRule subsets."""
 
     async def read(self) -> Root:
         """Read the existing destinations."""

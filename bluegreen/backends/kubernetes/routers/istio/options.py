@@ -19,7 +19,7 @@ _PERCENTAGE: Final = between(0, 100, "a number from 0 to 100")
 
 @frozen
 class Match:
-    """Selects TLS and TCP routes as Argo does: by port, by the SNI hosts of one match, or by both."""
+    """Selects a VirtualService's TLS or TCP routes by port, by SNI hosts, or by both, as Argo Rollouts does."""
 
     port: int | None = None
     sni_hosts: frozenset[str] = frozenset()
@@ -30,8 +30,8 @@ class Options:
     """The routes that an `istio` router switches, and how they reach a revision.
 
     Exactly one of `destination_rule` (a subset for each revision) and `root_service` (a Service for each revision) is
-    set. If `routes`, `tls_routes` and `tcp_routes` are all empty, every route to the rollout belongs to the active
-    slot. A `mirror_percentage` of None disables mirroring.
+    set. If `routes`, `tls_routes` and `tcp_routes` are all empty, every route to the rollout is switched as live
+    traffic. A `mirror_percentage` of None disables mirroring.
     """
 
     virtual_service: str
@@ -45,7 +45,7 @@ class Options:
 
     @property
     def has_preview(self) -> bool:
-        """True if the router has a preview slot, through preview routes or a mirror."""
+        """True if the router sends traffic to the preview revision, through preview routes or by mirroring requests."""
         return bool(self.preview_routes) or self.mirror_percentage is not None
 
 

@@ -1,4 +1,4 @@
-"""Restores a VirtualService's routes to all revisions when no rollout manages it any more."""
+"""Cleans up a VirtualService that no rollout manages any more, so that it routes to all pods, not to one revision."""
 
 from __future__ import annotations
 
@@ -47,7 +47,10 @@ class PointedRoutes:
         return cls(client, virtual_service, roots)
 
     async def release(self, *, to: str = "") -> None:
-        """Remove the Rollout annotation, and route to all revisions unless the rollout `to` takes the routes over."""
+        """Give up the VirtualService: remove the annotation that names its Rollout, and route to all revisions.
+
+        If `to` names another rollout that takes the VirtualService over, the routes are left unchanged.
+        """
         steps = () if to else tuple(self.steps())
         await self._client.patch(VIRTUAL_SERVICE, self._virtual_service, *steps, notes={MANAGED_BY: None})
 
@@ -72,7 +75,10 @@ class PointedRoutes:
         return body
 
     def _root(self, destination: Object) -> Root | None:
-        """Return the `Root` that a destination belongs to, or None if it is not a rollout's."""
+        """Return the `Root` (a Service and its revisions) that a route destination points into.
+
+        Return None if the destination was not written by a rollout.
+        """
         for root in self._roots:
             shown = root.shown(destination)
             if shown == NOTHING or shown in root.revisions:

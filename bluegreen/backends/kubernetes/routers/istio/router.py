@@ -31,8 +31,8 @@ class IstioRouter:
     """Implements `Router` with a VirtualService. The constructor raises `SpecError` if the options are invalid.
 
     The API server knows neither when proxies apply a change (usually within a quarter of a second) nor which requests
-    are in flight. So an observation reports converged and drained, and a probe or the policy's delays cover the rest.
-    `prepare` waits `settleSeconds` for the proxies to learn of a new revision.
+    are in flight. So the router reports a switch as propagated and drained at once. Use a probe or the policy's delays
+    to wait for the proxies. `prepare` waits `settleSeconds` for the proxies to learn of a new revision.
     """
 
     def __init__(self, api: Api, caches: Informers, layer: RouterContext) -> None:
@@ -90,7 +90,7 @@ class IstioRouter:
         if _version(slots) != if_version:
             raise Conflict(f"{self._where} changed since it was read")
         if not empty and revision not in slots.root.revisions:
-            raise BackendError(f"revision {revision} is not prepared on router {self.name} yet")
+            raise BackendError(f"router {self.name} has no backend for revision {revision} yet")
         annotations = {MANAGED_BY: self._rollout.name}  # lets the controller clean up after the Rollout is deleted
         steps = slots.pointed(slot, revision)
         await self._client.patch(VIRTUAL_SERVICE, slots.virtual_service, *steps, notes=annotations)
@@ -109,7 +109,10 @@ class IstioRouter:
         return await self._slot_routes(virtual_service)
 
     async def _slot_routes(self, virtual_service: Object | None) -> SlotRoutes:
-        """Interpret the VirtualService. Raises `PermanentBackendError` if it cannot serve as this router."""
+        """Sort the VirtualService's routes into active and preview.
+
+        Raises `PermanentBackendError` if the router cannot switch this VirtualService.
+        """
         virtual_service = self._client.required(VIRTUAL_SERVICE, self._options.virtual_service, virtual_service)
         root = await self._destinations.read()
         if errors := problems(virtual_service, self._rollout, self._options, root):

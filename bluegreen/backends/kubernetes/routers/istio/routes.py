@@ -1,4 +1,4 @@
-"""Finds a slot's routes in a VirtualService, reads their targets, and builds the patch that switches them."""
+"""Finds a VirtualService's active and preview routes, reads where they point, and builds the patch to switch them."""
 
 from __future__ import annotations
 
@@ -67,7 +67,11 @@ def routes_of(virtual_service: Object) -> list[Route]:
 
 
 def active_routes(virtual_service: Object, options: Options, is_managed: Callable[[Object], bool]) -> tuple[Route, ...]:
-    """Return the routes for live traffic that the options name, or by default those with a managed destination."""
+    """Return the routes that carry live traffic.
+
+    These are the routes that `options` names. If it names none, they are the non-preview routes that send traffic to a
+    destination for which `is_managed` returns True.
+    """
     routes = [route for route in routes_of(virtual_service) if route.name not in options.preview_routes]
     if options.routes or options.tls_routes or options.tcp_routes:
         return tuple(route for route in routes if _named(route, options))
@@ -95,7 +99,7 @@ def _named(route: Route, options: Options) -> bool:
 
 @frozen
 class SlotRoutes:
-    """A snapshot of a VirtualService, with the routes of each slot."""
+    """A VirtualService as it was read, with its routes sorted into those for live traffic and for the preview."""
 
     virtual_service: Object
     root: Root
@@ -105,12 +109,15 @@ class SlotRoutes:
 
     @classmethod
     def of(cls, virtual_service: Object, options: Options, root: Root) -> SlotRoutes:
-        """Assign the routes to slots according to the options."""
+        """Sort the VirtualService's routes into active and preview, according to `options`."""
         active = active_routes(virtual_service, options, lambda target: root.shown(target) is not None)
         return cls(virtual_service, root, active, preview_routes(virtual_service, options), options.mirror_percentage)
 
     def shown(self, slot: Slot) -> Shown:
-        """Return what the slot's routes point to. For the preview, this includes where live traffic is mirrored."""
+        """Return which revision the active or the preview routes (`slot`) point to.
+
+        For the preview, the destination of mirrored live traffic counts too.
+        """
         routes = self.active if slot is Slot.ACTIVE else self.preview
         targets = {self.root.shown(target) for route in routes for target in route.live}
         if slot is Slot.PREVIEW:
@@ -126,9 +133,9 @@ class SlotRoutes:
         )
 
     def pointed(self, slot: Slot, revision: RevisionId | Nothing) -> list[Object]:
-        """Return the JSON patch that routes the slot to the revision. Weights and other destinations are kept.
+        """Return the JSON patch that points the active or the preview routes (`slot`) at `revision`.
 
-        An empty preview also receives no mirrored traffic.
+        Weights and unrelated destinations are kept. Pointing the preview at `NOTHING` also stops mirroring.
         """
         return list(self._steps(slot, revision))
 

@@ -1,4 +1,7 @@
-"""Finds why a VirtualService cannot be switched: routers in series, delegated routes, or unknown route names."""
+"""Finds why a VirtualService cannot be switched.
+
+For example, a route is missing, is delegated, or points to a Service that another router switches.
+"""
 
 from __future__ import annotations
 
@@ -61,7 +64,11 @@ def _missing_route_problems(virtual_service: Object, options: Options) -> Iterat
         for match in matches:
             if not any(picks(match, route) for route in routes if route.kind == kind):
                 what = f"port {match.port}" if match.port else ", ".join(sorted(match.sni_hosts))
-                yield Problem(("spec", kind), f"no route has a match for {what}", "name an existing route, or none")
+                yield Problem(
+                    ("spec", kind),
+                    f"no route has a match for {what}",
+                    "select an existing route, or remove this entry from the router's options",
+                )
 
 
 def _in_series_problems(route: Route, rollout: Rollout, root: Root | None) -> list[Problem]:
@@ -70,7 +77,7 @@ def _in_series_problems(route: Route, rollout: Rollout, root: Root | None) -> li
     for destination in route.destinations:
         if (service := service_of(destination["host"], rollout.namespace)) in switched:
             unswitched = root.service if root else f"{service}-all"
-            message = f"it routes to Service {service}, whose selector the `service` router already switches"
+            message = f"this route points to Service {service}, whose selector the `service` router already switches"
             remedy = (
                 "remove the `istio` router, which this VirtualService does not need; or, to let Istio switch, "
                 f"write `host: {unswitched}`, a Service that selects all revisions"
@@ -84,7 +91,7 @@ def _mirror_problems(route: Route, root: Root) -> list[Problem]:
     mirror = route.body.get("mirror")
     if mirror is None or root.shown(mirror) is not None:
         return []
-    message = f"its requests are mirrored to {mirror['host']}, and `mirror` is a single destination"
+    message = f"this route already mirrors to {mirror['host']}, and `mirror` allows only one destination"
     remedy = "move that destination into the `mirrors` list, where the new revision can be added"
     return [Problem(("spec", route.kind, route.index, "mirror"), message, remedy)]
 
@@ -92,8 +99,8 @@ def _mirror_problems(route: Route, root: Root) -> list[Problem]:
 def _no_route_problems(route: Route, root: Root | None) -> list[Problem]:
     path = ("spec", route.kind, route.index)
     if route.delegate:
-        remedy = "set virtualService to that VirtualService"
-        return [Problem(path, f"it is delegated to VirtualService {route.delegate}", remedy)]
+        remedy = "set the router's virtualService option to the delegate VirtualService"
+        return [Problem(path, f"this route is delegated to VirtualService {route.delegate}", remedy)]
     if root is None or any(root.shown(destination) is not None for destination in route.live):
         return []
     return [Problem(path, f"it routes no traffic to Service {root.service}", f"write `host: {root.service}` in it")]
