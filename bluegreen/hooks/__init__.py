@@ -11,11 +11,10 @@ Guarantees
     - Secrets are passed to a program in its environment and to a server in headers. bluegreen never writes them to a
       file or an error message.
 
-How a hook runs
-    The engine calls `start`, then calls `poll` until there is an outcome. A command hook creates a folder for the key
-    and starts the runner, a separate process that outlives the engine. The runner claims the start marker, runs the
-    program and writes the result, which `poll` reads. A webhook sends requests from a task in this process until the
-    server gives a final response.
+How a hook runs The engine calls `start`, then calls `poll` until the hook has succeeded or failed. A command hook
+creates a folder for the key and starts the runner, a separate process that outlives the engine. The runner atomically
+creates a marker file, which prevents a second start. It then runs the program and writes the result, which `poll`
+reads. A webhook sends requests from a task in this process until the server gives a final response.
 
 See `command`, `command.runner` and `webhook`. `command.process` starts and stops the runner, and reads the tail of a
 program's output.
@@ -41,10 +40,11 @@ __all__ = ["HooksByKind", "LocalHooks", "connect", "with_webhooks"]
 
 
 class HooksByKind:
-    """Implements the `Hooks` port by dispatching each hook to the implementation for its kind.
+    """Runs hooks by passing each to the implementation in `kinds` for its kind, such as `command` or `webhook`.
 
-    A key that this object did not start is polled on the first implementation in `kinds`. That implementation must be
-    able to find a hook run by its key alone, even if another process started it.
+    `poll` gets only the key that identifies a hook run, not its kind. If this object did not start that run, for
+    example before a restart, it polls the first implementation in `kinds`. That implementation must therefore be able
+    to find a run that another process started.
     """
 
     def __init__(self, kinds: Mapping[str, Hooks]) -> None:
@@ -89,7 +89,10 @@ class LocalHooks(HooksByKind):
 
 @asynccontextmanager
 async def with_webhooks(kind: str, others: Hooks) -> AsyncGenerator[HooksByKind]:
-    """Add webhook support to hooks of another kind, such as Kubernetes Jobs, until the block exits."""
+    """Yield a hook runner that runs webhooks itself and passes hooks of `kind`, such as Jobs, to `others`.
+
+    Webhook requests that are still in flight are cancelled when the block exits.
+    """
     steps = HooksByKind({kind: others, "webhook": WebhookHooks()})
     try:
         yield steps
@@ -99,7 +102,11 @@ async def with_webhooks(kind: str, others: Hooks) -> AsyncGenerator[HooksByKind]
 
 @asynccontextmanager
 async def connect(folder: Path | str | os.PathLike[str]) -> AsyncGenerator[LocalHooks]:
-    """Open the hooks of one rollout, and close them when the block exits. See `LocalHooks` for `folder`."""
+    """Yield a runner for one rollout's command hooks and webhooks, and close it when the block exits.
+
+    `folder` records which commands have already run. Use one folder per rollout, and keep it as long as the rollout's
+    record.
+    """
     steps = LocalHooks(folder)
     try:
         yield steps

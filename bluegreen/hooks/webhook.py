@@ -37,7 +37,7 @@ _ERROR_BODY_MAX: Final = 2**16
 
 @frozen
 class _Call:
-    """A webhook request. `quoted` means that the idempotency key is sent as a quoted structured-field string."""
+    """A webhook request. If `quoted` is true, the `Idempotency-Key` value is sent in quotes, as the IETF draft says."""
 
     url: URL
     headers: Mapping[str, str]
@@ -63,11 +63,11 @@ class _Call:
 
 
 class WebhookHooks:
-    """Runs webhook hooks and tracks each call by its key. After a crash, a call repeats with the same idempotency key.
+    """Runs webhook hooks. After a crash, a request is repeated with the same `Idempotency-Key` header.
 
-    The idempotency key is sent without quotes. Most servers compare it as text, so another form of the same key would
-    run the step again. The IETF draft requires a quoted string. A server that enforces this rejects the request before
-    it does any work, and the key is then sent in quotes.
+    The header's value is first sent without quotes, although the IETF draft requires them. A server that enforces the
+    draft rejects the request before it does any work, and only then is the value sent in quotes. The form must not
+    change otherwise: most servers compare the value as text, and would run the hook a second time.
     """
 
     def __init__(self) -> None:
@@ -82,7 +82,10 @@ class WebhookHooks:
         self._client = HttpClient()
 
     async def start(self, key: Key, hook: Mapping[str, JSON]) -> None:
-        """Start the call, unless one was started under this key. Raises `PermanentBackendError` for an invalid hook."""
+        """Start calling the webhook in the background. Do nothing if the hook run `key` was already started.
+
+        Raises `PermanentBackendError` for an invalid hook.
+        """
         if key not in self._calls:
             call = _parse_call(hook)
             if key.number == 0 and not hook.get("resumed"):
@@ -90,9 +93,9 @@ class WebhookHooks:
             self._calls[key] = asyncio.create_task(self._run(key, call), name=f"webhook {key.run}")
 
     async def poll(self, key: Key) -> Outcome | None:
-        """Return the call's outcome, or None while it is running. A success has a value like `{"status": 200}`."""
+        """Return the webhook's result, or None while it is running. On success, its value is like `{"status": 200}`."""
         if key not in self._calls:
-            raise BackendError("no step was started under this key")
+            raise BackendError("cannot poll a webhook call that was never started")
         task = self._calls[key]
         if not task.done():
             return None
@@ -128,10 +131,13 @@ class WebhookHooks:
         return Outcome(key, started_at, datetime.now(UTC), value=value, error=error, retry=retry)
 
     async def _call_until_final(self, call: _Call, *, may_requote: bool) -> JSON:
-        """Repeat the request until the response is final, and return its value. Raises `BackendError` on failure.
+        """Call the webhook until the server has finished, and return the result. Raises `BackendError` on failure.
 
-        `may_requote` allows sending the key again in quotes if the server rejects its form. Once a server has accepted
-        one form, it must never get the other, because it would run the step again.
+        The server is still working if it responds with 202, or with 409 to a repeated request.
+
+        If `may_requote` is true and the server rejects an unquoted `Idempotency-Key`, the key is sent again in quotes.
+        It must be false if the server may have accepted the unquoted key before. The server would treat the quoted key
+        as a new one, and run the hook twice.
         """
         method = "POST"
         url = call.url
@@ -196,7 +202,7 @@ def _check_status(status: int, call: _Call, *, repeated: bool) -> JSON:
     if status == 407:
         raise PermanentBackendError(message, remedy=PROXY_LOGIN)
     if status == 422 and repeated:
-        remedy = "if the hook's body was edited after the step started, retry: a new attempt has a new Idempotency-Key"
+        remedy = "if you edited the hook's body after it started, retry the release to get a new Idempotency-Key"
         raise PermanentBackendError(message, remedy=remedy)
     if 400 <= status < 500 and status not in _TRANSIENT_STATUSES:
         raise PermanentBackendError(message, remedy="fix the hook or the server, then retry")
@@ -213,7 +219,10 @@ def _same_origin_url(url: URL, location: str) -> URL | None:
 
 
 def idempotency_key(release: Mapping[str, Any]) -> str:
-    """Return a key that is the same for every try of one hook in one rollout, revision and attempt."""
+    """Return the `Idempotency-Key` for a webhook: a hash of namespace, rollout, revision, attempt and hook name.
+
+    Retries of the hook within one attempt therefore send the same key.
+    """
     names = ("namespace", "rollout", "revision", "attempt", "hook")
     text = json.dumps([release.get(name) for name in names])
     return hashlib.sha256(text.encode()).hexdigest()[:32]

@@ -1,1 +1,1 @@
-"""I/O helpers for adapters: HTTP, proxies and processes. They do not depend on rollouts."""
+"""General-purpose I/O helpers for HTTP requests, HTTP proxies and processes. They contain no rollout logic."""

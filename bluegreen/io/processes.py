@@ -171,7 +171,7 @@ def stat(pid: int) -> ProcessStat | None:
 
 
 def just_started(pid: int) -> Process:
-    """Return the `Process` for a pid that was just started, even if it has already exited."""
+    """Return a `Process` (pid and start time) for a child that was just spawned, even if it has already exited."""
     status = stat(pid)
     return Process(pid, status.started if status else "gone at once")
 

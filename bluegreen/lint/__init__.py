@@ -45,7 +45,10 @@ KINDS: Final = frozenset((*ingress_paths.KINDS, *workloads.KINDS, "DestinationRu
 
 
 def warnings_of(around: Surroundings) -> Iterator[Finding]:
-    """Run all lint rules and yield their findings. Each path is relative to the object that the finding is about."""
+    """Run all lint rules on a rollout and its related objects, and yield the warnings.
+
+    The field path in each warning starts at the object that the warning is about, which may not be the rollout.
+    """
     for rule in RULES:
         if rule.check is not None and (around.cluster or rule.everywhere):
             for hit in rule.check(around):

@@ -15,7 +15,10 @@ ALLOW: Final = "bluegreen.dev/allow"
 
 
 def allowed_rules(*objects: JSON) -> set[str]:
-    """Return the names of the lint rules that any of these objects suppresses with a reason."""
+    """Return the lint rules that the objects' `bluegreen.dev/allow` annotations suppress, by name.
+
+    An entry counts only if it gives a reason, as in `no-prestop: the proxy retries`.
+    """
     return {allowance.rule for obj in objects for allowance in allowances_of(Part(obj)) if allowance.reason}
 
 

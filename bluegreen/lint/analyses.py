@@ -21,7 +21,11 @@ _SECONDS: Final = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 
 def old_numbers(context: Surroundings) -> Iterator[Hit]:
-    """Find Prometheus queries by Service whose range reaches back to when the Service routed to another revision."""
+    """Find Prometheus queries whose time range includes traffic that a different revision served.
+
+    For example, a `[5m]` query that selects by Service name, run just after the Service was switched, mostly measures
+    the previous revision.
+    """
     strategy = context.rollout.strategy
     for key, analysis, service in (
         (PRE_ANALYSIS, strategy.pre_promotion_analysis, strategy.preview_service),
@@ -62,7 +66,10 @@ def nobody_asks(context: Surroundings) -> Iterator[Hit]:
 
 
 def _metrics(key: str, analysis: Analysis | None) -> Iterator[tuple[Part, Metric]]:
-    """Yield the query, as a `Part`, and the metric for each metric of an analysis."""
+    """Yield `(query, metric)` for each metric of an analysis. The query is wrapped in a `Part`, which has its path.
+
+    `key` is the Rollout field that holds the analysis, such as `prePromotionAnalysis`.
+    """
     for index, metric in enumerate(analysis.metrics if analysis else ()):
         yield Part(metric.query, ("spec", "strategy", "blueGreen", key, "metrics", index)), metric
 
@@ -72,6 +79,6 @@ def _mentions_service(service: str, query: str) -> bool:
 
 
 def _selects_revision(metric: Metric, analysis: Analysis | None) -> bool:
-    """Return True if the metric's query identifies the revision that it measures."""
+    """Return True if the metric's query selects pods by revision, using `{{revision}}` or a pod template hash."""
     hashes = [arg.name for arg in analysis.args if arg.pod_template_hash] if analysis else []
     return metric.both or any(f"args.{name}" in str(metric.query) for name in hashes)

@@ -1,6 +1,7 @@
-"""Find the paths by which requests reach a Service.
+"""Find the ways in which requests can reach a Service, for the lint rules that check how it is exposed.
 
-A path is the Service itself, an Ingress, or a route of the Gateway API, Istio, Traefik, Contour or OpenShift.
+Requests can arrive directly, through an Ingress, or through a route of the Gateway API, Istio, Traefik, Contour or
+OpenShift. Each such way is called an ingress path.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ _ZERO_WEIGHT: Final = 0
 
 @frozen(eq=False)
 class IngressPath:
-    """A field of an object that routes requests to a Service in the rollout's namespace.
+    """One way in which requests reach a Service of the rollout's namespace, such as one backend of an Ingress.
 
     - `outside`: the path is reachable from outside the cluster.
     - `guarded`: the object requires authentication or restricts access.
@@ -53,7 +54,10 @@ class IngressPath:
 
 
 def paths_to(context: Surroundings, *services: str) -> list[IngressPath]:
-    """Return all paths by which the objects in `context` route requests to these Services."""
+    """Return every way in which requests reach these Services, such as through an Ingress or an HTTPRoute.
+
+    Only the objects in `context` are searched.
+    """
     names = set(filter(None, services))
     paths = (path for kind, read in _READERS.items() for obj in context.of_kind(kind) for path in read(obj, context))
     return [path for path in paths if path.service in names]
@@ -110,7 +114,10 @@ def _ingress(obj: Part, context: Surroundings) -> Iterator[IngressPath]:
 
 
 def _gateway_route(obj: Part, context: Surroundings) -> Iterator[IngressPath]:
-    """Yield the paths of a Gateway API route. A route whose parents are all Services is internal to the mesh."""
+    """Yield an `IngressPath` for each backend of a Gateway API route.
+
+    If all of the route's `parentRefs` are Services, it is a mesh route and is not reachable from outside the cluster.
+    """
     spec = obj.at("spec")
     namespace = context.namespace_of(obj)
     parents = [
@@ -145,10 +152,10 @@ def _referenced_service(reference: Part, context: Surroundings, namespace: str) 
 
 
 def _virtual_service(obj: Part, context: Surroundings) -> Iterator[IngressPath]:
-    """Yield the paths of an Istio VirtualService.
+    """Yield an `IngressPath` for each destination and mirror of an Istio VirtualService.
 
-    With no gateway other than `mesh`, it is internal to the mesh. A route that the policy lists as a preview route
-    counts as a path to the preview, regardless of its host.
+    If it has no gateway other than `mesh`, it is not reachable from outside the cluster. If the RolloutPolicy lists one
+    of its routes as a preview route, that route is taken to reach the preview Service, whatever host it names.
     """
     spec = obj.at("spec")
     namespace = context.namespace_of(obj)
@@ -173,7 +180,10 @@ def _virtual_service(obj: Part, context: Surroundings) -> Iterator[IngressPath]:
 
 
 def _preview_routes(obj: Part, context: Surroundings) -> set[str]:
-    """Return the names of the object's routes (Istio) or rules (Gateway API) that a router points at the preview."""
+    """Return the names of the routes in `obj` that the RolloutPolicy's routers use for preview traffic.
+
+    `obj` is an Istio VirtualService or a Gateway API route. The Gateway API calls these entries rules.
+    """
     routes = set[str]()
     (key, names) = _ROUTER_OPTIONS.get(obj.at("kind").text, ("", ""))
     for router in context.rollout.policy.routers:

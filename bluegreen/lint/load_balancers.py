@@ -19,7 +19,7 @@ _NEG: Final = "cloud.google.com/neg"
 _BINDING_REMEDY: Final = "switch traffic at the load balancer: in the policy's routers, replace service with alb"
 _NLB_REMEDY: Final = f"set {_NLB}nlb-target-type: instance, so that traffic follows the Service through kube-proxy"
 _MANAGED_REMEDY: Final = (
-    "switch traffic at the load balancer: use the gatewayApi router, with pools, instead of service"
+    "switch traffic at the load balancer: replace the service router with gatewayApi, and set its pools option"
 )
 """The remedy for load balancers whose controller reverts changes made by others."""
 
@@ -45,7 +45,11 @@ def ip_targets(context: Surroundings) -> Iterator[Hit]:
 
 
 def _ingress_targets(context: Surroundings, active: str, by_service: bool) -> Iterator[Part]:
-    """Yield the ALB Ingresses that target pod IPs. `by_service` is true if the Service sets that target type."""
+    """Yield the ALB Ingresses that send the active Service's traffic directly to pod IPs (target type `ip`).
+
+    `by_service` is true if the Service itself is annotated with that target type. It then applies to Ingresses that set
+    none.
+    """
     owners = {id(path.at.owner): Part(path.at.owner, (), path.at.owner) for path in paths_to(context, active)}
     for owner in owners.values():
         annotations = owner.at("metadata", "annotations")
@@ -59,7 +63,10 @@ def _ingress_targets(context: Surroundings, active: str, by_service: bool) -> It
 
 
 def _binding_targets(context: Surroundings, active: str) -> Iterator[Part]:
-    """Yield the TargetGroupBindings that may target pod IPs. Without a targetType, the target group decides."""
+    """Yield the active Service's TargetGroupBindings that may send traffic directly to pod IPs.
+
+    A binding without a `targetType` is included, because the type is then set in AWS and cannot be seen here.
+    """
     for binding in context.beside(BINDING):
         reference = binding.at("spec", "serviceRef", "name")
         if reference.text == active and binding.at("spec", "targetType").text != "instance":

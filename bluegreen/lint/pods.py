@@ -73,7 +73,7 @@ def _sleep_s(hook: Part) -> int:
 
 
 def no_readiness(context: Surroundings) -> Iterator[Hit]:
-    """Find serving containers that count as ready without any probe."""
+    """Find containers that serve traffic but have no readiness probe, and so count as ready as soon as they start."""
     # A local replica serves on $PORT even if it declares no ports. Its readiness gates and startup probe are ignored.
     serving = _serving_containers(context) if context.cluster else context.containers()
     gated = context.cluster and context.pod.at("spec", "readinessGates").value
@@ -85,7 +85,7 @@ def no_readiness(context: Surroundings) -> Iterator[Hit]:
 
 
 def _serving_containers(context: Surroundings) -> list[Part]:
-    """Return the containers that the rollout's Services target. If unknown, return all containers that have ports."""
+    """Return the containers whose ports the rollout's Services target, or else all containers that declare a port."""
     containers = [container for container in context.containers() if next(container.at("ports").items(), None)]
     targets = {port.target_port for service in context.rollout.services for port in service.ports}
     targeted = [

@@ -15,7 +15,10 @@ from bluegreen.lint.surroundings import Surroundings
 
 @frozen(eq=False)
 class Hit:
-    """A field that a lint rule warns about, with the values for the placeholders in the rule's message and remedy."""
+    """One place where a lint rule found a problem.
+
+    It holds the field, and the values for the `{name}` placeholders in the rule's message and suggested fix.
+    """
 
     at: Part
     values: Mapping[str, object] = field(factory=dict[str, object])
@@ -30,8 +33,9 @@ class Rule:
 
     - `name`: the stable identifier, which users write to suppress the rule.
     - `reads`: a description of what the rule inspects, for the documentation.
-    - `message` and `remedy`: format strings, which each `Hit` fills in.
-    - `check`: the function that finds the hits. If None, the manifest reader or a backend reports the rule by name.
+    - `message` and `remedy`: format strings for the warning and its suggested fix.
+    - `check`: the function that finds violations, each as a `Hit` with values for the format strings. It is None if the
+      check is implemented in the manifest loader or in a backend instead.
     - `everywhere`: whether the rule also applies on a single machine, and not only in a cluster.
     """
 

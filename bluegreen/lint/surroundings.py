@@ -16,10 +16,10 @@ _WORD: Final = re.compile(r"[\w-]+")
 
 @frozen(eq=False)
 class Surroundings:
-    """A rollout and the unvalidated objects, of any kind, that were found with it.
+    """The input of the lint rules: a rollout and the other Kubernetes objects found with it, which are unvalidated.
 
-    `complete` is true if no other objects exist, so an object that is not listed is really missing. `cluster` is true
-    if the pods run in a cluster, and false on a single machine.
+    `complete` is true if the list of objects is exhaustive, so a rule may conclude that an unlisted object does not
+    exist. `cluster` is true if the pods run in a cluster, and false on a single machine.
     """
 
     rollout: Rollout
@@ -69,7 +69,10 @@ class Surroundings:
 
 
 class ObjectIndex:
-    """Indexes objects by the words in their values, so that linting a rollout does not scan every object."""
+    """A search index of Kubernetes objects, used to find those that mention a rollout or its Services by name.
+
+    It maps each word in an object's string values to the object, so linting a rollout does not scan every object.
+    """
 
     def __init__(self, objects: Iterable[JSON], kinds: Container[str]) -> None:
         self._objects = [obj for obj in objects if isinstance(obj, dict | Mapping) and obj.get("kind") in kinds]

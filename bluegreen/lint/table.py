@@ -72,7 +72,7 @@ RULES: Final = (
         "local-policy",
         "externalTrafficPolicy and internalTrafficPolicy of the active and preview Services",
         "the traffic policy of {object} is Local: a node without a pod of the new revision refuses connections until "
-        "the sender notices",
+        "the client or load balancer stops using that node",
         "set it to Cluster, or run the new revision on every node",
         traffic.local_policy,
     ),
@@ -96,14 +96,14 @@ RULES: Final = (
         "preview-open",
         "objects that expose the preview Service outside the cluster",
         "{object} exposes the preview outside the cluster, and no authentication was found",
-        "{guard}; or allow this warning and state what protects the preview",
+        "{guard}; or suppress this warning with bluegreen.dev/allow, stating what protects the preview",
         traffic.preview_open,
     ),
     Rule(
         "preview-by-header",
         "objects that expose the preview Service to requests with a specific header",
         "{object} routes requests with a specific header to the preview, and any client can send that header",
-        "strip the header at the edge; or allow this warning and state what strips it",
+        "strip the header at the edge; or suppress this warning with bluegreen.dev/allow, stating what strips it",
         traffic.preview_by_header,
     ),
     Rule(

@@ -42,9 +42,10 @@ def not_ready_addresses(context: Surroundings) -> Iterator[Hit]:
 
 
 def preview_open(context: Surroundings) -> Iterator[Hit]:
-    """Find paths that expose the preview outside the cluster without authentication.
+    """Find the Services, Ingresses and routes that expose the preview outside the cluster without authentication.
 
-    A NodePort may exist only for an Ingress's load balancer. It is reported only if no such object can exist.
+    A NodePort Service is often only the backend of an Ingress's load balancer. It is therefore reported only if all
+    objects are known, and no Ingress or route points at the preview Service.
     """
     paths = _paths_to_preview(context)
     may_have_ingress = not context.complete or any(_kind(path.at) != "Service" for path in paths)
@@ -57,7 +58,7 @@ def preview_open(context: Surroundings) -> Iterator[Hit]:
 
 
 def preview_by_header(context: Surroundings) -> Iterator[Hit]:
-    """Find paths that expose the preview to any external client that sends a specific header."""
+    """Find routes that send any external client to the preview if its request has a specific header."""
     for path in _paths_to_preview(context):
         if path.outside and path.header and not path.guarded and not path.copies:
             yield _hit(path.at)
@@ -94,7 +95,10 @@ def sticky(context: Surroundings) -> Iterator[Hit]:
 
 
 def not_merged(context: Surroundings) -> Iterator[Hit]:
-    """Find DestinationRules that have the same host as a router's DestinationRule but a different `exportTo`."""
+    """Find Istio DestinationRules that conflict with the one that the rollout's Istio router manages.
+
+    Istio does not merge two DestinationRules for the same host if their `exportTo` differs.
+    """
     rules = [other for other in context.beside("DestinationRule") if not other.at("spec", "workloadSelector").value]
     managed = {Part(router.options).at("destinationRule", "name").text for router in context.rollout.policy.routers}
     for rule in (other for other in rules if name_of(other) in managed - {""}):
@@ -117,7 +121,11 @@ def _switched_services(context: Surroundings) -> Iterator[Part]:
 
 
 def _paths_to_preview(context: Surroundings) -> list[IngressPath]:
-    """Return one path to the preview per object and type of path, because users fix whole objects."""
+    """Return the ways in which requests reach the preview Service, without near-duplicates.
+
+    If one object, such as an Ingress, has several similar rules for the preview, only the first is kept. The user then
+    gets one warning per object.
+    """
     unique = dict[object, IngressPath]()
     for path in paths_to(context, context.rollout.strategy.preview_service):
         unique.setdefault((id(path.at.owner), path.header, path.copies, path.guarded), path)
@@ -157,5 +165,8 @@ def _kind(part: Part) -> str:
 
 
 def _hit(at: Part, **values: object) -> Hit:
-    """Build a `Hit` whose `{object}` placeholder is the kind and name of the object that contains `at`."""
+    """Build a lint result for the field `at`.
+
+    `{object}` in the rule's message is filled in with the kind and name of the object that contains the field.
+    """
     return Hit(at, {"object": f"{_kind(at)} {name_of(Part(at.owner))}", **values})

@@ -20,7 +20,10 @@ KINDS: Final = (*_CONTAINER_PATHS, *_SCALERS)
 
 
 def left_behind(context: Surroundings) -> Iterator[Hit]:
-    """Find other workloads that run the rollout's image. They are updated when applied, not when it is promoted."""
+    """Find other workloads, such as CronJobs, that run the same image as the rollout.
+
+    They get a new image as soon as their manifest is applied, without waiting for the rollout's promotion.
+    """
     reference = context.rollout.workload_ref
     images = {image_name(main.at("image").text)[0] for main in context.containers()[:1]} - {""}
     for kind, path in _CONTAINER_PATHS.items():
@@ -34,7 +37,11 @@ def left_behind(context: Surroundings) -> Iterator[Hit]:
 
 
 def other_autoscaler(context: Surroundings) -> Iterator[Hit]:
-    """Find autoscalers whose target has the name of the rollout (or of its `workloadRef`) but is not the rollout."""
+    """Find autoscalers that were probably meant for the rollout but target something else.
+
+    A typical case is a `scaleTargetRef` that still says `kind: Deployment`. It is reported if it uses the name of the
+    rollout or of its `workloadRef`.
+    """
     rollout = context.rollout
     replaced = rollout.workload_ref.name if rollout.workload_ref else ""
     other_deployments = {name_of(deployment) for deployment in context.beside("Deployment")} - {replaced}

@@ -92,8 +92,9 @@ def read(
 ) -> Loaded:
     """Load all rollouts from the given paths, with warnings and notes. Paths are as in `load_path`.
 
-    `check` is a backend's validation of a rollout. `check_around` validates a rollout with its related objects. Both
-    run only if there are no other errors, and their findings get source positions too.
+    `check` and `check_around` are optional validation functions from a backend. `check` gets each rollout.
+    `check_around` also gets its related objects, such as Ingresses. Both run only if the manifests have no other
+    errors. The problems that they return are reported with a file and line, like all others.
 
     `namespace` is the default for objects that specify none. `elsewhere` lists the kinds that may be declared in other
     files: a missing object of such a kind is only a warning. If it includes `Rollout`, no rollout is required.
@@ -112,7 +113,8 @@ def read_objects(
 ) -> Loaded:
     """Load all rollouts from objects that an API server returned, with warnings and notes.
 
-    Errors identify each object by its kind and name. `check` and `elsewhere` are as in `read`.
+    Errors identify each object by its kind and name. `check` is a backend's optional function that validates each
+    rollout. `elsewhere` lists the kinds for which a reference to a missing object is only a warning.
     """
     problems = ProblemList()
     sources = list[Source]()
@@ -126,8 +128,9 @@ def read_objects(
 def read_analysis(path: StrPath, args: Mapping[str, str], *more: StrPath) -> Analysis:
     """Load one analysis from all AnalysisTemplates in the given paths, without a rollout.
 
-    Paths are as in `load_path`. `args` override the templates' values. It is an error to pass an argument that is a
-    secret or that no template declares, or to leave an argument without a value.
+    A path is a file, a directory, or `-` for standard input. `args` override the values of the templates' arguments. It
+    is an error to pass an argument that is a secret or that no template declares, or to leave an argument without a
+    value.
 
     An AnalysisRun is read as a template. The metric settings of a RolloutPolicy apply. Other documents are ignored.
     """

@@ -1,4 +1,7 @@
-"""Report `bluegreen.dev/allow` entries that have no effect: an unknown rule, no reason, or no matching warning."""
+"""Report entries of the `bluegreen.dev/allow` annotation that do not suppress any lint warning.
+
+Such an entry names an unknown rule, gives no reason, or matches no warning.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,10 @@ _NAMES: Final = dict.fromkeys(rule.name for rule in RULES)
 
 
 def report_allowances(objects: Sequence[Field]) -> None:
-    """Report the ineffective `bluegreen.dev/allow` entries of all objects. Call this after all warnings are known."""
+    """Report the entries in the objects' `bluegreen.dev/allow` annotations that suppress no lint warning.
+
+    Call this last, after all warnings have been reported.
+    """
     for obj in objects:
         at = obj.descend(("metadata", "annotations", ALLOW))
         for allowance in obj.problems.allowances.of(obj.value):
@@ -22,8 +28,8 @@ def report_allowances(objects: Sequence[Field]) -> None:
                 remedy = did_you_mean(allowance.rule, _NAMES, "see docs/lint.md for the rule names")
                 obj.problems.warn(at.document.source, at.path, mark, f"unknown lint rule {allowance.rule}", remedy)
             elif not allowance.reason:
-                message = f"a reason is required to allow {allowance.rule}"
+                message = f"a reason is required to suppress the lint rule {allowance.rule}"
                 obj.problems.warn(at.document.source, at.path, mark, message, f"write {allowance.rule}: REASON")
             elif not allowance.used:
-                message = f"line {mark.line + 1} allows {allowance.rule}, but there is no such warning"
+                message = f"line {mark.line + 1} suppresses lint rule {allowance.rule}, which reported nothing"
                 obj.problems.note(at.document.source.name, message)

@@ -66,10 +66,13 @@ def assemble(
     check_around: CheckAround | None = None,
     elsewhere: Container[str] = (),
 ) -> Loaded:
-    """Build the rollouts that the sources declare. Raises `ManifestError` with all errors.
+    """Build the rollouts that the manifest files in `sources` declare. Raises `ManifestError` with all errors.
 
-    At least one rollout is required, and exactly one unless `several` is true. `name` identifies the sources as a whole
-    in errors. Objects of the kinds in `elsewhere` may be declared in other manifests.
+    At least one rollout is required, and more than one is an error unless `several` is true. `name` is shown as the
+    location of errors that belong to no single file, such as "no Rollout found".
+
+    `check` and `check_around` are a backend's optional validation functions. `elsewhere` lists the kinds for which a
+    reference to a missing object is only a warning.
     """
     declared = _read(name, sources, problems, _KINDS)
     if not declared.rollouts and not problems.failed and not (declared.objects and "Rollout" in elsewhere):
@@ -86,7 +89,9 @@ def assemble(
 
 
 def assemble_analysis(name: str, sources: Iterable[Source], args: Mapping[str, str], problems: ProblemList) -> Analysis:
-    """Build one analysis from all templates and runs in the sources. Raises `ManifestError` with all errors.
+    """Build one analysis from all AnalysisTemplates and AnalysisRuns in the manifest files.
+
+    Raises `ManifestError` with all errors.
 
     The metric settings of every policy in the sources apply, regardless of which rollout the policy is for.
     """
@@ -132,7 +137,11 @@ def _read(
 
 
 def _documents(source: Source, problems: ProblemList) -> Iterable[Node]:
-    """Return the documents of a source. If it is another tool's file in a directory, add a note and return none."""
+    """Return the YAML documents of a manifest file.
+
+    A file that was found by listing a directory may belong to another tool, such as Helm or kustomize. Such a file is
+    skipped with a note.
+    """
     if not source.found:
         return documents(source, problems)
     quiet = ProblemList()

@@ -63,7 +63,10 @@ class EffectivePolicy:
         return RolloutPolicy(**values, declared_gates=gates, sources=sources)
 
     def place(self, path: Path) -> Field | None:
-        """Return the field at `path` in the policy that sets it. Fall back to the rollout's own policy, then None."""
+        """Return the manifest field that sets the policy value at `path`, so that an error can point at it.
+
+        If no policy sets the value, return that path in the rollout's own policy, or None if the rollout has no policy.
+        """
         setting = path[:2] if path[:1] == ("drain",) else path[:1]
         policies = (self.declared[source] for source in PolicySource if source in self.declared)
         owner = next((policy for policy in policies if policy.at.descend(setting).value is not None), self.own)

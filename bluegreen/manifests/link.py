@@ -56,9 +56,12 @@ def link(
     check_around: CheckAround | None = None,
     elsewhere: Container[str] = (),
 ) -> Iterator[Rollout]:
-    """Yield the complete rollouts. Report inconsistencies between objects, and the findings of the backend's checks.
+    """Combine each Rollout with its Services, policy and analysis templates, and yield the results.
 
-    The checks run only if there are no other errors, because findings on a partial manifest would be misleading.
+    Inconsistencies between these objects are reported as errors.
+
+    `check` and `check_around` are the backend's validation functions. They run only if there are no other errors,
+    because findings on a partial manifest would be misleading.
 
     `incomplete` is true if some input could not be read; missing objects are then not reported. `elsewhere` lists the
     kinds whose objects may be declared in other manifests.
@@ -123,7 +126,10 @@ def _report_findings(
 
 
 def _finding_field(finding: Finding, entry: _Linked, fields_by_id: Mapping[int, Field]) -> Field:
-    """Return the manifest field that a finding is about. For a metric, this is the field in its template."""
+    """Return the manifest field at which to report a lint finding.
+
+    A finding about a metric is reported where the metric is defined, which is usually in an AnalysisTemplate.
+    """
     path = finding.problem.path
     if (owner := fields_by_id.get(id(finding.owner))) is not None:
         return owner.descend(path)
@@ -173,7 +179,7 @@ def _analyses_of(
 
 
 def _report_unused_settings(settings: SettingsByMetric, metrics: Sequence[ResolvedMetric]) -> None:
-    """Report policy settings for metrics that do not exist, because they were probably meant for another metric."""
+    """Report each key in a RolloutPolicy's `metrics` that matches none of the rollout's metrics, such as a typo."""
     names = dict.fromkeys(
         name for entry in metrics for name in (entry.metric.name, f"{entry.template}/{entry.metric.name}")
     )
@@ -230,7 +236,11 @@ def _problem_field(
 
 
 def _report_unused(declared: DeclaredObjects, used: set[int], templates: Sequence[DeclaredTemplate]) -> None:
-    """Report unused objects. A policy is an error, because its settings would be lost. Others only get a note."""
+    """Report the objects in the manifests that no rollout uses.
+
+    A RolloutPolicy for a rollout that does not exist is an error, because its settings would be silently ignored. Other
+    unused objects only get a note.
+    """
     rollouts = [(rollout.name, rollout.namespace) for rollout in declared.rollouts]
     for policy in declared.policies:
         if policy.rollout and any(name for name, _ in rollouts) and (policy.rollout, policy.namespace) not in rollouts:

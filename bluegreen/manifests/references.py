@@ -16,7 +16,11 @@ from bluegreen.manifests.schema.pod import PodTemplate, pod
 
 @define(eq=False)
 class DeclaredObjects:
-    """The objects of all files, in source order. `objects` also includes other kinds, which are read leniently."""
+    """The objects of all manifest files, in source order.
+
+    Rollouts, policies, Services and templates are validated and have their own lists. `objects` holds every object of
+    any kind, without validation.
+    """
 
     objects: list[Field] = field(factory=list[Field])
     rollouts: list[DeclaredRollout] = field(factory=list[DeclaredRollout])
@@ -36,8 +40,8 @@ def services_of(
 ) -> list[DeclaredService]:
     """Return the rollout's Services, after checking them against its pod template.
 
-    A missing Service is reported, but only as a warning if it may be declared `elsewhere`. It is not reported if the
-    input is `incomplete`.
+    A missing Service is normally an error. `elsewhere` allows it to be defined in other files, which makes it a
+    warning. It is not reported at all if `incomplete` is true, which means that some input could not be read.
     """
     services: list[DeclaredService] = []
     template = rollout.pod or _workload_pod(rollout, declared, report=elsewhere and not incomplete)
@@ -63,7 +67,10 @@ def services_of(
 
 
 def _workload_pod(rollout: DeclaredRollout, declared: DeclaredObjects, *, report: bool) -> PodTemplate | None:
-    """Return the pod template of the `workloadRef` workload. If it is absent, return None and warn if `report`."""
+    """Return the pod template of the workload, such as a Deployment, that the rollout's `workloadRef` names.
+
+    If that workload is not in the manifests, return None, and add a warning if `report` is true.
+    """
     if (reference := rollout.values.get("workload_ref")) is None:
         return None
     for at in declared.objects:
@@ -81,7 +88,10 @@ def _workload_pod(rollout: DeclaredRollout, declared: DeclaredObjects, *, report
 
 
 def _missing_service(name: str, rollout: DeclaredRollout, declared: DeclaredObjects) -> tuple[str, str]:
-    """Return the message and remedy for a missing Service. Services that a rollout already uses are not suggested."""
+    """Return the error message and the suggested fix for a Service that is not in the manifests.
+
+    The fix may suggest a similar name, but never that of a Service that a rollout already uses.
+    """
     for service in declared.services:
         if service.service.name == name:
             message = f"no Service {name} in namespace {rollout.namespace}"

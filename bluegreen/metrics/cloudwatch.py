@@ -183,7 +183,10 @@ def _add_page(results: list[dict[str, JSON]], page: Iterable[Mapping[str, Any]])
 
 
 def _incomplete_error(code: str) -> BackendError:
-    """Return the error for an incomplete result. An exceeded limit is permanent, since a retry would exceed it too."""
+    """Return the error for a CloudWatch result with missing data. `code` is the reason that AWS gave.
+
+    If a query limit was exceeded, the error is permanent, because a retry would exceed it too.
+    """
     message = f"CloudWatch returned incomplete data: {_safe_code(code)}"
     if code.endswith("Exceeded"):
         return PermanentBackendError(message, remedy=_NARROW_REMEDY)
@@ -191,7 +194,9 @@ def _incomplete_error(code: str) -> BackendError:
 
 
 def _api_error(code: str, status: int, headers: Mapping[str, str]) -> BackendError:
-    """Return the error for a rejected request. A numeric code is just the HTTP status, and may come from a proxy.
+    """Return the error to raise when CloudWatch rejects a request.
+
+    `code` is the AWS error code. If it is a number, it is only the HTTP status, and the response may be from a proxy.
 
     AWS's own message is left out, because it quotes the query, which may contain a secret.
     """
@@ -216,7 +221,9 @@ def _botocore_error(kind: str) -> BackendError:
         remedy = "set region in the query, or set AWS_REGION"
         return PermanentBackendError(f"CloudWatch needs a region: {kind}", remedy=remedy)
     if "Validation" in kind:
-        return PermanentBackendError("this query cannot be sent to CloudWatch", remedy="correct the template")
+        return PermanentBackendError(
+            "this query cannot be sent to CloudWatch", remedy="fix the query in the AnalysisTemplate"
+        )
     return BackendError(f"the request to CloudWatch failed: {kind}")
 
 

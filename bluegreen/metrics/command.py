@@ -45,7 +45,9 @@ class _CommandQuery:
 
 
 class Command:
-    """A metric provider that runs a program in its own session, with only PATH, HOME, LANG and the declared variables.
+    """A metric provider that runs a program and measures its exit code and output.
+
+    The program runs in its own Unix session. Its environment has only PATH, HOME, LANG and the query's `env`.
 
     The result is a map:
 
@@ -78,7 +80,10 @@ class Command:
 
     @staticmethod
     def takes_s(query: Mapping[str, JSON]) -> float:
-        """Return the longest time a run can take, in seconds. A placeholder in `timeout` counts as the maximum."""
+        """Return the longest time the program may run, in seconds.
+
+        If `timeout` is still an unresolved `{{...}}` placeholder, assume the largest allowed timeout.
+        """
         fields = Fields(query, filled=False)
         command = _read(fields)
         return (TIMEOUT_MAX_S if fields.has_placeholder("timeout") else command.timeout_s) + _PIPE_DRAIN_S
@@ -147,7 +152,10 @@ async def _run(command: _CommandQuery, folder: str) -> JSON:
 
 @asynccontextmanager
 async def _tail(size_max: int) -> AsyncGenerator[tuple[_Tail, FileIO]]:
-    """Create a pipe, and yield its `_Tail` and its write end. The pipe stays open until the write end is closed."""
+    """Create a pipe for a program's output. Yield a `_Tail` that keeps its last `size_max` bytes, and its write end.
+
+    The pipe stays open until the write end is closed.
+    """
     readable, writable = os.pipe()
     tail = _Tail(size_max)
     with FileIO(writable, "w") as sink:
@@ -196,7 +204,10 @@ def _kill(process: asyncio.subprocess.Process) -> None:
 
 
 def _without_cut_word(text: str) -> str:
-    """Drop the text up to the first line break, or else the first space. That fragment may be part of a secret."""
+    """Remove the partial line at the start of truncated output, or the partial word if there is no line break.
+
+    The fragment could be the end of a secret, which masking would not recognise.
+    """
     boundary = re.search(r"\n", text) or re.search(r"\s", text)
     return text[boundary.end() :].lstrip() if boundary else ""
 

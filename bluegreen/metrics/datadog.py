@@ -47,7 +47,11 @@ _TIMEOUT_MAX_S: Final = 600.0
 
 @frozen
 class _DatadogQuery:
-    """A parsed Datadog query. `queries` is keyed by the names that `formula` uses. `secret` may be empty."""
+    """A parsed Datadog query.
+
+    `queries` is keyed by the names that `formula` uses. `secret` names the Secret with the API keys, and is empty if
+    the query names none.
+    """
 
     version: str
     queries: Mapping[str, str]
@@ -70,9 +74,9 @@ class _Credentials:
 class Datadog(HttpProvider):
     """The `datadog` metric provider. The result is a number, or a list of numbers with API v2 and `by {tag}`.
 
-    An empty result is no data. The keys come from the Secret that the query names. Otherwise they come from the
-    environment (`DD_API_KEY`, `DD_APP_KEY` and `DD_ADDRESS`), or else from the Secret `datadog`. The keys and the
-    address always come from the same source.
+    An empty result is no data. The API key and application key come from the Secret that the query names. Otherwise
+    they come from the environment (`DD_API_KEY`, `DD_APP_KEY` and `DD_ADDRESS`), or else from the Secret `datadog`. The
+    keys and the address always come from the same source.
     """
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON | NoData | Reading:
@@ -116,20 +120,26 @@ class Datadog(HttpProvider):
 
     @classmethod
     def takes_s(cls, query: Mapping[str, JSON]) -> float:
-        """Return the query's request timeout in seconds. The engine allows a measurement that long."""
+        """Return the query's request timeout in seconds, so that the engine waits that long for a measurement."""
         fields = Fields(query, filled=False)
         return _TIMEOUT_MAX_S if fields.has_placeholder("requestTimeout") else _timeout_s(fields)
 
     @staticmethod
     def gives_list(query: Mapping[str, JSON]) -> bool:
-        """Return True for a grouped API v2 query without a formula. A formula may reduce the groups to one number."""
+        """Return True if the result is certain to be a list: an API v2 query with `by {tag}` and no formula.
+
+        With a formula the result type is unknown, because the formula may reduce the groups to one number.
+        """
         texts = (query.get("query"), *(query.get("queries") or {}).values())
         grouped = any(isinstance(text, str) and _BY.search(text) for text in texts)
         return grouped and query.get("apiVersion") == "v2" and not query.get("formula")
 
     @staticmethod
     def secret_refs(query: Mapping[str, JSON]) -> Mapping[SecretKeyRef, bool]:
-        """Return the Secret keys that the query reads, each mapped to True if required. The address is optional."""
+        """Return the Secret entries that hold the query's Datadog credentials, each mapped to whether it is required.
+
+        The API key and the application key are required. The entry with the Datadog address is optional.
+        """
         fields = Fields(query, filled=False)
         ref = fields.mapping("secretRef")
         name = _secret_name(fields)
@@ -165,7 +175,10 @@ def _address(text: str, source: str) -> URL:
 
 
 def _check_queries(fields: Fields, version: str) -> None:
-    """Reject the combinations that Argo also rejects: no query at all, or more than one value to evaluate."""
+    """Validate the combination of `query`, `queries`, `formula` and `aggregator`, by the same rules as Argo.
+
+    Exactly one of `query` and `queries` must be set, and several queries need a formula. API v1 supports only `query`.
+    """
     if fields.has_placeholder("apiVersion"):
         return
     several = fields.json("queries")
@@ -188,7 +201,10 @@ def _timeout_s(fields: Fields) -> float:
 
 
 def _secret_name(fields: Fields) -> str:
-    """Return the name in `secretRef`. The Secret is always in the rollout's namespace, whatever `namespaced` says."""
+    """Return the Secret name in the query's `secretRef`.
+
+    Argo's `secretRef.namespaced` flag has no effect: the Secret is always read from the rollout's namespace.
+    """
     ref = fields.mapping("secretRef")
     if ref is None:
         return ""

@@ -38,7 +38,7 @@ class Graphite(HttpProvider):
 
     @staticmethod
     def read_query(fields: Fields) -> tuple[HttpRequest, Access]:
-        """Parse a query into a request and its access settings."""
+        """Parse a query into an HTTP request and its connection settings (headers, authentication and TLS)."""
         address = fields.address("address")
         target = fields.any_text("query", wanted=True)
         parameters = _parameters(target)
@@ -52,7 +52,11 @@ class Graphite(HttpProvider):
 
 
 def _parameters(query: str) -> list[tuple[str, str]]:
-    """Split a query into API parameters. It is a bare target, or `target=...&from=-10min` on one or more lines."""
+    """Convert a Graphite query to render API parameters.
+
+    The query is either just a Graphite target expression, or a query string such as `target=...&from=-10min`, which may
+    span several lines.
+    """
     if not _PARAMETERS.match(query):
         return [("target", _compact(query))]
     pairs = [(name.strip(), " ".join(value.split())) for name, value in parse_qsl(query, keep_blank_values=True)]
@@ -68,7 +72,10 @@ def _is_target(name: str, value: str) -> bool:
 
 
 def _compact(target: str) -> str:
-    """Remove whitespace from a target, except in quoted text. Graphite cannot handle `{a, b}` or `'5 min'`."""
+    """Remove the whitespace from a Graphite target expression, because Graphite cannot parse `{a, b}`.
+
+    Whitespace in quoted text is kept, except in a time interval such as `'5 min'`, which Graphite cannot parse either.
+    """
     parts = _QUOTED.split(target)
     for index, part in enumerate(parts):
         compacted = "".join(part.split())

@@ -13,7 +13,10 @@ from bluegreen.ports import MetricProvider, Workloads
 
 
 class Providers(Mapping[str, MetricProvider]):
-    """Maps names to metric providers: all installed ones, plus those in `own`. A lookup creates the provider."""
+    """A mapping from name to metric provider. Each installed provider is instantiated when it is first looked up.
+
+    `own` adds provider objects that the caller has already created.
+    """
 
     def __init__(self, context: Context, own: Mapping[str, MetricProvider] | None = None) -> None:
         self._context = context

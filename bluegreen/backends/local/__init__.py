@@ -1,10 +1,11 @@
 """The local backend: runs revisions as processes on this machine, behind a Caddy proxy, with no cluster or daemon.
 
 Each rollout has its own private folder in the state directory and its own proxy, so a failure in one rollout does not
-affect the others. The replicas and the proxy keep running when the supervisor exits. The next supervisor adopts them.
+affect the others. One bluegreen process at a time, the supervisor, starts and restarts a rollout's replicas and proxy.
+They keep running when the supervisor exits. The next supervisor adopts them.
 
     engine -> LocalWorkloads -> state.db (desired state) -> Supervisor -> replicas (one process and one port each)
-    engine -> LocalRouter -> Proxy -> one route file per slot, read by Caddy -> the ports of a revision's replicas
+    engine -> LocalRouter -> Proxy -> active and preview route files, read by Caddy -> the replicas' ports
 
 The modules that validate or run a pod are imported inside functions, because read-only commands do not need them.
 
@@ -94,7 +95,10 @@ def check(rollout: Rollout, *, lowest_port: int | None = None) -> tuple[list[Pro
 
 
 def check_around(rollout: Rollout, objects: Sequence[JSON]) -> tuple[list[Finding], list[Finding]]:
-    """Lint the rollout and its related objects for the local backend. Return no errors, and the lint warnings."""
+    """Lint the rollout and its related objects for the local backend, and return `(errors, warnings)`.
+
+    Lint rules only warn, so `errors` is always empty.
+    """
     from bluegreen.lint import Surroundings, warnings_of
 
     return [], list(warnings_of(Surroundings(rollout, objects, complete=True, cluster=False)))
@@ -197,7 +201,11 @@ async def delete(
 
 
 async def _stop_hooks(folder: Path) -> None:
-    """Stop every hook that has a start marker (`{"pid": ..., "started": ...}`). No hook starts without its folder."""
+    """Stop the command hooks that are running from `folder`, the rollout's hook state folder.
+
+    Each started hook has a marker file there with its pid and start time. No further hook can start once the folder is
+    gone.
+    """
     hook_processes: list[Process] = []
     for path in folder.glob("*/begun"):
         mark = json.loads(path.read_text())

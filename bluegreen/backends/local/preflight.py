@@ -112,7 +112,10 @@ def _service(rollout: Rollout, name: str) -> Service | None:
 
 
 def _main_port(rollout: Rollout, findings: Findings) -> int | None:
-    """Return the container port that the Services target. Each replica gets its own port in place of it."""
+    """Return the container port that the rollout's Services target.
+
+    Local replicas share one machine, so each listens on a port of its own instead of this one.
+    """
     containers = (rollout.template.get("spec") or {}).get("containers") or [{}]
     container: Mapping[str, JSON] = containers[0] if isinstance(containers[0], Mapping) else {}
     main: int | None = None

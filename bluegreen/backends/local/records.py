@@ -1,4 +1,4 @@
-"""The `Records` port: the record and the applied Rollout in SQLite."""
+"""Stores a rollout's record and its last applied Rollout in SQLite. Implements the `Records` interface."""
 
 from __future__ import annotations
 
@@ -17,7 +17,9 @@ from bluegreen.ports import Stored
 
 
 class LocalRecords:
-    """Implements the `Records` port with SQLite. Any number of processes may use it, without the supervisor's lock.
+    """Stores a rollout's record and its last applied Rollout in SQLite. Implements the `Records` interface.
+
+    Any number of processes may use it at once, without holding the rollout's lock.
 
     `gates` are the gates defined in Python code, which the stored Rollout refers to by name.
     """
@@ -56,7 +58,7 @@ class LocalRecords:
         return version
 
     async def changed(self) -> None:
-        """Wait until the stored version differs from the last one loaded. A write is noticed within 0.1 seconds."""
+        """Wait until the record is saved again after its last load. A write is noticed within 0.1 seconds."""
         seen = self._seen.wait()
         while self._version() == seen:
             await self._watch.changed()

@@ -1,4 +1,7 @@
-"""The `Router` port of the local backend. Its only router is `service`, which serves the Services' addresses."""
+"""The local backend's router, which switches traffic in the Caddy proxy that listens on the Services' addresses.
+
+It is the only router type that this backend supports, and is named `service` in a RolloutPolicy.
+"""
 
 from __future__ import annotations
 
@@ -17,10 +20,10 @@ IDLE_POLL_S = 1.0
 
 
 class LocalRouter:
-    """Implements the `Router` port with the local proxy. It is read-only unless `drives` is True.
+    """A router that switches traffic in the local Caddy proxy. It is read-only unless `drives` is True.
 
-    `revisions` returns the revision of each replica, by address. This router needs no preparation, because a slot
-    always routes to the ready replicas of its revision.
+    `revisions` is a function that returns the revision of each replica, keyed by address. Unlike some routers, this one
+    needs no setup for a new revision: it routes directly to the addresses of the ready replicas.
     """
 
     def __init__(
@@ -48,7 +51,7 @@ class LocalRouter:
             self._seen.observe(state)
 
     async def prepare(self, targets: Collection[Target]) -> None:
-        """Do nothing: the local proxy can route to any revision without preparation."""
+        """Do nothing. Some routers must set up a backend for a revision before routing to it; this one need not."""
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
         if not self._drives:

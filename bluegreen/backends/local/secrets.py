@@ -18,7 +18,7 @@ log = logging.getLogger("bluegreen")
 
 
 class DirectorySecrets:
-    """Implements the `Secrets` port with files. Key KEY of Secret NAME is read from `DIR/NAME/KEY` on every call."""
+    """Reads secrets from files in a directory. Key KEY of Secret NAME is read from `DIR/NAME/KEY` on every call."""
 
     def __init__(self, directory: Path | str) -> None:
         self._directory = Path(directory).absolute()

@@ -69,7 +69,7 @@ def _check_free(listen: Mapping[Slot, str]) -> None:
 
 
 def listen_addresses(rollout: Rollout, local_plan: LocalPlan) -> dict[Slot, str]:
-    """Return the address on which the proxy listens for each slot."""
+    """Return the addresses on which the proxy listens for active traffic and, if configured, for preview traffic."""
     strategy = rollout.strategy
     addresses = {Slot.ACTIVE: local_plan.listen[strategy.active_service]}
     if strategy.preview_service:
@@ -78,7 +78,11 @@ def listen_addresses(rollout: Rollout, local_plan: LocalPlan) -> dict[Slot, str]
 
 
 def probed(router: LocalRouter, rollout: Rollout, local_plan: LocalPlan) -> Probed:
-    """Wrap the router with the declared probe, or by default with a probe of the proxy's revision header."""
+    """Wrap the router with an HTTP probe that confirms that a traffic switch has taken effect.
+
+    The probe from the RolloutPolicy is used if there is one. The default probe sends a request to the active Service's
+    address, and reads the response header in which the proxy names the revision.
+    """
     if local_plan.probe is not None:
         return Probed.of(router, local_plan.probe)
     host, port = split_address(local_plan.listen[rollout.strategy.active_service]) or ("", 0)

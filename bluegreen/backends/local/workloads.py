@@ -1,4 +1,4 @@
-"""The `Workloads` port of the local backend, which runs revisions as processes on this machine."""
+"""Implements the `Workloads` interface for the local backend, which runs revisions as processes on this machine."""
 
 from __future__ import annotations
 
@@ -35,7 +35,11 @@ class LaunchSettings(TypedDict):
 
 
 class LocalWorkloads:
-    """Implements the `Workloads` port. It writes the desired state to the database, and the supervisor applies it."""
+    """Scales revisions on the local machine. Implements the `Workloads` interface.
+
+    It only writes the desired replica counts to the database. The supervisor reads them, and starts or stops the
+    processes.
+    """
 
     def __init__(self, place: Place, store: StateStore) -> None:
         self._place = place
@@ -60,7 +64,8 @@ class LocalWorkloads:
         if row is None:
             if revision != revision_of(rollout.template):
                 raise Conflict(
-                    f"revision {revision} no longer exists, and the current template is a different revision"
+                    f"cannot recreate revision {revision}: it was deleted, "
+                    "and the rollout's pod template has since changed"
                 )
             local_plan, findings = plan(rollout)
             if local_plan is None:

@@ -1,7 +1,7 @@
-"""Command hooks: programs that run at most once per key, even with concurrent callers or after a crash.
+"""Command hooks: programs that run at most once per hook run, even with concurrent callers or after a crash.
 
-The file system decides which process runs the program: the one that creates the start marker in the hook run's folder.
-A run that has a marker, but no result and no running process, was interrupted. It is not run again.
+Each run has its own folder. Only the process that manages to create the start marker file in that folder runs the
+program. If a run has this file, but no result and no running process, it was interrupted. It is not run again.
 """
 
 from __future__ import annotations
@@ -37,7 +37,10 @@ _INTERRUPTED = "the hook was interrupted and may have done part of its work, so 
 
 
 class CommandHooks:
-    """Implements the `Hooks` port for one rollout's command hooks. Keep `folder` as long as the rollout's record."""
+    """Runs one rollout's command hooks as local processes. Implements the `Hooks` interface.
+
+    `folder` records which hooks have already run, so that none runs twice. Keep it as long as the rollout's record.
+    """
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -66,15 +69,15 @@ class CommandHooks:
             ) from None
 
     async def poll(self, key: Key) -> Outcome | None:
-        """Return the program's outcome, or None while it is running.
+        """Return the result of the hook run that `key` identifies, or None while its program is running.
 
-        On success, the outcome's value is `{"exitCode": 0, "output": the last lines}`. Raises `BackendError` if no hook
-        was started with this key.
+        On success, the result's value is `{"exitCode": 0, "output": "<the last lines>"}`. Raises `BackendError` if that
+        run was never started.
         """
         step = self._run_folder(key)
         child = self._children.get(key)
         if not step.exists():
-            raise BackendError("no hook was started with this key")
+            raise BackendError("cannot poll a hook run that was never started")
         if child is not None and not alive(child):
             reap(child)
         if (mark := _read_json(step / runner.MARK)) is None:
@@ -91,7 +94,10 @@ class CommandHooks:
         return _outcome(key, step, mark, ended)
 
     async def cancel(self, key: Key) -> None:
-        """Send SIGTERM to the program and its children, and SIGKILL after 5 s. An unstarted program never runs."""
+        """Stop the hook: send SIGTERM to its program and the program's children, and SIGKILL after 5 s.
+
+        If the program has not started yet, it is prevented from ever starting.
+        """
         step = self._run_folder(key)
         if not step.exists() or (step / runner.END).exists():
             return

@@ -23,7 +23,10 @@ _TRUNCATION_MARK: Final = "\u2026 "
 
 
 def spawn(environment: Mapping[str, str]) -> Process:
-    """Start a runner with this environment, which must contain its job. Raises `OSError` if it cannot be started."""
+    """Start `runner.py`, the detached process that runs one command hook. Raises `OSError` if it cannot be started.
+
+    `environment` must describe the command to run, as JSON in BLUEGREEN_JOB.
+    """
     argv = [sys.executable, "-I", "-S", runner.__file__]
     return spawn_program(argv, environment, folder="/", log=os.devnull)
 
@@ -80,6 +83,6 @@ def _read_tail(path: Path) -> bytes:
 
 
 def _drop_partial_word(cut: str) -> str:
-    """Replace the first word, which may be partial, with the truncation mark. Return "" if no other word follows."""
+    """Replace the first word of truncated output with "… ", because it may be cut. Return "" if it is the only word."""
     rest = "".join(cut.split(maxsplit=1)[1:]) if cut[:1].strip() else cut.lstrip()
     return f"{_TRUNCATION_MARK}{rest}" if rest else ""

@@ -45,7 +45,11 @@ def process_start(pid: int) -> tuple[str, str, int] | None:
 
 
 def take_mark(folder: Path, pid: int) -> bool:
-    """Create the start marker for `pid`. Return False if it exists. Pid 0 prevents the hook from ever running."""
+    """Claim the right to run the hook, by atomically creating its start marker file with `pid` in it.
+
+    Return False if the file already exists. Pass pid 0 to claim it without running anything, so that the hook can never
+    start.
+    """
     status = process_start(pid) if pid else None
     mark = {"pid": pid, "started": status[0] if status else "", "at": time.time()}
     temporary = folder / f"{MARK}.{os.getpid()}.{threading.get_ident()}"
@@ -130,7 +134,10 @@ def run(job: dict[str, Any]) -> dict[str, Any]:
 
 
 def main() -> None:
-    """Create the start marker, run the program and write its result. Do nothing if the marker already exists."""
+    """Run the hook's program and write its result to disk, unless another process has already claimed this hook run.
+
+    A run is claimed by creating its start marker file.
+    """
     # Survive a SIGTERM to the whole process group, in order to record the program's exit. Use a handler, because the
     # program would inherit SIG_IGN.
     signal.signal(signal.SIGTERM, lambda _number, _frame: None)

@@ -26,8 +26,8 @@ _TEMPLATE = ["spec", "template"]
 class DeclaredArg:
     """An analysis argument as written in a manifest.
 
-    At most one source is set: `value` (a string), `field_path` (a path in the Rollout) or `deferred` (resolved at
-    measurement time).
+    At most one source is set: `value` (a string), `field_path` (a path in the Rollout) or `deferred` (a value that is
+    looked up only when the metric is measured, such as a secret).
     """
 
     at: Field
@@ -38,7 +38,7 @@ class DeclaredArg:
 
     @property
     def source(self) -> tuple[str | None, str, Arg | None]:
-        """The three possible sources of the argument's value, as a tuple that can be compared."""
+        """The tuple `(value, field_path, deferred)`, used to compare two declarations of the same argument."""
         return self.value, self.field_path, self.deferred
 
     @property
@@ -49,11 +49,15 @@ class DeclaredArg:
 
 @frozen
 class Arguments:
-    """The arguments that are available for the placeholders in a metric.
+    """The argument values that can replace the `{{args.NAME}}` placeholders in a metric.
 
-    `values` are known strings, and `deferred` arguments are resolved at measurement time. `revision` is true if
-    revisions exist, so `{{revision}}` is allowed. When a standalone template is checked, `open` names the arguments
-    that its users must supply. Otherwise it is None.
+    `values` are already known. `deferred` arguments, such as secrets, are looked up only when the metric is measured.
+
+    `revision` says whether the `{{revision}}` placeholder is allowed. It is false for an analysis that runs without a
+    Rollout.
+
+    `open` is None unless a template is being validated on its own. It then names the arguments that have no value yet,
+    because a Rollout is expected to supply them.
     """
 
     values: Mapping[str, str] = field(factory=dict[str, str])
@@ -105,7 +109,7 @@ def _value(at: Field) -> str:
 
 
 def _value_from(at: Field) -> tuple[str, JSON]:
-    """Read a `valueFrom` field, and return the name of its single source and that source's value."""
+    """Read an argument's `valueFrom`. Return the one key that is set, such as `secretKeyRef`, and its parsed value."""
     values = fields(
         at,
         {"secretKeyRef": secret_key_ref, "fieldRef": _field_ref, "podTemplateHashValue": choice(PodTemplateHash)},
@@ -151,10 +155,10 @@ def _split_path(path: str) -> list[str]:
 
 
 def arg_value(arg: DeclaredArg, rollout: Field | None) -> str | Arg:
-    """Return an argument's value, or an `Arg` if it is resolved at measurement time.
+    """Return an analysis argument's value, or an `Arg` reference if it is looked up only when a metric is measured.
 
-    A field under `spec.template` is resolved at measurement time, because the image may change before then. Raises
-    `Unreadable` after reporting an error.
+    A `fieldRef` is read from `rollout`. If it points under `spec.template`, the lookup is postponed, because the image
+    may change before the measurement. Raises `Unreadable` after reporting an error.
     """
     if arg.deferred is not None:
         return arg.deferred

@@ -51,13 +51,15 @@ _RELATED_FIELDS = ("count", "interval", "failureLimit", "inconclusiveLimit", "co
 
 @frozen(eq=False)
 class ResolvedMetric:
-    """A metric with its arguments substituted, and the manifest fields of the metric (`at`) and its `query`.
+    """An analysis metric after its arguments were substituted, with its location in the manifest.
 
     - `template`: the name of the template or Rollout field that contains the metric.
     - `settings`: the policy settings that apply to it.
     - `valid`: whether it has no errors.
     - `secrets`: the secrets that its provider needs in addition to those in the query.
     - `gives_list`: whether its result is known to be a list.
+
+    `at` and `query` are the manifest fields of the metric and of its query, at which errors are reported.
     """
 
     at: Field
@@ -73,8 +75,9 @@ class ResolvedMetric:
 def known_fields(at: Field) -> Field:
     """Report the unknown fields of a metric, suggest the correct names, and return `at` unchanged.
 
-    An ignored field, such as a misspelled condition, could make every measurement pass. The values are read later,
-    after arguments are substituted. Raises `Unreadable` if the metric is not a mapping.
+    Unknown fields are errors, because ignoring a misspelled condition could make every measurement pass. Only the field
+    names are checked here. The values are read later, after arguments are substituted. Raises `Unreadable` if the
+    metric is not a mapping.
     """
     for key in mapping(at):
         child = at.child(key)
@@ -130,7 +133,12 @@ def metric(at: Field, template: str, substitution: Substitution, settings: Setti
 
 
 def _skip_consistency_check(at: Field, substitution: Substitution, declared: Mapping[str, Any]) -> bool:
-    """Return True if the counts and limits cannot be checked: one is still unknown, or the template is for canaries."""
+    """Return True if the metric's `count` and limits should not be validated against each other.
+
+    That is the case if one of these fields depends on an argument that has no value yet. It is also the case if a
+    template that is validated on its own has an `interval` but no `count`. Such a metric runs forever, as in a canary's
+    background analysis, and gets a warning here.
+    """
     if not substitution.open.isdisjoint(_RELATED_FIELDS):
         return True
     endless = substitution.arguments.open is not None and not declared.get("count") and bool(declared.get("interval"))
@@ -152,7 +160,7 @@ def _check_consistency(at: Field, metric: Metric, overrides: Mapping[str, Metric
 
 
 def _condition(at: Field, texts: Mapping[Path, SubstitutedText]) -> str:
-    """Read a condition and compile it, so that errors appear at load time and not during a release."""
+    """Read a success or failure condition and compile it, so that errors appear at load time and not in a release."""
     source = "" if at.value == "" else text(at).rstrip()
     if not source:
         return ""

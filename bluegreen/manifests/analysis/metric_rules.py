@@ -121,7 +121,10 @@ def metric_settings(at: Field) -> dict[str, MetricSettings]:
 
 
 def default_metric_settings(at: Field) -> dict[str, MetricSettings]:
-    """Read the `metrics` field of a namespace or cluster default policy, which allows fewer settings."""
+    """Read the `metrics` field of a RolloutPolicy that sets the defaults for a namespace or the cluster.
+
+    Such a policy may only set the rules for missing data, such as `minSamples`. Other metric settings are errors.
+    """
     elsewhere = dict.fromkeys(SETTINGS, "the policy of the rollout that uses the metric")
     settings = _settings(at, NO_DATA_RULES, elsewhere)
     for entry in settings.values():
@@ -140,7 +143,7 @@ def _settings(
 
 
 def merge_settings(policies: Iterable[SettingsByMetric]) -> SettingsByMetric:
-    """Merge the metric settings of several policies. Report an error if two policies disagree about a metric."""
+    """Merge the per-metric settings of several RolloutPolicies. Report an error if two disagree about a metric."""
     merged = dict[str, MetricSettings]()
     for by_metric in policies:
         for key, settings in by_metric.items():
@@ -153,7 +156,10 @@ def merge_settings(policies: Iterable[SettingsByMetric]) -> SettingsByMetric:
 
 @frozen(eq=False)
 class MetricSetting:
-    """One effective setting of a metric: its value, its manifest field, and the kind of policy that sets it."""
+    """One RolloutPolicy setting that applies to a metric, with where it was set.
+
+    It holds the value, the manifest field, and the policy's scope: rollout, namespace or cluster.
+    """
 
     value: Any
     at: Field
@@ -161,10 +167,10 @@ class MetricSetting:
 
 
 def settings_for(settings: SettingsBySource, template: str, metric: str) -> dict[str, MetricSetting]:
-    """Return the effective settings of a metric, by setting name.
+    """Return the RolloutPolicy settings that apply to one metric of a template, keyed by setting name.
 
-    The rollout's own policy overrides the defaults. Within a policy, `TEMPLATE/METRIC` overrides `METRIC`, which
-    overrides `*`.
+    The rollout's own policy overrides the namespace and cluster defaults. Within one policy's `metrics` mapping, the
+    most specific key wins: `TEMPLATE/METRIC`, then `METRIC`, then `*`.
     """
     effective = dict[str, MetricSetting]()
     keys = (EVERY, metric, f"{template}/{metric}")

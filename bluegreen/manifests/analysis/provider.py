@@ -94,7 +94,7 @@ def _single_field(at: Field, message: str, remedy: str) -> Field:
 
 
 def _with_samples(value: JSON) -> JSON:
-    """Replace every placeholder with `1`, which is valid in any string field."""
+    """Replace every `{{...}}` placeholder with `1`, so that a Job can be validated before its arguments are known."""
     if isinstance(value, dict):
         return {key: _with_samples(child) for key, child in value.items()}
     if isinstance(value, list):
@@ -103,7 +103,11 @@ def _with_samples(value: JSON) -> JSON:
 
 
 def _validate_query(provider_query: ProviderQuery, plugin: Any) -> ProviderQuery:
-    """Run the provider's validation. If the query is valid, add its duration, secrets and result type."""
+    """Have the metric provider `plugin` validate the query, and report the problems that it finds.
+
+    If the query is valid, the returned copy also says how long a measurement takes, which secrets it needs, and whether
+    its result is a list.
+    """
     if provider_query.name == _JOB:
         with suppress(Unreadable):
             job(evolve(provider_query.at, value=_with_samples(provider_query.at.value)))

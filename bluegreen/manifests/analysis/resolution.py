@@ -51,7 +51,10 @@ class ResolvedAnalysis:
 def resolve_analysis(
     declared: DeclaredAnalysis, collector: TemplateCollector, rollout: Field, settings: SettingsBySource
 ) -> ResolvedAnalysis:
-    """Resolve a Rollout's pre- or post-promotion analysis, and report its errors. `collector` must be unused."""
+    """Build a Rollout's pre- or post-promotion analysis from its templates and arguments, and report its errors.
+
+    `collector` looks up the referenced templates and remembers them, so pass a new one for each call.
+    """
     collector.collect(declared.templates)
     templates = tuple(collector.templates)
     if not collector.complete or not _valid(declared, templates):
@@ -102,10 +105,13 @@ def resolve_templates(
 
 
 def resolve_by_itself(template: DeclaredTemplate, collector: TemplateCollector) -> ResolvedAnalysis:
-    """Resolve a template's own metrics independently of any rollout, and report errors. `collector` must be unused.
+    """Build an analysis from one AnalysisTemplate's own metrics, to find its errors without a rollout.
 
-    An argument without a value is assumed to accept any value. A rollout may combine this template with others, which
-    can declare more arguments or contain the metrics that this template's rules match.
+    An argument without a value is not an error, because a rollout may supply it. A rollout may also combine this
+    template with others. Those may declare more arguments, or contain the metrics that this template's `dryRun` and
+    `measurementRetention` rules name.
+
+    `collector` looks up the referenced templates and remembers them, so pass a new one for each call.
     """
     collector.templates.append(template)
     collector.collect(template.analysis.templates, (template,))
@@ -133,7 +139,10 @@ def _check_command_line(args: Mapping[str, str], known: Mapping[str, DeclaredArg
 
 
 def _report_unused_settings(settings: SettingsBySource, resolved: ResolvedAnalysis) -> None:
-    """Report `TEMPLATE/METRIC` settings whose template lacks the metric. Other keys may apply to other files."""
+    """Report a RolloutPolicy `metrics` key of the form `TEMPLATE/METRIC` if that template has no such metric.
+
+    Keys that do not name one of this analysis's templates are not checked: they may refer to templates in other files.
+    """
     templates = {template.name for template in resolved.templates}
     names = dict.fromkeys(f"{entry.template}/{entry.metric.name}" for entry in resolved.metrics)
     for key, setting in settings.get(PolicySource.ROLLOUT, {}).items():
@@ -147,7 +156,11 @@ def _valid(declared: DeclaredAnalysis, templates: Sequence[DeclaredTemplate]) ->
 
 
 def _rollout_args(declared: DeclaredAnalysis, known: Mapping[str, DeclaredArg], rollout: Field) -> dict[str, str | Arg]:
-    """Return the values of the Rollout's arguments. Arguments used by its inline metrics need no declaration."""
+    """Return the values of the arguments that a Rollout passes to its analysis, by name.
+
+    `known` holds the arguments that the templates declare. Any other argument is reported, unless a metric written
+    directly in the Rollout uses it.
+    """
     used_inline = {name for at in declared.metrics for name in placeholder_names(at.value)}
     given = dict[str, str | Arg]()
     for arg in declared.args:
@@ -162,7 +175,10 @@ def _rollout_args(declared: DeclaredAnalysis, known: Mapping[str, DeclaredArg], 
 
 
 def _report_undeclared(arg: DeclaredArg, known: Mapping[str, DeclaredArg]) -> None:
-    """Warn about an undeclared argument, which is ignored as in Argo. A likely misspelling is an error instead."""
+    """Warn that the Rollout passes an argument that no template declares. As in Argo, the argument is ignored.
+
+    If its name is close to a declared name in `known`, report it as an error instead, because it is probably a typo.
+    """
     message = "no template of this analysis declares this argument"
     name_field = arg.at.child("name")
     if suggestion := nearest(arg.name, known):
@@ -200,7 +216,11 @@ def _resolve(
     arguments: Arguments,
     settings: SettingsBySource,
 ) -> ResolvedAnalysis:
-    """Build an analysis from the metrics of all parts, in order. Each part's rules apply to all metrics."""
+    """Build one analysis from the metrics of all `parts`, in order.
+
+    A part is the name and spec of a template, or of the Rollout's own analysis field. The `dryRun` and
+    `measurementRetention` rules of any part apply to the metrics of all parts.
+    """
     metric_fields = [(name, at) for name, part in parts for at in part.metrics]
     if len(metric_fields) > METRICS_MAX:
         metric_fields[METRICS_MAX][1].error(f"more than {METRICS_MAX} metrics in one analysis", "remove some of them")
@@ -228,7 +248,10 @@ def _resolve(
 
 
 def _check_secret_exposure(entry: ResolvedMetric, arguments: Arguments) -> bool:
-    """Report secrets in query fields that other users can see. Return True if there are none."""
+    """Report secret arguments that a metric puts where other users could read them, such as on a command line.
+
+    Return True if there are none.
+    """
     places = [entry.query.child(key) for key in _VISIBLE.get(entry.metric.provider, ())]
     visible = [child for at in places for child in (at.children() if at.is_list else (at,))]
     secrets = {name for name, arg in arguments.deferred.items() if arg.secret is not None}
@@ -242,9 +265,10 @@ def _check_secret_exposure(entry: ResolvedMetric, arguments: Arguments) -> bool:
 
 
 def _secrets_in_queries(metrics: Sequence[ResolvedMetric]) -> Iterator[Arg]:
-    """Yield the secrets that a provider reads itself or that the cluster passes to a Job.
+    """Yield the secrets that the metrics use directly, rather than through an `{{args.NAME}}` placeholder.
 
-    They are never substituted into the query, but they are masked in the results.
+    A provider reads such a secret itself, or Kubernetes passes it to a Job. They are collected so that their values can
+    be masked in measurement results.
     """
     valid = [entry for entry in metrics if entry.valid]
     for ref in dict.fromkeys(ref for entry in valid for ref in (*secret_refs(entry.metric.query), *entry.secrets)):

@@ -11,10 +11,13 @@ from bluegreen.manifests.analysis.substitution import CONDITIONS
 
 
 def check_result_types(metrics: Iterable[tuple[ResolvedMetric, Metric]]) -> bool:
-    """Report conditions that expect a single value where the provider returns a list. Return True if none is an error.
+    """Report metric conditions that treat `result` as a single value although the query returns a list.
 
-    Such a condition can never be evaluated. For a dry-run metric it is only a warning. `metrics` pairs each metric as
-    it was read with its final form, after the rules were applied.
+    Such a condition can never be evaluated, so it is an error. For a dry-run metric it is only a warning. Return True
+    if no error was reported.
+
+    Each item of `metrics` is a pair: the metric as read from the manifest, and the same metric after the `dryRun` rules
+    were applied.
     """
     list_metrics = [
         (resolved, metric) for resolved, metric in metrics if resolved.valid and resolved.gives_list and not metric.both

@@ -1,4 +1,4 @@
-"""Substitute arguments for the placeholders in a metric. Substituted values are not scanned for placeholders."""
+"""Replace the `{{args.NAME}}` placeholders in a metric with argument values. Inserted values are not expanded again."""
 
 from __future__ import annotations
 
@@ -25,10 +25,10 @@ _TRIES = 16
 
 @frozen
 class SubstitutedText:
-    """A string after substitution, with a map back to positions in the original string.
+    """A string whose placeholders were replaced, with a map that lets errors point into the original string.
 
     Each item of `parts` describes a segment: its offset in `text`, its offset in the original, and whether it is a
-    substituted value. `guessed` names the arguments with unknown values, for which samples were substituted.
+    substituted value. `guessed` names the arguments that have no value yet and were replaced with dummy values.
     """
 
     text: str
@@ -43,10 +43,11 @@ class SubstitutedText:
 
 @define(eq=False)
 class Substitution:
-    """Substitutes arguments into one metric, and records the results.
+    """Replaces the `{{args.NAME}}` placeholders in one metric, and keeps track of what it replaced.
 
-    `texts` holds the changed strings by path. `used` names the deferred arguments that the metric uses. `open` names
-    the fields whose values are unknown because an argument has no value yet.
+    `texts` holds each changed string, keyed by its field path. `used` names the arguments that the metric needs but
+    that are looked up only when it is measured, such as secrets. `open` names the metric's fields that cannot be read
+    yet, because they use an argument that has no value.
     """
 
     arguments: Arguments
@@ -58,8 +59,9 @@ class Substitution:
     def metric(self, at: Field) -> Field:
         """Return the metric with its arguments substituted. An unknown placeholder is reported and left unchanged.
 
-        If an argument has no value yet, a condition gets sample values that make it compile, if there are any. The
-        name stays as written, and any other field that uses the argument is omitted.
+        An argument may have no value yet when a template is validated without a Rollout. In a success or failure
+        condition, dummy values are then tried until the condition compiles. In the metric's `name`, the placeholder is
+        kept. In `provider` it is kept too. Any other field that uses the argument is treated as absent.
         """
         return evolve(at, value={key: self._field(at.child(key)) for key in at.value})
 
@@ -134,7 +136,7 @@ class Substitution:
             if allow_deferred and known.revision:
                 return None
             remedy = "remove it" if known.revision else "pass the revision's name as an argument"
-            message = "{{revision}} is the revision being measured, so it can only be used in provider"
+            message = "{{revision}} is the revision being measured, so it can only be used under `provider`"
             at.error(message if known.revision else "{{revision}} needs a Rollout", remedy, index=index)
         elif argument in known.values:
             return known.values[argument]
@@ -152,7 +154,9 @@ class Substitution:
             self.used.add(argument)
             return None
         else:
-            message = f"{{{{{shortened(name)}}}}} is resolved at measurement time, so it can only be used in provider"
+            message = (
+                f"{{{{{shortened(name)}}}}} is resolved at measurement time, so it can only be used under `provider`"
+            )
             at.error(message, "use a literal, or give the argument a fixed value", index=index)
         raise Unreadable
 

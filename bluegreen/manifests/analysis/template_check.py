@@ -8,9 +8,10 @@ from bluegreen.manifests.analysis.warnings import warn_of_metrics
 
 
 def check_template(template: DeclaredTemplate, collector: TemplateCollector) -> None:
-    """Report the errors and warnings that a template has for any values of its arguments.
+    """Report the errors and warnings that an AnalysisTemplate has whatever values its arguments get.
 
-    `collector` must be unused. In the templates that this one refers to, only the arguments are checked.
+    If it refers to other templates, only their arguments are checked, not their metrics. `collector` looks up those
+    templates and remembers them, so pass a new one for each call.
     """
     resolved = resolve_by_itself(template, collector)
     if resolved.analysis is not None:

@@ -91,7 +91,7 @@ def rollout_analysis(at: Field) -> DeclaredAnalysis:
 
 
 def _run_metadata(at: Field) -> None:
-    """Validate `analysisRunMetadata`. The controller reads it from the Rollout object to create an AnalysisRun."""
+    """Validate `analysisRunMetadata`. The value is not kept, because the controller reads it from the Rollout."""
     fields(at, {"labels": string_map, "annotations": string_map})
 
 
@@ -133,8 +133,8 @@ def templates_by_name(templates: Sequence[DeclaredTemplate]) -> TemplatesByName:
 class TemplateCollector:
     """Collects the templates that an analysis refers to, once each, in order of reference.
 
-    `complete` stays true while every reference is resolved. A missing template is normally an error. With `quiet` it is
-    not reported. With `elsewhere` it is a warning, because it may be declared in other manifests.
+    `complete` becomes false if a referenced template cannot be found. A missing template is normally an error. With
+    `quiet` it is not reported. With `elsewhere` it is a warning, because it may be declared in other manifests.
     """
 
     known: TemplatesByName
@@ -145,7 +145,10 @@ class TemplateCollector:
     complete: bool = True
 
     def collect(self, references: Sequence[TemplateRef], ancestors: tuple[DeclaredTemplate, ...] = ()) -> None:
-        """Add the referenced templates recursively. `ancestors` are the referring templates, to detect cycles."""
+        """Add the referenced templates to this collector, then the templates that they refer to, and so on.
+
+        `ancestors` is the chain of templates that led to these references, used to detect cycles.
+        """
         for reference in references:
             key = (reference.kind, "" if reference.cluster else self.namespace, reference.name)
             target = self.known.get(key)

@@ -84,7 +84,11 @@ def _warn_conditions(entry: ResolvedMetric) -> None:
 
 
 def _fields_naming_host(host: re.Pattern[str], entry: ResolvedMetric, declared: DeclaredAnalysis) -> Iterator[Field]:
-    """Yield the fields that put a matching host into a query: the argument that supplies it, or the query itself."""
+    """Yield the manifest fields that make a metric's query mention the host name that `host` matches.
+
+    This is the query field if the host is written there, or else the Rollout argument that supplies it. A warning about
+    querying the wrong Service points at these fields.
+    """
     for at in _string_fields(entry.at.child("provider")):
         if not host.search(str(at.value)):
             continue
@@ -102,9 +106,10 @@ def _fields_naming_host(host: re.Pattern[str], entry: ResolvedMetric, declared: 
 
 
 def _host_pattern(service: str, namespace: str) -> re.Pattern[str]:
-    """Build a pattern that matches a Service's host name in a URL, or anywhere if it includes `.svc`.
+    """Build a regular expression that finds a Service's host name in a metric query.
 
-    In other positions the same word could be a label value, a namespace or part of a path.
+    It matches the name as the host of a URL, and the long form with `.svc` anywhere. The bare name is not matched
+    elsewhere, because it could be a label value, a namespace or part of a path.
     """
     short = re.escape(service)
     namespaced = rf"{re.escape(service)}\.{re.escape(namespace)}"

@@ -25,7 +25,7 @@ _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 
 
 def hooks(at: Field) -> tuple[Hook, ...]:
-    """Read a policy's `hooks`, ordered by hook point. Raises `Unreadable` if the field is not a mapping."""
+    """Read a policy's `hooks`, sorted by when they run in a release. Raises `Unreadable` if it is not a mapping."""
     by_point = fields(at, {str(point): _hooks_at(point) for point in HookPoint})
     return tuple(hook for point in HookPoint for hook in by_point.get(str(point), ()))
 
@@ -43,7 +43,10 @@ def _hooks_at(point: HookPoint) -> Reader:
 
 @define(eq=False)
 class _Secrets:
-    """The secrets that one hook uses, keyed by their placeholder names in the hook's options."""
+    """Collects the Secret references of one hook.
+
+    In the hook's options, each secret is replaced by an `{{args.NAME}}` placeholder. The references are keyed by NAME.
+    """
 
     refs: dict[str, SecretKeyRef] = field(factory=dict[str, SecretKeyRef])
 
@@ -113,7 +116,10 @@ def _url(at: Field) -> str:
 
 
 def _pairs(at: Field, name: Reader, secrets: _Secrets, noun: str) -> dict[str, str]:
-    """Read a list of variables or headers, each with a value or a secret. Header names are case-insensitive."""
+    """Read a hook's list of environment variables or HTTP headers. Each has a literal value or a Secret reference.
+
+    Header names are case-insensitive.
+    """
     values = dict[str, str]()
     seen = set[str]()
     readers: Mapping[str, Reader] = {"name": name, "value": _value, "valueFrom": _secret}

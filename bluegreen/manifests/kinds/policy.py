@@ -52,7 +52,8 @@ class DefaultFor(StrEnum):
 class DeclaredPolicy:
     """A policy as read from a manifest. `at` is its spec, and `fields` holds the values that could be read.
 
-    It applies either to one `rollout` (empty after an error) or, with `default_for`, to a namespace or the cluster.
+    A policy applies either to the single rollout named in `rollout`, or to the whole namespace or cluster, as given by
+    `default_for`. `rollout` is also empty if the name could not be read.
     """
 
     at: Field
@@ -98,7 +99,7 @@ def _rollout_ref(at: Field) -> str:
 
 
 def _routers(at: Field) -> tuple[RouterSpec, ...]:
-    at.limit(ROUTERS_MAX, "routers", "remove some of them: a promotion switches them one at a time")
+    at.limit(ROUTERS_MAX, "routers", "remove some of them: a promotion switches the routers one at a time")
     routers = items(at, _router)
     if len(routers) < len(at.value):
         at.document.reported.add(at.path)  # items were dropped, so later errors would have the wrong index

@@ -52,7 +52,8 @@ def service(at: Field) -> DeclaredService:
 def check_service(declared: DeclaredService, pod: PodTemplate, role: Mapping[str, str]) -> None:
     """Check that a Service's selector and target ports match the pod template.
 
-    `role` holds the labels that pods have only while this Service routes to them.
+    `role` holds the labels from the Rollout's `activeMetadata` or `previewMetadata`. Pods get them only after this
+    Service routes to them, so selecting on them gives a warning.
     """
     name = declared.service.name
     spec = declared.at.child("spec")

@@ -177,7 +177,11 @@ def mapping(at: Field) -> dict[str, JSON]:
 def report_unknown(
     at: Field, known: Mapping[str, object], elsewhere: Mapping[str, str], siblings: Container[str]
 ) -> None:
-    """Report an unknown field, and suggest a correct name or location. `siblings` are the keys of its mapping."""
+    """Report the field `at` as unknown, and suggest the correct spelling or the correct place for it.
+
+    `known` are the valid field names here. `elsewhere` maps commonly misplaced fields to where they belong. `siblings`
+    are the other keys in the same mapping.
+    """
     key = str(at.path[-1])
     if key.startswith("//"):
         return at.error("YAML comments cannot start with //", "use # instead", key=True)
@@ -195,7 +199,10 @@ def report_unknown(
 
 
 def meant_object(name: str, others: Iterable[str], otherwise: str = "") -> str:
-    """Suggest a similar name for a missing object. Names with different digits are assumed to be other objects."""
+    """Return a "did you mean" hint with the name in `others` that is closest to `name`, or else `otherwise`.
+
+    Names with different digits are never suggested: `shop-2` is another object than `shop-1`, not a typo.
+    """
     digits = re.sub("[^0-9]", "", name)
     return did_you_mean(name, {other: other for other in others if re.sub("[^0-9]", "", other) == digits}, otherwise)
 

@@ -23,7 +23,8 @@ _TOP = unchecked("apiVersion kind metadata spec status")
 def name_and_namespace(at: Field, name_reader: Reader = name) -> tuple[str, str]:
     """Read an object's name and namespace.
 
-    The name is read with `name_reader`, and is empty after an error. The namespace defaults to that of the source.
+    The name is read with `name_reader`, and is empty after an error. If the object sets no namespace, the default
+    namespace given for its file is used.
     """
     fields(at, _TOP)
     default = at.document.source.namespace

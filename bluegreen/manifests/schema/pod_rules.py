@@ -139,7 +139,10 @@ def _env_var(at: Field) -> None:
 
 
 def _field_ref(at: Field) -> None:
-    """Report a fieldPath only if it resembles a known one, because newer Kubernetes versions may support others."""
+    """Report a downward API `fieldPath` that looks like a misspelling of a supported one.
+
+    Other unknown paths are accepted, because newer Kubernetes versions may support them.
+    """
     path = _text(at, "fieldPath")
     match = re.fullmatch(r"(metadata\.(?:labels|annotations))\.(.+)", path)
     remedy = f"write {match[1]}['{match[2]}']" if match else did_you_mean(path, _POD_FIELDS)

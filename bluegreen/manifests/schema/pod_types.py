@@ -55,7 +55,7 @@ class PodTypes:
 
 @frozen
 class _Object:
-    """An object that encloses the field being checked, with the types of the object's fields."""
+    """A parent object of the field being checked, with its schema. Used to suggest where a misplaced field belongs."""
 
     at: Field
     fields: Mapping[str, str]
@@ -128,7 +128,11 @@ def _check_object(at: Field, kind: str, ancestors: tuple[_Object, ...]) -> None:
 
 
 def _check_one_of(at: Field, kind: str, known: Mapping[str, str]) -> None:
-    """Check that only one alternative, such as a probe's handler, is set. Unknown mappings count as alternatives."""
+    """Check an object whose fields are mutually exclusive, such as a probe's `httpGet`, `exec` and `tcpSocket`.
+
+    An unknown field whose value is a mapping counts as one of the choices, because newer Kubernetes versions may add
+    some.
+    """
     choices = [key for key, field_type in known.items() if field_type in pod_types().fields]
     given = [key for key, value in at.value.items() if key in choices or (key not in known and isinstance(value, dict))]
     given = [key for key in given if at.value[key] is not None]

@@ -9,7 +9,7 @@ from bluegreen.lint import Allowance, Part, allowances_of
 
 
 class Allowances:
-    """The `bluegreen.dev/allow` entries of all objects in the manifests."""
+    """The entries of all `bluegreen.dev/allow` annotations in the manifests. Each entry suppresses one lint rule."""
 
     def __init__(self) -> None:
         self._known: dict[int, tuple[Mapping[str, JSON], list[Allowance]]] = {}
@@ -17,13 +17,20 @@ class Allowances:
         """The Rollout being checked. Its entries also apply to warnings in the objects related to it."""
 
     def of(self, obj: Mapping[str, JSON]) -> list[Allowance]:
-        """Return the allow entries of an object. They are cached, so their `used` flags persist."""
+        """Return the entries of an object's `bluegreen.dev/allow` annotation, each of which suppresses a lint rule.
+
+        The entries are cached, so an entry that was marked as used stays marked.
+        """
         if id(obj) not in self._known:
             self._known[id(obj)] = obj, list(allowances_of(Part(obj)))
         return self._known[id(obj)][1]
 
     def allow(self, rule: str, obj: Mapping[str, JSON]) -> bool:
-        """Return True if the object or the current Rollout allows the rule, and mark the matching entries as used."""
+        """Return True if a `bluegreen.dev/allow` annotation suppresses the lint rule `rule` for this object.
+
+        The annotation may be on the object itself or on the Rollout being checked. Matching entries are marked as used,
+        so that unused ones can be reported later.
+        """
         objects = [obj] if self.rollout is None or self.rollout is obj else [obj, self.rollout]
         matching = [entry for owner in objects for entry in self.of(owner) if entry.rule == rule and entry.reason]
         for entry in matching:

@@ -23,7 +23,11 @@ def hidden_character(match: re.Match[str]) -> tuple[str, str]:
 
 
 def copied(text: str) -> tuple[str, str, int] | None:
-    """Find an invisible character or a placeholder in an invalid value. Return (message, remedy, offset) or None."""
+    """Look for a copy-and-paste mistake that explains why a value is invalid.
+
+    It finds invisible characters and unsubstituted placeholders, such as `${NAME}`. Return the error message, the
+    suggested fix and the offset in `text`, or None.
+    """
     text = text[:_SEARCHED_MAX]
     if match := HIDDEN.search(text):
         return *hidden_character(match), match.start()

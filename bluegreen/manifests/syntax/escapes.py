@@ -14,10 +14,13 @@ _STAND_INS: Final = range(0x10FFFD, 0x10F000, -1)
 
 
 def hide_pairs(text: str) -> tuple[str, Callable[[str, str], str]]:
-    """Hide surrogate pairs from the YAML parser without moving any character. Return the text and a restore function.
+    """Mask JSON's escaped surrogate pairs, which the YAML parser would reject.
 
-    The function takes a scalar and its style. It decodes pairs only in double-quoted scalars, because other styles have
-    no escapes.
+    The replacement has the same length, so line and column numbers stay correct. Return the masked text and a function
+    that undoes the masking in a parsed scalar.
+
+    That function takes the scalar and its YAML quoting style. It decodes the pairs only in double-quoted scalars,
+    because other styles have no escapes.
     """
     if not _UNESCAPED_PAIR.search(text):
         return text, lambda word, style: word

@@ -113,7 +113,10 @@ def _real_path(name: str) -> str:
 
 
 def _folder(name: str) -> str:
-    """Return the base directory for relative paths in a file, or "" if it has none, as with a shell's `<(...)`."""
+    """Return the directory against which relative paths in the manifest file `name` are resolved.
+
+    Return "" if the file has no real directory, such as a pipe from the shell's `<(...)`.
+    """
     with suppress(OSError, ValueError):
         if name == STDIN:
             return os.getcwd()

@@ -80,7 +80,7 @@ class ListNode:
 
 @define(eq=False)
 class MapNode:
-    """A YAML mapping. `pairs` are as written, so keys can be any node and can repeat."""
+    """A YAML mapping. `pairs` holds its unvalidated key and value nodes, so a key may repeat or not be a string."""
 
     mark: Mark
     tag: str | None
@@ -262,7 +262,7 @@ def _find_paste_artifact(mark: Mark, source: Source) -> tuple[Mark, str, str] | 
 
 
 def _clamp(mark: Mark, source: Source) -> Mark:
-    """Return `mark`, or the end of the last non-empty line if `mark` is after that line."""
+    """Return the position `mark`, moved back to the end of the file's last non-empty line if it is beyond that line."""
     if any(line.strip() for line in source.lines[mark.line :]):
         return mark
     last = max((number for number, line in enumerate(source.lines) if line.strip()), default=0)

@@ -26,9 +26,10 @@ _MANIFEST_KEYS = {"apiversion", "kind", "metadata", "spec"}
 
 
 def other_tool(source: Source, roots: Sequence[Node], *, broken: bool) -> tuple[str, str] | None:
-    """Return a message and a remedy if a file found in a directory belongs to another tool, or None for a manifest.
+    """Detect whether a file in a manifest directory belongs to another tool, such as Helm or kustomize.
 
-    `broken` is true if the file has a syntax error.
+    If so, return the message and advice for a note that the file was skipped. Return None for an ordinary manifest.
+    `roots` are the file's parsed YAML documents, and `broken` is true if it has a syntax error.
     """
     heads = [(scalar_at(root, "apiVersion"), scalar_at(root, "kind")) for root in roots if isinstance(root, MapNode)]
     if any(version and kind and not version.startswith(_KUSTOMIZE) for version, kind in heads):

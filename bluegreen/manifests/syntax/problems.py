@@ -57,7 +57,7 @@ class ManifestProblem(Problem):
 class ManifestError(SpecError):
     """Raised when manifests have errors. The string form lists the errors in source order.
 
-    `problems` holds the first 100 errors. `warnings` and `notes` are the same as for a successful load.
+    `problems` holds the first 100 errors. `warnings` holds possible mistakes, and `notes` says what was skipped.
     """
 
     problems: tuple[ManifestProblem, ...]

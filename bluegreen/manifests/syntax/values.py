@@ -90,7 +90,10 @@ def first_key(node: Node) -> Mark:
 
 
 class DocumentReader:
-    """Converts the documents of one source to JSON. The limit on alias expansion applies to all of them together."""
+    """Converts the YAML documents of one file to JSON values.
+
+    The number of values that YAML aliases may expand to is limited per file, not per document.
+    """
 
     def __init__(self, source: Source, problems: ProblemList) -> None:
         self._source = source
@@ -204,7 +207,7 @@ class DocumentReader:
 
 
 def _pairs(node: MapNode) -> Iterator[tuple[Node, Node]]:
-    """Yield a mapping's own key-value pairs, then the pairs merged in with `<<`, nearest first."""
+    """Yield a YAML mapping's own key-value pairs, then those from its `<<` merge keys, in order of precedence."""
     waiting = [node]
     seen = {id(node)}
     while waiting:
@@ -231,10 +234,10 @@ def _mappings(node: Node) -> list[MapNode]:
 
 
 def text_position(source: Source, node: ScalarNode, index: int) -> Mark | None:
-    """Return the source position of character `index` of a scalar's value, or None if it cannot be determined.
+    """Return the line and column in the file of character `index` of a YAML string, or None if it cannot be found.
 
-    `index` can be one past the end. YAML folding and indentation change only whitespace, so the other characters of
-    the value are matched against the source.
+    This lets an error point into a multi-line string. YAML folding and indentation change only whitespace, so the
+    position is found by matching the non-whitespace characters against the file. `index` may be one past the end.
     """
     visible = [(at, char) for at, char in enumerate(node.word[: index + 1]) if not char.isspace()]
     last: tuple[int, int, int] | None = None

@@ -30,12 +30,12 @@ T = TypeVar("T")
 
 
 class Fields(OptionReader):
-    """An `OptionReader` for a metric query, where values may contain placeholders and numbers may be strings.
+    """Reads and validates the fields of a metric query, which may have `{{...}}` placeholders and numbers as strings.
 
     Each method reads one field. If the value is invalid, the method adds to `problems` and returns the default.
 
-    `filled` means that placeholders have been substituted, so a remaining one is an error. Otherwise a string with a
-    placeholder is accepted without validation, because its final value is not known yet.
+    Pass `filled=True` if the placeholders have already been substituted. A remaining one is then an error. Otherwise a
+    string with a placeholder is accepted without validation, because its final value is not known yet.
     """
 
     _UNKNOWN_KEY_MAX = 40
@@ -54,7 +54,10 @@ class Fields(OptionReader):
         self.problems = [] if problems is None else problems
 
     def has_placeholder(self, *keys: str) -> bool:
-        """Return True if any of these fields still has a placeholder, so it cannot be checked against other fields."""
+        """Return True if any of these fields has a `{{...}}` placeholder that will be substituted later.
+
+        Callers use this to skip checks that need the field's final value.
+        """
         return not self._filled and any(has_placeholder(self._values.get(key)) for key in keys)
 
     def text(self, key: str, default: str = "", *, wanted: bool = False) -> str:
@@ -68,7 +71,10 @@ class Fields(OptionReader):
         return value
 
     def any_text(self, key: str, *, wanted: bool = False) -> str:
-        """Read a string unchanged, with any line breaks or placeholders. With `wanted`, it must not be blank."""
+        """Read a string field as it is, allowing line breaks and `{{...}}` placeholders.
+
+        If `wanted` is true, the field is required and must not be blank.
+        """
         value = self.json(key, wanted=wanted)
         if value is None:
             return ""
@@ -162,7 +168,7 @@ class Fields(OptionReader):
         return seconds
 
     def texts(self, key: str, *, wanted: bool = False) -> tuple[str, ...]:
-        """Read a list of strings without NUL characters. With `wanted`, the list must not be empty."""
+        """Read a list of strings without NUL characters. If `wanted` is true, it is required and must not be empty."""
         value = self.json(key, wanted=wanted)
         if value is None:
             return ()
@@ -183,7 +189,7 @@ class Fields(OptionReader):
         for name, item in value.items():
             text: JSON = str(item) if isinstance(item, int | float) and not isinstance(item, bool) else item
             if not is_sendable(name) or not name or not is_sendable(text):
-                self.wrong("expected a name with a string value", "", key, str(name)[:40])
+                self.wrong("expected a valid name as the key and a string as the value", "", key, str(name)[:40])
             elif not self._is_unresolved(text, key, name):
                 pairs[name] = text
         return pairs
@@ -224,7 +230,10 @@ class Fields(OptionReader):
             self.wrong(message, remedy, key)
 
     def _is_unresolved(self, value: JSON, *path: str | int) -> bool:
-        """Return True if the value has a placeholder. After substitution, also record that as a problem."""
+        """Return True if the value contains a `{{...}}` placeholder.
+
+        If placeholders should already have been substituted, also add an error to `problems`.
+        """
         if not has_placeholder(value):
             return False
         if self._filled:
@@ -253,4 +262,4 @@ def parse_query(what: str, query: Mapping[str, JSON], read: Callable[[Fields], T
 def refuse(what: str, problems: Iterable[Problem]) -> None:
     """Raise `PermanentBackendError` if a query for the provider named `what` has any problems."""
     if details := "; ".join(str(problem) for problem in problems):
-        raise PermanentBackendError(f"invalid {what} query: {details}", remedy="correct the template")
+        raise PermanentBackendError(f"invalid {what} query: {details}", remedy="fix the query in the AnalysisTemplate")

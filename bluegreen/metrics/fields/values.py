@@ -30,7 +30,7 @@ def number_of(value: JSON) -> float:
 
 
 def is_unitless(value: JSON) -> bool:
-    """Return True for a string that holds a number without a unit, as a substituted argument may."""
+    """Return True for a string that is a plain number, such as `"30"` rather than `"30s"`."""
     return isinstance(value, str) and value.isascii() and value.replace(".", "", 1).isdigit()
 
 

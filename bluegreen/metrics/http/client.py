@@ -208,7 +208,10 @@ class Http:
             return token
 
     async def _request_token(self, oauth2: OAuth2, access: Access) -> Reply:
-        """Request a token with the credentials in a header, as RFC 6749 prefers. If that fails, send them as a form."""
+        """Request an OAuth2 access token, sending the client credentials with HTTP Basic authentication.
+
+        RFC 6749 prefers that method. If it fails, try again with the credentials in the form body.
+        """
         form = {"grant_type": "client_credentials"}
         if oauth2.scopes:
             form["scope"] = " ".join(oauth2.scopes)

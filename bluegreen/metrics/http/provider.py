@@ -46,7 +46,10 @@ class HttpProvider:
 
     @classmethod
     def takes_s(cls, query: Mapping[str, JSON]) -> float:
-        """Return the query's timeout in seconds, or 0 if it sets none. The engine allows a measurement that long."""
+        """Return the query's timeout in seconds, or 0 if it sets none.
+
+        The engine uses this so that it does not time out the measurement before the request itself times out.
+        """
         fields = Fields(query, filled=False)
         if fields.has_placeholder(cls.TIMEOUT_FIELD):
             return PLACEHOLDER_TIMEOUT_S
@@ -62,7 +65,10 @@ class HttpProvider:
 
 @contextmanager
 def parsing(reply: Reply, server: str) -> Generator[None]:
-    """Convert errors from parsing an unexpected response to `BackendError`. `server` is the expected kind of server."""
+    """Context manager that turns errors from parsing an unexpected response into `BackendError`.
+
+    `server` names the product that was expected to respond, such as Prometheus, for the error message.
+    """
     try:
         yield
     except (AttributeError, IndexError, KeyError, OverflowError, TypeError, ValueError):

@@ -1,4 +1,8 @@
-"""The `influxdb` provider, for InfluxQL. It supports InfluxDB 1, and versions 2 and 3 with a mapped database."""
+"""The `influxdb` metric provider, which runs InfluxQL queries.
+
+It supports InfluxDB 1. It also supports InfluxDB 2 and 3 through their v1-compatible API, if the database name is
+mapped there.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +29,9 @@ class InfluxDB(HttpProvider):
     """
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON | NoData | Reading:
-        """Run one query. Return `NoData([])`, never 0, if no row has a value. A division by zero has no value.
+        """Run one query. If no row has a value, return `NoData([])` rather than 0.
+
+        InfluxDB returns 0 for a division by zero. Such a result is dropped, as if the row had no value.
 
         Raises `BackendError` or `PermanentBackendError` if the query fails.
         """
@@ -41,7 +47,7 @@ class InfluxDB(HttpProvider):
 
     @staticmethod
     def read_query(fields: Fields) -> tuple[HttpRequest, Access]:
-        """Parse a query into a request and its access settings."""
+        """Parse a query into an HTTP request and its connection settings (headers, authentication and TLS)."""
         if "profile" in fields or "|>" in str(fields.json("query")):
             remedy = "set address, database and query, and write the query in InfluxQL"
             key = "profile" if "profile" in fields else "query"

@@ -32,7 +32,10 @@ class _Token:
 
 
 def with_divisors(query: str) -> tuple[str, Mapping[str, int]]:
-    """Add a column for each divisor. Return the new query, and the 1-based original column for each added column.
+    """Rewrite an InfluxQL query to also select each divisor, so that a division by zero can be detected.
+
+    For example, `SELECT a / b` gets an extra column for `b`. Return the new query and a mapping. It maps the name of
+    each added column to the position (from 1) of the original column that contains the division.
 
     Divisions in a subquery are ignored. A query without a plain list of columns is returned unchanged.
     """

@@ -58,12 +58,18 @@ class Load:
 
     @staticmethod
     def check(query: Mapping[str, JSON]) -> Sequence[Problem]:
-        """Validate a query and return its problems. Whether the rollout owns the Service is checked by `measure`."""
+        """Validate a query and return its problems.
+
+        This does not check that the Service to be load-tested belongs to the rollout. `measure` checks that.
+        """
         return problems_of(query, plan_of)
 
     @staticmethod
     def takes_s(query: Mapping[str, JSON]) -> float:
-        """Return the longest time a measurement can take, in seconds. A placeholder counts as the field's maximum."""
+        """Return the longest time a measurement can take, in seconds.
+
+        If a field is still an unresolved `{{...}}` placeholder, assume its largest allowed value.
+        """
         fields = Fields(query, filled=False)
         plan = plan_of(fields)
         duration_s = DURATION_MAX_S if fields.has_placeholder("duration") else plan.duration_s
@@ -74,14 +80,16 @@ class Load:
         if plan.revision:
             addresses = await self._context.addresses(RevisionId(plan.revision))
             if not addresses:
-                raise BackendError("the target revision of the load has no available replicas")
+                raise BackendError("the revision to load-test has no available replicas")
             return [f"http://{address}" for address in addresses]
         services = self._context.services
         service = plan.service or self._context.preview
         if not service:
             remedy = "set service or revision in the query, or give the rollout a previewService"
-            raise PermanentBackendError("the load has no target: the rollout has no preview Service", remedy=remedy)
+            raise PermanentBackendError("nothing to load-test: the rollout has no preview Service", remedy=remedy)
         if service not in services:
             remedy = f"use one of these: {', '.join(sorted(services)) or 'none has an address'}"
-            raise PermanentBackendError("the load's target must be one of the rollout's own Services", remedy=remedy)
+            raise PermanentBackendError(
+                "the Service to load-test must be one of the rollout's own Services", remedy=remedy
+            )
         return [services[service]]

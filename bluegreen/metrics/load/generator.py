@@ -1,6 +1,6 @@
 """Sends requests on schedule and counts their results.
 
-This module needs only the standard library. See `sender` for the reason.
+This module may depend only on the standard library, so that the load generator's process starts quickly.
 """
 
 from __future__ import annotations
@@ -21,7 +21,11 @@ if TYPE_CHECKING:
 
 
 class LoadSchedule(NamedTuple):
-    """The requests to send and their timing. `targets[i]` has the requests of weight `weights[i]`, one per address."""
+    """The requests that a load test sends, and their timing.
+
+    A test can mix several kinds of request, such as different URL paths. For kind `i`, `weights[i]` is its relative
+    share of the traffic, and `targets[i]` holds one ready-made request for each server address.
+    """
 
     rate: float
     requests: int
@@ -121,9 +125,10 @@ class LoadGenerator:
         return ""
 
     def _idle_connection(self, request: TargetedRequest) -> HttpConnection | None:
-        """Return the most recently used idle connection to the request's destination, to keep few connections open.
+        """Return an idle connection to the request's host and port, or None if there is none.
 
-        If there is none, return None, and close another idle connection if a new one would exceed the limit.
+        The most recently used connection is preferred, so that few connections stay in use. If there is none and the
+        connection limit is reached, an idle connection to another host is closed to make room for a new one.
         """
         for index in range(len(self._idle) - 1, -1, -1):
             if self._idle[index].place == (request.host, request.port):

@@ -4,7 +4,7 @@ A full client library uses several times more CPU time than the request itself, 
 its own delays. Requests are therefore written as prepared bytes. Responses are parsed only far enough to find their
 status and their end (RFC 9112, section 6).
 
-This module imports only the standard library. See `metrics.load.sender` for the reason.
+This module imports only the standard library. That keeps the load generator's process quick to start.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ class HttpResponse:
             self.reusable = False  # the server sent data beyond the end of the response
 
     def closed(self) -> None:
-        """Handle the end of the connection. That completes a response that has no other delimiter."""
+        """Handle the connection being closed. This completes a response with no Content-Length or chunked encoding."""
         self.reusable = False
         self.done = self.done or self._step == self._rest
 
@@ -78,7 +78,7 @@ class HttpResponse:
         return True
 
     def _body(self, head: bytes) -> Step:
-        """Return the parser state for the body, according to how the headers delimit it."""
+        """Choose the parser step for the response body: chunked, fixed length, or until the connection closes."""
         coding = _CODING.findall(head)
         lengths = {value.strip() for value in _LENGTH.findall(head)}
         if self._bodiless or self.status in (204, 304):
@@ -135,7 +135,7 @@ class HttpResponse:
         return data
 
     def _skip(self) -> bool:
-        """Discard up to `_left` bytes from the buffer. Return True if none are left to discard."""
+        """Discard buffered body bytes, up to the number still expected (`_left`). Return True once all have arrived."""
         taken = min(self._left, len(self._buffer))
         del self._buffer[:taken]
         self._left -= taken

@@ -1,4 +1,4 @@
-"""Parses a `load` query into a plan, and enforces hard limits on it."""
+"""Parses the query of a `load` metric into a load test plan, and enforces limits such as the number of requests."""
 
 from __future__ import annotations
 
@@ -30,7 +30,10 @@ _SERVICE: Final = re.compile(r"[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?")
 
 @frozen
 class RequestKind:
-    """One kind of request in a load. `expect` holds the statuses that count as success, and None means 200 to 399."""
+    """One kind of request that a load test sends, such as a GET of one path.
+
+    `expect` holds the HTTP statuses that count as success. None means 200 to 399.
+    """
 
     path: str
     method: str = "GET"
@@ -42,7 +45,11 @@ class RequestKind:
 
 @frozen
 class LoadPlan:
-    """A parsed `load` query. The target is `revision` if set, else `service` if set, else the preview Service."""
+    """The parsed settings of a load test.
+
+    Requests go to the replicas of `revision` if that is set, otherwise to `service`, and by default to the preview
+    Service.
+    """
 
     rate: float
     duration_s: float
@@ -82,7 +89,11 @@ def plan_of(fields: Fields) -> LoadPlan:
 
 
 def _request_kinds(fields: Fields) -> tuple[RequestKind, ...]:
-    """Return a request kind for each entry of `paths`, with top-level fields as defaults, or else a single kind."""
+    """Return the kinds of request that the load test sends: one for each entry of the query's `paths` list.
+
+    The query's top-level fields, such as `method`, are the defaults for each entry. Without `paths`, they describe the
+    only kind of request.
+    """
     if "paths" not in fields:
         fields.json("paths")
         return (_request_kind(fields, None),)

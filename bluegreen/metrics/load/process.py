@@ -1,4 +1,4 @@
-"""Sends a load from a separate process, which always exits when the measurement ends."""
+"""Runs a load test in a child process, and makes sure that the process exits when the measurement ends."""
 
 from __future__ import annotations
 
@@ -32,7 +32,10 @@ class _Sender(asyncio.SubprocessProtocol):
 
 
 async def send(schedule: LoadSchedule) -> JSON:
-    """Send a load and return its result. Raises `BackendError` if the process cannot be started or is killed."""
+    """Run a load test in a child process and return its statistics.
+
+    Raises `BackendError` if the process cannot be started or is killed.
+    """
     if not sys.executable or getattr(sys, "frozen", False):  # an embedded interpreter cannot start another Python
         return await LoadGenerator(schedule).run()
     try:
@@ -43,7 +46,7 @@ async def send(schedule: LoadSchedule) -> JSON:
             start_new_session=True,  # keep terminal signals such as Ctrl-C for the parent process
         )
     except OSError as error:
-        raise BackendError(f"the process that sends the load could not be started: {error.strerror}") from None
+        raise BackendError(f"the load generator process could not be started: {error.strerror}") from None
     try:
         cast("asyncio.WriteTransport", transport.get_pipe_transport(0)).write(pickle.dumps(schedule))
         await sender.exited.wait()
@@ -52,6 +55,6 @@ async def send(schedule: LoadSchedule) -> JSON:
         transport.close()  # kills the process if it is still running
         await sender.exited.wait()
     if code:
-        raise BackendError(f"the process that sends the load exited early with code {code}")
+        raise BackendError(f"the load generator process exited early with code {code}")
     result: JSON = json.loads(sender.output)
     return result

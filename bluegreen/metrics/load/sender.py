@@ -1,4 +1,4 @@
-"""The script that sends one load. It runs in its own process, so that a busy parent cannot delay requests.
+"""The script that runs one load test. It has its own process, so that a busy parent cannot delay requests.
 
 It reads a pickled `LoadSchedule` from standard input, because other users can see arguments and the environment. The
 parent keeps standard input open for as long as it wants the result. The result is printed as JSON.

@@ -1,4 +1,4 @@
-"""Serialises a plan's requests for each target address in advance, so that the sender only has to write bytes."""
+"""Encodes a load test's HTTP requests in advance for each server address, so that sending one costs little CPU time."""
 
 from __future__ import annotations
 

@@ -35,7 +35,7 @@ _NO_PARTIAL_RESPONSE: Final = {"partial_response": "false", "deny_partial_respon
 
 @frozen
 class _Range:
-    """The unevaluated fields of a range query. `now` is resolved when the query is sent."""
+    """The start, end and step of a range query, kept unevaluated so that `now()` means the time when it is sent."""
 
     start: JSON
     end: JSON
@@ -54,7 +54,8 @@ class _PrometheusQuery:
 class Prometheus(HttpProvider):
     """The `prometheus` metric provider, with Argo's fields.
 
-    A vector becomes a list of numbers, a matrix one flat list, and a scalar a number. Labels are returned alongside.
+    A vector becomes a list of numbers, a matrix one flat list, and a scalar a number. The labels of each series are
+    returned together with the values.
     """
 
     def __init__(self, context: Context) -> None:
@@ -96,7 +97,7 @@ class Prometheus(HttpProvider):
 
     @staticmethod
     def read_query(fields: Fields) -> _PrometheusQuery:
-        """Parse a query, including its address, timeout and access settings."""
+        """Parse a query, including the server's address, the timeout, and the authentication and TLS settings."""
         range_fields = fields.mapping("rangeQuery")
         parsed = _PrometheusQuery(
             fields.address("address", variable=ADDRESS_VARIABLE),
@@ -128,7 +129,10 @@ def _check_time(fields: Fields, key: str, read: Callable[[JSON], object], messag
 
 
 def _refuses_parameters(reply: Reply) -> bool:
-    """Return True if the server rejected unknown parameters. Google's Managed Prometheus does, in its own format."""
+    """Return True if the server rejected the request because it has URL parameters that the server does not know.
+
+    Google's Managed Prometheus does this, and uses its own error format.
+    """
     return reply.status == 400 and (
         '"errorType"' not in reply.text or any(name in reply.text for name in _NO_PARTIAL_RESPONSE)
     )

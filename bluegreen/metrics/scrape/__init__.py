@@ -94,14 +94,17 @@ class Scrape:
 
     @staticmethod
     def takes_s(query: Mapping[str, JSON]) -> float:
-        """Return the longest time a measurement can take, in seconds. A placeholder counts as the field's maximum."""
+        """Return the longest time a measurement can take, in seconds.
+
+        If a field is still an unresolved `{{...}}` placeholder, assume its largest allowed value.
+        """
         fields = Fields(query, filled=False)
         parsed = _read(fields)
         interval_s = INTERVAL_MAX_S if fields.has_placeholder("interval") else parsed.interval_s
         return interval_s + 2 * (TIMEOUT_MAX_S if fields.has_placeholder("timeout") else parsed.timeout_s)
 
     async def _scrape_twice(self, query: _ScrapeQuery) -> list[Pair]:
-        """Return both scrapes of every replica that existed from the first scrape to the second."""
+        """Scrape every replica twice, and return both results for each. Skip replicas that go away in between."""
         first = await self._scrape_all(query, await self._context.addresses(query.revision))
         await asyncio.sleep(query.interval_s)
         current = await self._context.addresses(query.revision)

@@ -149,7 +149,10 @@ def samples(text: str) -> list[Sample]:
 
 
 def histogram_quantile(quantile: float, buckets: Mapping[float, float]) -> float:
-    """Estimate a quantile as Prometheus does: linearly within a bucket, or as the highest finite bound in the last.
+    """Estimate a quantile from histogram buckets, like Prometheus's `histogram_quantile`.
+
+    The value is interpolated linearly within its bucket. If it falls in the `+Inf` bucket, the result is the highest
+    finite upper bound.
 
     `buckets` maps upper bounds to cumulative counts or rates. The result is NaN if they hold too little data.
     """
@@ -179,7 +182,10 @@ def _matching(candidates: Iterable[Sample], of: Selector) -> Iterator[Sample]:
 
 
 def _increases(pair: Pair, of: Selector) -> Iterator[tuple[Labels, float]]:
-    """Yield the increase of each matching counter. A counter that decreased or is new is taken to start from 0."""
+    """Yield the labels and the increase between two scrapes of each counter that the selector `of` matches.
+
+    A counter that is new, or that decreased because it was reset, is taken to have started from 0.
+    """
     before = {sample.labels: sample.value for sample in _matching(pair.before, of)}
     for sample in _matching(pair.after, of):
         previous = before.get(sample.labels, 0.0)

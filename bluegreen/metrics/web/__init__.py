@@ -43,7 +43,7 @@ class Web(HttpProvider):
 
     @staticmethod
     def read_query(fields: Fields) -> tuple[HttpRequest, Access, str]:
-        """Parse a query into a request, its access settings and the JSONPath of the value."""
+        """Parse a query into an HTTP request, its authentication and TLS settings, and the JSONPath of the result."""
         url = fields.address("url")
         method = fields.choice("method", "GET", METHODS)
         body = _body(fields, method)

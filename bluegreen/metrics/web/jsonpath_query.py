@@ -40,7 +40,9 @@ _UNESCAPED_DOT: Final = re.compile(r"(?<!\\)\.")
 
 @lru_cache(maxsize=256)
 def compiled(path: str) -> tuple[JSONPath, ...]:
-    """Compile a JSONPath into a sequence of queries. The result is the first match of the first query that has any.
+    """Compile a JSONPath, in kubectl or RFC 9535 syntax, into one or more RFC 9535 queries.
+
+    To evaluate the path, run the queries in order and take the first match.
 
     Raises `ValueError`, with a message for the user, if the path is invalid.
     """
@@ -62,7 +64,10 @@ def compiled(path: str) -> tuple[JSONPath, ...]:
 
 
 def _translate(path: str, standard_error: str) -> tuple[JSONPath, ...]:
-    """Translate a client-go path into RFC 9535 queries. `standard_error` is the library's error for the original."""
+    """Translate a JSONPath in the kubectl (client-go) syntax into RFC 9535 queries.
+
+    `standard_error` is the error from the earlier attempt to parse `path` as RFC 9535.
+    """
     translated = list[JSONPath]()
     queries = [*_queries(path if "{" in path else f"{{{path}}}")]
     if len(queries) > _QUERIES_MAX or sum(".." in query for query in queries) > 1:
@@ -101,7 +106,7 @@ def _query(plain: str) -> JSONPath:
 
 
 def _queries(template: str) -> Iterator[str]:
-    """Yield the queries for each pair of braces in a template, in order."""
+    """Yield the RFC 9535 queries for each `{...}` expression in a kubectl-style JSONPath template, in order."""
     before, *_ = template.partition("{")
     if before.strip():
         raise ValueError("the path must start with {, because text before it would become the result")
@@ -121,7 +126,10 @@ def _queries(template: str) -> Iterator[str]:
 
 
 def _paths(bases: Sequence[str], expression: str) -> list[str]:
-    """Append the steps of an expression to each base path, and return all resulting paths."""
+    """Translate a kubectl-style JSONPath expression to RFC 9535, and append it to each path in `bases`.
+
+    Return all resulting paths. A union such as `[0,1]` gives one path for each alternative.
+    """
     paths = list(bases)
     position = 0
     deep = ""
@@ -141,7 +149,10 @@ def _paths(bases: Sequence[str], expression: str) -> list[str]:
 
 
 def _segments(step: re.Match[str]) -> list[str]:
-    """Translate one step into RFC 9535 segments. A union gives one segment for each alternative."""
+    """Translate one step of a kubectl-style JSONPath, such as `.name` or `[0]`, into RFC 9535 syntax.
+
+    A union such as `[0,1]` gives one result for each alternative.
+    """
     if step["key"] is not None:
         return ["[*]"] if step["key"] == "*" else [_key(step["key"])]
     if step["filter"] is not None:

@@ -42,7 +42,7 @@ class Caddy:
         self._fd = os.open(folder, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
 
     async def close(self) -> None:
-        """Close the handle on Caddy's folder. Caddy keeps running."""
+        """Close this object's file descriptor for Caddy's folder. Caddy keeps running."""
         os.close(self._fd)
 
     def running(self) -> Process | None:

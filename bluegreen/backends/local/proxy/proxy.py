@@ -1,6 +1,7 @@
-"""The proxy of one rollout: a Caddy process with a fixed configuration, and one route file per slot.
+"""The reverse proxy of one rollout: a Caddy process with a fixed configuration.
 
-Traffic is switched by renaming a route file, which loses no requests. Changing Caddy's configuration would restart its
+Caddy reads its upstreams from two route files, one for active traffic and one for preview traffic. Traffic is switched
+by atomically replacing a route file, which loses no requests. Changing Caddy's configuration instead would restart its
 servers, and a restarting server closes connections on which a request has just arrived.
 """
 
@@ -34,9 +35,10 @@ QUIET_S = 0.05
 
 
 class Proxy:
-    """The proxy of the rollout stored in `folder`. Any process may read it, but only the supervisor may change it.
+    """Controls the Caddy reverse proxy of the rollout whose state is in `folder`.
 
-    `pools` returns the current addresses of each revision's ready replicas.
+    Any process may read the routes. Only the supervisor, the process that holds the rollout's lock, may change them.
+    `pools` is a function that returns the current addresses of each revision's ready replicas.
     """
 
     def __init__(self, folder: Path, pools: Callable[[], Mapping[RevisionId, Collection[str]]] = dict) -> None:
@@ -53,7 +55,11 @@ class Proxy:
     # Reading the state.
 
     def route(self, slot: Slot) -> tuple[SlotRoute | Foreign, str]:
-        """Return the slot's route and its version. For a file that bluegreen did not write, the version is its text."""
+        """Read the active or preview route (`slot`) from its file. Return it with its concurrency token.
+
+        The token works like a resourceVersion: pass it as `if_version` to change the route. If the file was edited by
+        hand, the route is `Foreign` and the token is the file's whole text.
+        """
         try:
             text = self._file(slot).read_text(errors="replace")
         except FileNotFoundError:
@@ -62,7 +68,7 @@ class Proxy:
         return route, route.version if isinstance(route, SlotRoute) else text
 
     async def listens_on(self) -> set[str]:
-        """Return the addresses that this proxy, or the proxies of version 0.1, listen on."""
+        """Return the addresses that the rollout's proxy listens on, including proxies left running by bluegreen 0.1."""
         return self.caddy.listens_on() | await self._old.listens_on()
 
     async def in_flight(self) -> Mapping[str, int]:
@@ -77,10 +83,10 @@ class Proxy:
     # Changing routes.
 
     async def point(self, slot: Slot, revision: RevisionId | None, *, if_version: str) -> None:
-        """Route the slot to the revision's ready replicas, or to no replica if `revision` is None.
+        """Send active or preview traffic (`slot`) to the revision's ready replicas, or nowhere if `revision` is None.
 
-        New requests use the new route as soon as this returns. Raises `Conflict` and changes nothing if the slot's
-        version differs from `if_version`.
+        New requests use the new route as soon as this returns. `if_version` is the concurrency token that was read with
+        the route. If the route has changed since then, this raises `Conflict` and changes nothing.
         """
         self.caddy.must_run()
         route = SlotRoute.new(revision, self._pools().get(revision, ()) if revision else ())
@@ -90,7 +96,7 @@ class Proxy:
         await self.refresh()  # a replica may have stopped in the meantime
 
     async def refresh(self) -> bool:
-        """Update each slot to route to exactly the ready replicas of its revision.
+        """Update the active and preview routes, so that each lists exactly the ready replicas of its revision.
 
         Returns False if a route file cannot be written. `supervise` retries in that case.
         """
@@ -106,7 +112,11 @@ class Proxy:
         return True
 
     def _corrected_route(self, slot: Slot) -> tuple[SlotRoute, str] | None:
-        """Return the slot's corrected route and its current version, or None if the route is up to date."""
+        """Check whether the active or preview route (`slot`) still lists exactly its revision's ready replicas.
+
+        Return None if it needs no update. Otherwise return the updated route, and the concurrency token with which to
+        write it.
+        """
         route, version = self.route(slot)
         if isinstance(route, Foreign) or route.revision is None:
             return None
@@ -114,7 +124,9 @@ class Proxy:
         return None if route.addresses == desired.addresses else (desired, version)
 
     async def _replace(self, slot: Slot, route: SlotRoute, if_version: str) -> None:
-        """Write the slot's route file. Raises `Conflict` on a version mismatch, and `BackendError` if the write fails.
+        """Write the file of the active or preview route (`slot`), if its concurrency token is still `if_version`.
+
+        Raises `Conflict` if the token differs, and `BackendError` if the write fails.
 
         On cancellation this waits for the write to finish, so no write can land after the call has ended.
         """
@@ -133,12 +145,16 @@ class Proxy:
             raise BackendError(f"cannot write {self._file(slot)}: {error.strerror}") from error
 
     def _write(self, slot: Slot, text: str, if_version: str) -> None:
-        """Compare the version and replace the route file atomically. Safe against concurrent writers and power loss."""
+        """Atomically replace the active or preview route file with `text`.
+
+        Raises `Conflict` if the file's concurrency token is not `if_version`. A file lock protects against concurrent
+        writers, and fsync against power loss.
+        """
         folder = os.open(self.caddy.folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         try:
             fcntl.flock(folder, fcntl.LOCK_EX)
             if self.route(slot)[1] != if_version:
-                raise Conflict(f"the {slot} slot changed since it was read")
+                raise Conflict(f"another writer changed the {slot} route after it was read")
             new = self.caddy.folder / f"{slot.value}.new"
             with new.open("w") as file:
                 file.write(text)
@@ -157,8 +173,9 @@ class Proxy:
     async def start(self, listen: Mapping[Slot, str], trusted_proxies: Sequence[str] = ()) -> None:
         """Start the proxy or adopt the running one, and update its configuration. Raises `BackendError` on failure.
 
-        The route of a slot that has no listen address is cleared. The proxies of version 0.1 keep running until this
-        proxy serves the same routes, and are stopped before this returns.
+        `listen` has the listen addresses for active and preview traffic. If either has no address, its route is
+        cleared. Proxies left running by bluegreen 0.1 keep serving until this proxy has the same routes, and are
+        stopped before this returns.
         """
         for slot in Slot:
             route, version = self.route(slot)  # each slot needs a file, or Caddy logs an error for every request
@@ -184,7 +201,7 @@ class Proxy:
             await self._old.stop(GRACE_S)
 
     async def supervise(self, listen: Mapping[Slot, str], trusted_proxies: Sequence[str] = ()) -> None:
-        """Restart the proxy whenever it dies, and keep the slots routed to ready replicas. Runs until cancelled."""
+        """Restart the proxy whenever it dies, and keep its routes pointed at ready replicas. Runs until cancelled."""
         for check in itertools.count(1):
             await asyncio.sleep(CHECK_S)
             try:

@@ -1,9 +1,10 @@
-"""The proxy's route files, one per slot, and the Caddy configuration that reads them. A route file contains:
+"""The proxy's two route files (active and preview), and the Caddy configuration that reads them. A file contains:
 
     VERSION COUNT REVISION ADDRESS ADDRESS ...
 
-Caddy reads the slot's file on every request. Renaming a new file over the old one therefore switches traffic without a
-change to Caddy's configuration.
+VERSION is a concurrency token, like a resourceVersion. COUNT is the number of replica addresses. Caddy reads the file
+on every request. Renaming a new file over the old one therefore switches traffic without a change to Caddy's
+configuration.
 """
 
 from __future__ import annotations
@@ -31,10 +32,11 @@ _STREAM_CLOSE_DELAY: Final = "24h"
 
 @frozen
 class SlotRoute:
-    """The route of one slot: a revision and the addresses of its replicas. If `revision` is None, nothing is served.
+    """The active or preview route: a revision and its replicas' addresses. If `revision` is None, nothing is served.
 
-    `version` is the first word of the route file, and is a new random value for each write. A content hash would repeat
-    when an earlier route is restored, and would then let a late write from a stalled supervisor succeed.
+    `version` is a concurrency token, like a resourceVersion, and is stored as the first word of the route file. It is
+    random for each write rather than a content hash. A hash would repeat after a rollback, so a delayed write from a
+    stalled process could pass the check.
     """
 
     version: str
@@ -43,13 +45,16 @@ class SlotRoute:
 
     @staticmethod
     def new(revision: RevisionId | None, addresses: Collection[str] = ()) -> SlotRoute:
-        """Create a route with a new version, to at most `REPLICAS_MAX` of the addresses."""
+        """Create a route to the revision's replicas, with a new random concurrency token.
+
+        Only the first `REPLICAS_MAX` addresses, in sorted order, are used.
+        """
         targets = sorted(set(addresses))[:REPLICAS_MAX] if revision else ()
         return SlotRoute(secrets.token_hex(8), revision, tuple(targets))
 
     @property
     def shows(self) -> Shown:
-        """The revision that the slot routes to, or `NOTHING`."""
+        """The revision that this route sends traffic to, or the constant `NOTHING` if there is none."""
         return NOTHING if self.revision is None else self.revision
 
     def text(self) -> str:
@@ -58,7 +63,7 @@ class SlotRoute:
 
 
 def read_route(text: str) -> SlotRoute | Foreign:
-    """Parse a route file. Return `Foreign` if bluegreen did not write it."""
+    """Parse the text of a route file. Return a `Foreign` marker if it was edited by hand or by another program."""
     match = _FILE.fullmatch(text)
     if match:
         name = match[2]
@@ -106,7 +111,11 @@ def _server_routes(slot: Slot) -> list[JSON]:
 
 
 def _route_matcher(count: int) -> JSON:
-    """Return a matcher that captures the fields of a route file with `count` addresses. Other counts fail early."""
+    """Return a Caddy regexp matcher for a route file that lists exactly `count` replica addresses.
+
+    It captures the revision and each address. The file states its count near the start, so other files are rejected
+    quickly.
+    """
     return {"name": "to", "pattern": rf"^[^ ]+ {count}" + " ([^ ]+)" * (count + 1) + "$"}
 
 

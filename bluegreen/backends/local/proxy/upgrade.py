@@ -34,17 +34,17 @@ GRACE_S: Final = 30.0
 
 
 class OldProxies:
-    """The proxies of version 0.1 in a rollout's folder. Most rollouts have none."""
+    """The Caddy processes and files that bluegreen 0.1 left in a rollout's folder. Most rollouts have none."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
 
     def exist(self) -> bool:
-        """Return True if any file of the old proxies remains."""
+        """Return True if the rollout's folder still has files from the proxies of bluegreen 0.1."""
         return any(os.path.lexists(self._folder / name) for name in (LIVE, FRONT, *BACKS))
 
     def revision(self, slot: Slot) -> RevisionId | None:
-        """Return the revision that the old proxies last routed the slot to, or None."""
+        """Return the revision that bluegreen 0.1's proxies last sent active or preview traffic (`slot`) to, or None."""
         try:
             back = os.readlink(self._folder / LIVE).partition("/")[0]
             config = json.loads((self._folder / back / "caddy.json").read_text())
@@ -54,7 +54,7 @@ class OldProxies:
         return RevisionId(revision) if isinstance(revision, str) else None
 
     async def listens_on(self) -> set[str]:
-        """Return the addresses that the old front proxy listens on."""
+        """Return the addresses on which the client-facing proxy of bluegreen 0.1 listens."""
         async with self._opened(FRONT) as proxies:
             return set().union(*(caddy.listens_on() for caddy in proxies))
 
@@ -69,7 +69,10 @@ class OldProxies:
         return counts
 
     async def stop(self, grace_s: float) -> None:
-        """Stop the old proxies, front first, once their in-flight requests have finished. Then delete their files."""
+        """Stop the proxies of bluegreen 0.1 once their in-flight requests have finished, and delete their files.
+
+        The client-facing proxy is stopped first, then the proxies behind it.
+        """
         for names in ((FRONT,), BACKS):
             async with self._opened(*names) as proxies:
                 running = [leader for caddy in proxies if (leader := caddy.running())]

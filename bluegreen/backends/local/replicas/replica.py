@@ -38,7 +38,10 @@ def backoff_s(crashes: int) -> float:
 
 
 class ReplicaSupervisor:
-    """Keeps one replica in the state that the database specifies, for one lifetime of its process."""
+    """Starts, probes and stops one replica, according to its row in the database.
+
+    An instance handles one run of the replica's process. A restart after a crash uses a new instance.
+    """
 
     def __init__(
         self, place: Place, store: StateStore, proxy: Proxy, revision: RevisionRow, pod: LocalPod, number: int
@@ -93,7 +96,11 @@ class ReplicaSupervisor:
         return launch(self._pod, revision.id, port=row.port, marker=row.marker, folder=revision.folder)
 
     async def _find(self, row: ReplicaRow) -> Process | None:
-        """Return the replica's running process, or None. A process whose pid was never saved is found by its marker."""
+        """Return the replica's running process, or None.
+
+        If bluegreen crashed before it saved the pid, the process is found by a unique marker in its environment
+        variables.
+        """
         if row.process is not None:
             return row.process if process.alive(row.process) else None
         if not row.marker:
@@ -106,7 +113,11 @@ class ReplicaSupervisor:
         return running
 
     async def _start(self, row: ReplicaRow, port: ExitStack) -> None:
-        """Start the replica's process. `port` holds the reservation that keeps other supervisors off its port."""
+        """Reserve a free TCP port and start the replica's process on it.
+
+        The reservation is added to the exit stack `port`. Until that is closed, no other bluegreen process assigns the
+        same port.
+        """
         port.close()
         number, reserved = reserve_port(self._place, self._store)
         port.enter_context(reserved)
@@ -215,7 +226,10 @@ class ReplicaSupervisor:
         return f"is not ready: {failure}{crashed}{hint}"
 
     async def _wait_until_drained(self, row: ReplicaRow) -> None:
-        """Wait until no slot routes to the replica and it has no in-flight requests, or until the grace period ends."""
+        """Wait until the replica is out of the proxy's routes and has no in-flight requests.
+
+        The wait is limited to the pod's termination grace period.
+        """
         await self._proxy.refresh()  # remove the replica from the routes even if the grace period is 0
         with suppress(TimeoutError):
             async with asyncio.timeout(self._pod.grace_s):

@@ -53,7 +53,10 @@ def _ports_above_ephemeral_range() -> range:
 
 
 def _routed_ports(place: Place) -> set[int]:
-    """Return the ports that any rollout in the state directory routes to, including rollouts with no supervisor."""
+    """Return the replica ports that appear in the proxy routes of any rollout in the state directory.
+
+    This includes rollouts that no bluegreen process is currently managing.
+    """
     ports: set[int] = set()
     for slot in Slot:
         for path in place.state_dir.glob(f"*/proxy/{slot.value}"):

@@ -219,8 +219,8 @@ class _ContainerReader:
             message = f"{value.get('port')!r} is not a port of the container; its named ports are: {names}"
             self.findings.refuse((*path, "port"), message)
         elif self.port is not None and number != self.port:
-            message = f"a local replica has only one port (PORT), which stands for port {self.port}, not {number}"
-            self.findings.refuse((*path, "port"), message, f"use port {self.port}, or exec")
+            message = f"cannot use port {number}: a local replica serves only container port {self.port} (on $PORT)"
+            self.findings.refuse((*path, "port"), message, f"use port {self.port}, or an exec command")
 
     def text(self, value: Mapping[str, JSON], name: str, path: FieldPath) -> str:
         text = value.get(name)

@@ -57,7 +57,11 @@ _PROBE_WARNINGS = {
 
 @frozen
 class FieldSupport:
-    """The known fields of an object: supported, refused (with the reason), and ignored because they need a cluster."""
+    """Says how the local backend treats each field of a pod spec or container.
+
+    `supported` fields work. `refused` fields are errors, and map to the reason. `ignored` fields only matter in a
+    cluster, and give a warning.
+    """
 
     supported: set[str]
     refused: Mapping[str, str] = field(factory=dict[str, str])
@@ -80,7 +84,11 @@ class Findings:
         self.problems.append(Problem(path, message, remedy))
 
     def check_fields(self, value: Mapping[str, JSON], path: FieldPath, known: FieldSupport) -> None:
-        """Add an error or a warning for each unsupported field of the object. Empty known fields are skipped."""
+        """Add an error or a warning for each field in `value` that the local backend does not support.
+
+        `known` lists the supported, rejected and ignored fields. A rejected or ignored field is not reported if it is
+        empty.
+        """
         for name in value:
             if name in known.supported or (value[name] in (None, [], {}) and name in {*known.refused, *known.ignored}):
                 continue

@@ -57,6 +57,8 @@ def launch(pod: LocalPod, revision: RevisionId, *, port: int, marker: str, folde
 
     A relative `workingDir` is resolved against `folder`. A container variable may refer to earlier ones, and to PORT,
     BLUEGREEN_REVISION and BLUEGREEN_IMAGE. A PORT declared in the template is overridden.
+
+    `marker` is a unique string that is put in the environment, so that the process can be found if its pid is lost.
     """
     builtin = {"PORT": str(port), "BLUEGREEN_REVISION": revision, "BLUEGREEN_IMAGE": pod.image}
     declared: dict[str, str] = {}
@@ -89,7 +91,7 @@ def exit_code(process: Process) -> int | None:
 
 
 def find(marker: str) -> Process | None:
-    """Return the running process that was started with this marker in its environment, or None."""
+    """Find a replica's running process by the unique `marker` string in its environment. Return None if not found."""
     entry = f"{MARKER}={marker}".encode()
     for pid in pids():
         try:

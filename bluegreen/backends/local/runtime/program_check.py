@@ -95,7 +95,7 @@ def program_warnings(rollout: Rollout, pod: LocalPod) -> Iterator[Problem]:
 
 
 def _argument_paths(rollout: Rollout) -> list[FieldPath]:
-    """Return the manifest path of each argument of the replica's command line."""
+    """Return the manifest field path of each argument of the replica's command line, for warnings to point at."""
     container = rollout.template["spec"]["containers"][0]
     command = container.get("command") or ()
     args = container.get("args") or ()
@@ -118,7 +118,10 @@ def _exec_action_warnings(pod: LocalPod, started: Launch) -> Iterator[Problem]:
 
 
 def _hook_warnings(rollout: Rollout, home: str) -> Iterator[Problem]:
-    """Check the command hooks. The policy has one list of hooks per hook point, which determines their paths."""
+    """Yield a warning for each command hook whose program would fail to start now.
+
+    Each warning has the hook's field path in the policy, such as `hooks.beforePreview[0].command`.
+    """
     seen = Counter[HookPoint]()
     for hook in rollout.policy.hooks:
         arguments = hook.options.get("argv")

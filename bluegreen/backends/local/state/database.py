@@ -101,7 +101,10 @@ def translate_errors(path: Path) -> Generator[None]:
 
 
 def _connection_class(path: Path) -> type[sqlite3.Connection]:
-    """Return a connection class that applies `translate_errors` to every statement and fetch, where damage shows up."""
+    """Return a SQLite connection class that converts SQLite errors to `BackendError` or `RecordDamaged`.
+
+    It covers every statement and every fetch, because file corruption may be detected only when rows are read.
+    """
 
     class Cursor(sqlite3.Cursor):
         def execute(self, *args: Any) -> Self:
@@ -128,7 +131,10 @@ def _connection_class(path: Path) -> type[sqlite3.Connection]:
 
 
 class DatabaseWatch:
-    """Detects writes to the database since the last `mark`, using its own connection, which never writes."""
+    """Detects writes to the SQLite database. Call `mark()` to set a baseline, then `changed()` to wait for a write.
+
+    It uses its own connection, which never writes.
+    """
 
     def __init__(self, path: Path) -> None:
         self._connection = connect(path, durable=False)
@@ -139,7 +145,7 @@ class DatabaseWatch:
         self._seen.observe(self._version())
 
     async def changed(self, timeout_s: float | None = None) -> None:
-        """Wait for a write made after the last `mark`, or until `timeout_s` seconds have passed."""
+        """Wait until the database has been written to since `mark()` was last called, or for `timeout_s` seconds."""
         seen = self._seen.wait()
         with suppress(TimeoutError):
             async with asyncio.timeout(timeout_s):

@@ -37,7 +37,8 @@ T = TypeVar("T")
 class LogLine:
     """One line of a replica's log, and the time when it was written.
 
-    If `about` is True, no supervisor was running then, and the line may have been written earlier than `at`.
+    `at` is when bluegreen noticed the line. If `about` is True, the time is only an upper bound: no bluegreen process
+    was watching the log when the line was written.
     """
 
     log: ReplicaLog
@@ -47,7 +48,10 @@ class LogLine:
 
 
 class LogKeeper:
-    """Records when a rollout's logs grow, and rotates them. Only the supervisor has one."""
+    """Records when a rollout's log files grow, to give their lines timestamps, and rotates the files.
+
+    It runs only in the process that supervises the replicas.
+    """
 
     def __init__(self, place: Place) -> None:
         self._place = place
@@ -120,7 +124,10 @@ class _LogReader:
         self._seen = 0  # the log's size at the last check; timestamps up to here are recorded, or never will be
 
     def is_fresh(self) -> bool:
-        """Return True if the log has new lines that the supervisor may be about to timestamp."""
+        """Return True if the log has lines that were written just now and have no timestamp yet.
+
+        The process that supervises the replicas adds timestamps shortly afterwards, so a reader can wait for them.
+        """
         try:
             file_stat = self._log.path.stat()
         except FileNotFoundError:

@@ -58,8 +58,9 @@ class RevisionRow:
 class ReplicaRow:
     """A stored replica. All times are `now_s` values.
 
-    - `marker` is set and `pid` is 0 if the replica was being started and its pid was never saved.
-    - `started` begins with the ID of the boot in which the replica last ran.
+    - `marker` is a unique string in the process's environment. It is saved before the process starts, so the process
+      can be found even if bluegreen crashed before saving `pid`, which is then 0.
+    - `started` is the kernel's boot ID and the process's start time, used to detect a reboot or a reused pid.
     - `ready_since` is None while the replica is not ready.
     - `next_start` is the earliest time for a restart.
     - `leaving` is 1 while the replica is being stopped.
@@ -97,7 +98,7 @@ class ReplicaRow:
 
     @property
     def of_this_boot(self) -> bool:
-        """True if the replica has run since the last reboot, so its stored times are comparable with `now_s`."""
+        """True if the replica has run since the last reboot. If not, its stored monotonic times are meaningless."""
         return self.started.partition(":")[0] == boot()
 
 
@@ -172,7 +173,10 @@ class StateStore:
         self._connection.execute("UPDATE revisions SET was_ready = 1 WHERE id = ? AND NOT was_ready", (revision,))
 
     def ensure(self, revision: RevisionId, replicas: int) -> None:
-        """Scale the revision up to at least `replicas`, and always change its version.
+        """Scale the revision up to at least `replicas`.
+
+        The revision's concurrency token (like a resourceVersion) changes even if the count does not. A scale-down based
+        on an earlier read then fails.
 
         Raises `Conflict` if the revision does not exist.
         """
@@ -200,7 +204,11 @@ class StateStore:
             self._set_desired(revision, min(row.wanted, replicas))
 
     def forget(self, revision: RevisionId, if_version: str) -> None:
-        """Delete a revision. Raises `Conflict` if it still has replicas or its version differs from `if_version`."""
+        """Delete a revision's row from the database.
+
+        Raises `Conflict` if the revision still has replicas, or if its concurrency token (like a resourceVersion) is no
+        longer `if_version`.
+        """
         with self._transaction():
             if self.revision(revision) is None:
                 return
