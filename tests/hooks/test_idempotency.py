@@ -115,7 +115,7 @@ async def test_a_key_that_was_used_for_another_body_needs_another_attempt(steps:
         again = await run(steps, call(server.url, body={"n": 2}, resumed=True), key(number=1))
     assert (first.retry, again.retry) == (False, False)
     assert "a new Idempotency-Key" not in first.error
-    assert "retry: a new attempt has a new Idempotency-Key" in again.error
+    assert "retry the release to get a new Idempotency-Key" in again.error
 
 
 async def test_what_is_sent_is_the_same_after_an_upgrade(steps: LocalHooks) -> None:

@@ -88,7 +88,7 @@ def test_what_is_allowed_elsewhere_or_without_a_reason_is_not(lint):
     done = lint("preview-open", "no-prestop: it is not about this")
     assert "[no-prestop]" in done.stderr
     assert "[preview-open]" in done.stderr
-    assert "a reason is required to allow preview-open" in done.stderr
+    assert "a reason is required to suppress the lint rule preview-open" in done.stderr
 
 
 def test_a_layer_with_wrong_options_is_an_error_and_one_in_series_too(lint, tmp_path):
@@ -107,7 +107,7 @@ spec:
         ("virtualService: {nam: edge}", "nam: unknown field"),
         (
             "virtualService: {name: edge}, rootService: shop-all",
-            "policy.yaml:7:5: spec.http[0]: it routes to Service shop",
+            "policy.yaml:7:5: spec.http[0]: this route points to Service shop",
         ),
     ):
         routers = f"routers: [{{service: {{}}}}, {{istio: {{{options}}}, name: mesh}}]"
@@ -134,5 +134,5 @@ def test_an_allowance_for_nothing_is_told(lint):
     assert "warning: shop.yaml:6:" in done.stderr
     assert "unknown lint rule no-pre-stop" in done.stderr
     assert "did you mean no-prestop?" in done.stderr
-    assert "note: shop.yaml: line 6 allows sticky, but there is no such warning" in done.stderr
+    assert "note: shop.yaml: line 6 suppresses lint rule sticky, which reported nothing" in done.stderr
     assert done.stdout == "shop.yaml: shop: no errors, 1 warning\n"

@@ -61,7 +61,7 @@ async def test_a_bad_provider_is_found_out_by_its_rule(kind: type[Weather]) -> N
 
 
 def test_a_name_that_no_failing_query_has_is_refused() -> None:
-    with pytest.raises(ValueError, match="not in failing: refusde"):
+    with pytest.raises(ValueError, match="only name queries in `failing`, not: refusde"):
         evolve(case_of(Weather, ""), permanent={"refusde"})
 
 

@@ -54,5 +54,5 @@ def test_a_container_without_an_image_is_for_one_machine_only() -> None:
     bare = {"spec": {"containers": [{"name": "shop", "command": ["./shop"]}]}}
     problems, _ = kubernetes.check(evolve(shop.rollout("default"), template=bare))
     assert [(one.path[-3:], one.message) for one in problems] == [
-        (("containers", 0, "image"), "missing: Kubernetes needs an image")
+        (("containers", 0, "image"), "the container has no image, which Kubernetes requires")
     ]

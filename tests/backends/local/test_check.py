@@ -113,8 +113,8 @@ def test_what_only_tunes_a_cluster_is_a_warning() -> None:
          f"{BOX}.readinessProbe.grpc: not supported by the local backend: use httpGet, tcpSocket or exec "
          "(deploy to a cluster with --backend kubernetes)",
          f"{BOX}.readinessProbe: expected exactly one of exec, httpGet, tcpSocket, as an object"]),
-        ({"box": {"readinessProbe": {"httpGet": {"port": 9090}}}}, [f"{BOX}.readinessProbe.httpGet.port: a local "
-         "replica has only one port (PORT), which stands for port 80, not 9090 (use port 80, or exec)"]),
+        ({"box": {"readinessProbe": {"httpGet": {"port": 9090}}}}, [f"{BOX}.readinessProbe.httpGet.port: cannot use "
+         "port 9090: a local replica serves only container port 80 (on $PORT) (use port 80, or an exec command)"]),
         ({"box": {"readinessProbe": {"httpGet": {"port": "web"}}, "ports": [{"name": "http", "containerPort": 80}]}}, [
          f"{BOX}.readinessProbe.httpGet.port: 'web' is not a port of the container; its named ports are: http"]),
         ({"pod": {"containers": [container(), container(name="b")]}}, [

@@ -130,7 +130,7 @@ def test_of_a_median_of_nothing_no_share_is_allowed() -> None:
     said = compare([3.0] * 10, active, Comparison(tolerance=5))
     assert said.phase is FAILED
     assert said.why == (
-        "preview higher than active (median shift +3, 98% sure of at least +3; none allowed, as active's median is 0)"
+        "preview higher than active (median shift +3, 98% sure of at least +3; no tolerance, as the active median is 0)"
     )
     assert judged([0.0] * 14 + [1.0], active) is SUCCESSFUL
 

@@ -90,13 +90,13 @@ def test_a_verdict_needs_as_many_real_values_as_declared() -> None:
     assert phase_of(thorough, N, S, S) is SUCCESSFUL
     result = result_of(thorough, N, S, N)
     assert result.phase is INCONCLUSIVE
-    assert result.message.endswith("; too few real samples for a verdict (1 of 2)")
+    assert result.message.endswith("; too few measurements returned data for a verdict (1 of 2)")
 
 
 def test_a_failure_beside_measurements_of_nothing_is_no_success() -> None:
     result = result_of(metric(count=2, failure_limit=1, **GUARDED), F, N)
     assert result.phase is INCONCLUSIVE
-    assert result.message.endswith("; only measurements without a real value succeeded")
+    assert result.message.endswith("; the only measurements that succeeded had no usable data")
     assert phase_of(metric(count=2, failure_limit=1, min_samples=0, **GUARDED), F, N) is SUCCESSFUL
 
 

@@ -97,7 +97,7 @@ def test_no_retry_starts_while_a_switch_of_the_last_attempt_may_land() -> None:
     attempt = play.memory.attempt
     play.step(act=False)
     assert play.memory.attempt == attempt
-    assert "invalidating pending writes of the last attempt before starting" in play.memory.phase.message
+    assert "cancelling an unconfirmed traffic switch before starting" in play.memory.phase.message
     play.go()
     assert play.memory.attempt == attempt + 1
     play.phase(Healthy)

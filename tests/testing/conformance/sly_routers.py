@@ -111,15 +111,15 @@ class Resigned(MemoryRouter):
 
 SLY = (
     Wrong(Resigned, ERRORS, "expected a transient error, got the permanent"),
-    Wrong(Marking, OLD, "was rejected, but changed the version", {EDITS}),
+    Wrong(Marking, OLD, "was rejected, but changed the concurrency token", {EDITS}),
     Wrong(Sly, OLD, "was rejected: expected active to route to", {EDITS, ONE_WINS}),
-    Wrong(Unseeing, EDITS, "after another client edited the slot"),
-    Wrong(Dark, MOVES, "after a prepare that omits the slot's revision"),
+    Wrong(Unseeing, EDITS, "after another client edited the route"),
+    Wrong(Dark, MOVES, "after prepare() was called without the revision that the route points to"),
     Wrong(Unsaid, ERRORS, "point while the system is unreachable: expected BackendError, but the call returned"),
     Wrong(Unfelt, ERRORS, "after calls failed while the router was unreachable"),
 )
 
 SLY_SPLIT = (
-    Wrong(Crossed, OWN, "point active with a stale or unknown version: expected Conflict"),
-    Wrong(Pulled, OWN, "a write to preview changed the version of active"),
+    Wrong(Crossed, OWN, "active route with a stale or unknown concurrency token: expected Conflict"),
+    Wrong(Pulled, OWN, "a write to the preview route changed the concurrency token of the active route"),
 )

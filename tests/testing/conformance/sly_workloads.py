@@ -175,7 +175,7 @@ SLY = (
     Wrong(Leaving, ENSURE, "ensure was rejected, but still created a revision"),
     Wrong(Idle, ENSURE, "ensure of an existing revision after the template changed: expected replicas=2"),
     Wrong(Hasty, FORGET, "after a rejected forget: expected replicas=1", {ERRORS}),
-    Wrong(Sweeping, FORGET, "after forget of one of two revisions, the remaining ones are []", {ORDINALS}),
+    Wrong(Sweeping, FORGET, "of two revisions must leave only the other, but left []", {ORDINALS}),
     Wrong(Backwards, ORDINALS, "ordinals must increase, but"),
     Wrong(Portless, TOLD, "addresses must have the form host:port"),
     Wrong(Sharing, TOLD, "two revisions share an address"),

@@ -77,8 +77,10 @@ class NewerWorkloads(MemoryWorkloads):
         await super().retire(revision, if_version=version, replicas=replicas)
 
 
-NEWER_ROUTER = Wrong(NewerRouter, OLD_SLOT, "point active with a stale or unknown version")
+NEWER_ROUTER = Wrong(NewerRouter, OLD_SLOT, "active route with a stale or unknown concurrency token")
 NEWER_RECORDS = Wrong(
-    NewerRecords, OLD_RECORD, "save with a stale version: expected RecordConflict, but the call returned"
+    NewerRecords, OLD_RECORD, "save with a stale concurrency token: expected RecordConflict, but the call returned"
 )
-NEWER_WORKLOADS = Wrong(NewerWorkloads, OLD_REVISION, "retire with a version that was never issued: expected Conflict")
+NEWER_WORKLOADS = Wrong(
+    NewerWorkloads, OLD_REVISION, "retire with a concurrency token that was never issued: expected Conflict"
+)

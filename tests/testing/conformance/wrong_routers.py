@@ -348,16 +348,18 @@ WRONG = (
     Wrong(Stamping, LOOK, "observe changed", {OLD, EDITS}),
     Wrong(Both, ONE_SLOT, "after only active was changed: expected preview to route to", {CANCELLED}),
     Wrong(Cached, SEEN, "on a second adapter, right after a write", {EDITS, ERRORS}),
-    Wrong(Hashing, NEW, "a version of active was reused", {OLD}),
+    Wrong(Hashing, NEW, "a concurrency token of the active route was reused", {OLD}),
     Wrong(Unmoved, NEW, "or a write did not change it"),
-    Wrong(Trusting, OLD, "point active with a stale or unknown version: expected Conflict", {ONE_WINS, EDITS}),
+    Wrong(
+        Trusting, OLD, "active route with a stale or unknown concurrency token: expected Conflict", {ONE_WINS, EDITS}
+    ),
     Wrong(Terse, OLD, "'412' is too short", {EDITS}),
     Wrong(Possessive, EDITS, "expected Conflict"),
     Wrong(Racing, ONE_WINS, "both succeeded"),
     Wrong(Moving, MOVES, "]: expected preview to route to", {STAYS}),
-    Wrong(Hoarding, ONLY, "prepare must keep exactly the given revisions", {STAYS}),
-    Wrong(Adding, ONLY, "prepare must keep exactly the given revisions"),
-    Wrong(Literal, STAYS, "prepare must keep the revisions that slots route to", {MOVES}),
+    Wrong(Hoarding, ONLY, "prepare() must keep backends for exactly the given revisions", {STAYS}),
+    Wrong(Adding, ONLY, "prepare() must keep backends for exactly the given revisions"),
+    Wrong(Literal, STAYS, "prepare() must keep the backends that the active and preview routes use", {MOVES}),
     Wrong(Never, CONVERGED, "expected the router to converge", {MOVES, DRAINED, EMPTY}),
     Wrong(Boasting, CONVERGED, "but revision None served the request", {MOVES}),
     Wrong(Careless, DRAINED, "but observe reports drained"),
@@ -366,7 +368,7 @@ WRONG = (
     Wrong(Locking, CANCELLED, "timed out: point active"),
     Wrong(Detached, CANCELLED, "tasks are still running"),
     Wrong(Stubborn, CANCELLED, "ignored the cancellation"),
-    Wrong(Halfway, CANCELLED, "must not change the other slot"),
+    Wrong(Halfway, CANCELLED, "must not change the other route"),
     Wrong(Emptied, EMPTY, "): expected preview to route to"),
     Wrong(Lingering, EMPTY, "still serves preview requests"),
     Wrong(Deaf, CHANGED, "timed out: changed()"),
@@ -376,5 +378,5 @@ WRONG = (
 
 WRONG_SPLIT = (
     Wrong(Either, OWN, "expected Conflict"),
-    Wrong(Together, OWN, "a write to active changed the version of preview"),
+    Wrong(Together, OWN, "a write to the active route changed the concurrency token of the preview route"),
 )

@@ -48,10 +48,10 @@ async def test_a_rule_of_somebody_elses_at_our_priority_is_never_replaced(edge: 
 @pytest.mark.parametrize(
     ("rule", "said"),
     [
-        ({"path": "/static/*"}, r"rule 2000 matches some of the rollout's requests, .*shadowed.*between 2000 and"),
+        ({"path": "/static/*"}, r"rule 2000 matches some of the rollout's requests, .*would take.*between 2000 and"),
         (
             {"actions": [{"Type": "authenticate-oidc"}, to_group(Group("legacy"))]},
-            "rule 2000 has the action authenticate-oidc, which an earlier rule would skip",
+            "rule 2000 has the action authenticate-oidc, which the router would bypass",
         ),
     ],
 )

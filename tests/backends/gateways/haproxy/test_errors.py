@@ -64,7 +64,10 @@ async def test_a_configuration_that_lacks_something_is_told_at_the_first_look(ha
             r"has no map /etc/haproxy/other\.map \(use it in a frontend: use_backend %",
         ),
         ({"backends": [*BACKENDS, "shop-4"]}, r"has no backend shop-4 \(add it to HAProxy's configuration"),
-        ({"backends": ["shop", "shop-1"]}, r"backend shop has no servers \(add one for each replica: server-template"),
+        (
+            {"backends": ["shop", "shop-1"]},
+            r"backend shop has no servers \(add a server for each replica: server-template",
+        ),
     ):
         with pytest.raises(PermanentBackendError, match=said):
             await haproxy.router(**options).observe()
@@ -98,7 +101,7 @@ async def test_what_does_not_fit_is_told_and_the_rest_is_done(
         await router.prepare([many])
     with pytest.raises(BackendError, match=r"a replica address like 10\.0\.0\.7:8080, but got shop:80"):
         await router.prepare([target("eeee", ["shop:80"])])
-    with pytest.raises(BackendError, match="revision ffff is not prepared on router edge yet"):
+    with pytest.raises(BackendError, match="router edge has no backend for revision ffff yet"):
         await router.point(Slot.ACTIVE, target("ffff", []).revision, if_version=(await router.observe()).version)
 
 

@@ -114,7 +114,7 @@ async def test_where_there_is_no_cluster_a_query_is_checked_and_not_measured() -
     assert not nowhere.check(job("true"))
     assert [str(one) for one in nowhere.check({"spec": {"template": {"spec": {"containers": [1]}}}, "image": "x"})] == [
         "image: unknown field (valid fields: metadata, spec)",
-        "spec.template.spec.containers.0: a container must be a mapping (write its name, image and command)",
+        "spec.template.spec.containers.0: a container must be a mapping (give the container a name, image and command)",
     ]
     assert nowhere.takes_s(job("true", activeDeadlineSeconds=90)) == 150
     with pytest.raises(PermanentBackendError, match="needs a Kubernetes cluster"):

@@ -76,7 +76,8 @@ def a_route(spec: str) -> Any:
     {
         "in series": (
             "rules: [{backendRefs: [{name: shop, port: 80}]}]",
-            "spec.rules.0.backendRefs: it routes to Service shop, whose selector the `service` router already switches",
+            "spec.rules.0.backendRefs: this route points to Service shop, whose selector the `service` router "
+            "already switches",
         ),
         "elsewhere": (
             "rules: [{backendRefs: [{name: help, port: 80}]}]",
@@ -85,7 +86,7 @@ def a_route(spec: str) -> Any:
         "no rules": ("{}", "spec.rules: no rule routes to Service shop-all"),
         "clients that stay": (
             "rules: [{backendRefs: [{name: shop-all}], sessionPersistence: {sessionName: s}}]",
-            "spec.rules.0.sessionPersistence: it pins each client to the revision that answered first",
+            "spec.rules.0.sessionPersistence: sessionPersistence keeps each client on its first revision",
         ),
         "clients that stay elsewhere": (
             "rules: [{backendRefs: [{name: shop-all}]}, {backendRefs: [{name: x}], sessionPersistence: {}}]",

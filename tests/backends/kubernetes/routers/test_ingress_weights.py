@@ -173,7 +173,10 @@ async def served(api: Api, kind: str, namespace: str) -> bool:
         ({"kind": ["Mapping"]}, "kind: expected one of TraefikService"),
         ({"path": "spec.service"}, "path: expected a JSON pointer"),
         ({"rootService": None}, "rootService: required field is missing"),
-        ({"preview": {"kind": "TraefikService", "name": "shop"}}, "preview: this field already routes live traffic"),
+        (
+            {"preview": {"kind": "TraefikService", "name": "shop"}},
+            "preview: the preview uses the same field as live traffic",
+        ),
     ],
 )
 def test_options_that_are_wrong_are_told_with_their_place(options: Any, said: str) -> None:

@@ -96,7 +96,7 @@ async def test_subsets_of_others_stay_and_those_in_use_too(front: Shop, caches: 
     ours = [{"name": one, "labels": {HASH_LABEL: one}} for one in (A, B)]
     rule = await api.get(DESTINATION_RULE, namespace, "shop")
     assert rule["spec"] == {"host": "shop-all", **spec, "subsets": [theirs, *ours]}
-    with pytest.raises(BackendError, match="revision cccc is not prepared on router istio yet"):
+    with pytest.raises(BackendError, match="router istio has no backend for revision cccc yet"):
         await point(router, RevisionId("cccc"))
 
 
@@ -135,7 +135,9 @@ async def test_a_virtual_service_in_series_with_a_layer_of_the_rollout_waits_for
     router = IstioRouter(front.api, caches, front.layer(SUBSETS, virtualService={"name": "shop"}))
     with pytest.raises(PermanentBackendError, match="which this VirtualService does not need") as told:
         await router.observe()
-    assert str(told.value).startswith(f"VirtualService {front.namespace}/shop: spec.http.0: it routes to Service shop")
+    assert str(told.value).startswith(
+        f"VirtualService {front.namespace}/shop: spec.http.0: this route points to Service shop"
+    )
 
 
 async def test_an_older_istio_is_spoken_to_in_its_own_version(

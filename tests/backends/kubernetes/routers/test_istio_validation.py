@@ -46,7 +46,9 @@ http:
 @pytest.mark.parametrize("root", [None, ROOT])
 def test_a_route_to_the_service_that_a_layer_switches_needs_no_layer_of_its_own(host: str, root: Root | None) -> None:
     error = said(ARTICLE % host, a_rollout("service", "istio"), root=root)
-    assert "spec.http.0: it routes to Service shop, whose selector the `service` router already switches" in error
+    assert (
+        "spec.http.0: this route points to Service shop, whose selector the `service` router already switches" in error
+    )
     assert "remove the `istio` router, which this VirtualService does not need" in error
     assert "write `host: shop-all`" in error
 
@@ -76,8 +78,10 @@ def test_a_virtual_service_that_only_delegates_names_its_delegates() -> None:
     - {name: rest, delegate: {name: shop-pages}}
     """
     assert said(spec, a_rollout("istio")).splitlines() == [
-        "spec.http.0: it is delegated to VirtualService apis/shop-api (set virtualService to that VirtualService)",
-        "spec.http.1: it is delegated to VirtualService shop-pages (set virtualService to that VirtualService)",
+        "spec.http.0: this route is delegated to VirtualService apis/shop-api "
+        "(set the router's virtualService option to the delegate VirtualService)",
+        "spec.http.1: this route is delegated to VirtualService shop-pages "
+        "(set the router's virtualService option to the delegate VirtualService)",
     ]
     assert "http.1" in said(spec, a_rollout("istio"), Options("shop", "shop", routes=("rest",)))
 
@@ -99,8 +103,10 @@ def test_a_named_route_has_to_be_there_and_to_lead_to_the_rollout() -> None:
     })  # fmt: skip
     assert said(spec, layer.rollout, read(layer)).splitlines() == [
         "spec.http: no route is named primry (available: primary, legacy)",
-        "spec.tls: no route has a match for shop.example (name an existing route, or none)",
-        "spec.tcp: no route has a match for port 3307 (name an existing route, or none)",
+        "spec.tls: no route has a match for shop.example "
+        "(select an existing route, or remove this entry from the router's options)",
+        "spec.tcp: no route has a match for port 3307 "
+        "(select an existing route, or remove this entry from the router's options)",
         "spec.http.1: it routes no traffic to Service shop-all (write `host: shop-all` in it)",
     ]
 
@@ -199,7 +205,7 @@ def test_a_route_that_mirrors_to_one_place_already_is_told_to_name_several() -> 
     spec = "http: [{route: [{destination: {host: shop-all}}], mirror: {host: audit}}]"
     mirroring = Options("shop", destination_rule="shop", mirror_percentage=10)
     assert said(spec, a_rollout("istio"), mirroring) == (
-        "spec.http.0.mirror: its requests are mirrored to audit, and `mirror` is a single destination (move that "
+        "spec.http.0.mirror: this route already mirrors to audit, and `mirror` allows only one destination (move that "
         "destination into the `mirrors` list, where the new revision can be added)"
     )
     assert said(spec, a_rollout("istio")) == ""

@@ -33,7 +33,10 @@ def test_a_layer_has_the_rollouts_services_or_those_that_it_names() -> None:
     ("options", "said"),
     [
         ({"activ": "shop"}, ["activ: unknown field: use active and preview", "active: missing"]),
-        ({"preview": "shop-preview"}, ["active: missing: the Service for live traffic (write active: NAME)"]),
+        (
+            {"preview": "shop-preview"},
+            ["active: the name of the Service for live traffic is required (write active: NAME)"],
+        ),
         ({"active": 8080}, ["active: 8080 is not the name of a Service"]),
         ({"active": "inside", "preview": "inside"}, ["preview: this Service has live traffic"]),
         ({"active": "inside", "preview": "shop"}, ["preview: this Service has live traffic"]),
@@ -101,7 +104,7 @@ def test_addresses_that_others_add_to_it_do_not_count(
 ) -> None:
     added = kept_by(other, {"endpoints": [{"addresses": ["10.9.0.1"]}]}, owned=owned)
     assert endpoint_problem([kept_by(own, part("a")), added], pods("a")) == ""
-    said = f"(the EndpointSlices of {name} do not count)"
+    said = f"(EndpointSlices from {name} are ignored)"
     found = endpoint_problem([kept_by(own, part("a", "old")), added], pods("a"))
     assert found == f"1 of its 2 endpoints still belong to other pods {said}"
     found = endpoint_problem([kept_by(own, part()), added], pods("a"))

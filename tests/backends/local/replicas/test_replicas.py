@@ -292,7 +292,7 @@ async def test_ordinals_grow_and_are_never_given_twice(state_dir: Path, make_rol
         await workloads.forget(new.id, if_version=new.version)
         await workloads.ensure(second, new.id, 0)
         assert [one.ordinal for one in (await workloads.observe(first)).revisions] == [1, 3]
-        with pytest.raises(Conflict, match="the current template is a different revision"):
+        with pytest.raises(Conflict, match="the rollout's pod template has since changed"):
             await workloads.ensure(first, (await workloads.observe(make_rollout("v3"))).template, 1)
         broken = make_rollout("v4", container={"envFrom": [{"secretRef": {"name": "x"}}]})
         with pytest.raises(PermanentBackendError, match="envFrom"):
