@@ -56,13 +56,13 @@ async def serve(
     app.router.add_get("/readyz", health(ready))
     app.router.add_get("/metrics", scrape)
     runner = web.AppRunner(app, access_log=None, shutdown_timeout=STOP_S)
-    await runner.setup()
-    try:
-        listening = _listen(port)
-        await web.SockSite(runner, listening).start()
-        yield listening.getsockname()[1]
-    finally:
-        await runner.cleanup()
+    with _listen(port) as listening:  # the runner closes it only if startup was not cancelled
+        await runner.setup()
+        try:
+            await web.SockSite(runner, listening).start()
+            yield listening.getsockname()[1]
+        finally:
+            await runner.cleanup()
 
 
 def _listen(port: int) -> socket.socket:

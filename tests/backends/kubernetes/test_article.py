@@ -90,7 +90,7 @@ async def driven(cluster: Connection, production: Production, rollout: Rollout) 
 async def test_a_good_build_goes_live_and_one_that_breaks_under_its_customers_is_taken_back(
     api: Api, caches: Informers, namespace: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(discovery, "AGAIN_S", 0.3)
+    monkeypatch.setattr(discovery, "INTERVAL_S", 0.3)
     cluster = Connection(api, caches)
     first, good, fragile = (IMAGE.format(number) for number in (1, 2, 4))
     async with place(tmp_path) as where:

@@ -72,7 +72,7 @@ def test_a_release_waits_for_a_person_and_goes_on_when_they_say_so(
     def run(*words: str, code: int = 0) -> str:
         return bluegreen(cluster.kubeconfig, namespace, *words, code=code)
 
-    assert "created Service shop" in run("run", "-f", shop("shop:v1"))
+    assert "Created Service shop" in run("run", "-f", shop("shop:v1"))
     said = run("run", "-f", shop("shop:v2", autoPromotionEnabled=False), code=4)
     assert "bluegreen promote" in said
     assert f"--backend kubernetes --namespace {namespace}" in said, "what is printed can be typed as it is"
