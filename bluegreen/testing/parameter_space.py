@@ -84,7 +84,8 @@ def hook(point: HookPoint) -> Choices:
 def metric(count: int, streak: int) -> Choices:
     """Return the values that randomized tests may pick for the fields of a `Metric`, by field name.
 
-    The values are valid for a metric that is measured `count` times and needs `streak` consecutive successes.
+    Some values depend on two fields that the caller has already picked: `count`, the number of measurements, and
+    `streak`, the number of consecutive successes that the metric needs (0 for no such requirement).
     """
     min_limit = -1 if streak else 0
     return {

@@ -46,9 +46,10 @@ def must_have_types(state: object, expected: type) -> None:
 
 
 class Case(Protocol):
-    """The interface that the configuration objects of all conformance suites except `metrics` have in common.
+    """The protocol for a conformance suite's configuration object, such as `RouterCase` or `HooksCase`.
 
-    `make()` returns an async context manager that sets up a fresh test environment with the adapter under test.
+    `make()` returns an async context manager that sets up a fresh test environment with the adapter under test. The
+    `metrics` suite does not use this protocol.
     """
 
     @property
@@ -153,7 +154,7 @@ class Calls:
         return succeeded[0]
 
     async def until(self, condition: Callable[[], Awaitable[bool]], what: str) -> None:
-        """Poll until `condition` returns True. Raise `ConformanceError` on timeout."""
+        """Poll until `condition` returns True. On timeout, raise a `ConformanceError` saying "expected `what`"."""
 
         async def waiting() -> None:
             while not await condition():  # noqa: ASYNC110  (an adapter need not signal changes)

@@ -1,4 +1,4 @@
-"""Test that an adapter call is safe to cancel: cancel it at each await, and detect leaked tasks and descriptors."""
+"""Test that an adapter call is safe to cancel: cancel it at each await, and detect leaked tasks and open files."""
 
 from __future__ import annotations
 
@@ -95,10 +95,10 @@ async def cancelled_everywhere(calls: Calls, begin: Begin, what: str) -> AsyncGe
 
 
 async def repeated(write: Callable[[], Awaitable[T]]) -> T:
-    """Repeat a write that was cancelled, and retry once if the repeat fails with a conflict.
+    """Call `write` again after an earlier call of it was cancelled. If that raises `Conflict`, try once more.
 
-    `write` reads the current concurrency token and then writes with it. The cancelled request may already have been
-    sent, and the server may apply it between those two steps. One conflict is therefore correct behavior.
+    `write` reads an object's concurrency token (like resourceVersion) and then updates the object with that token. The
+    server may apply the cancelled request late, between this read and this update. So one conflict is not a bug.
     """
     try:
         return await write()
@@ -126,7 +126,11 @@ async def cancelled_at(work: Coroutine[Any, Any, object], number: int, limit_s: 
 async def cancelled_after(
     work: Coroutine[Any, Any, object], seconds: float, limit_s: float, what: str = "the call"
 ) -> None:
-    """Cancel a call `seconds` after it starts. Raise `ConformanceError` if it ignores the cancellation."""
+    """Run the coroutine `work` and cancel it `seconds` after it starts.
+
+    Raises `ConformanceError` if it ignores the cancellation or is still running after `limit_s` seconds. `what` names
+    the call in the error message.
+    """
     task = asyncio.create_task(work)
     await asyncio.wait([task], timeout=seconds)
     task.cancel()  # This has no effect on a finished task.

@@ -108,7 +108,7 @@ async def _measure_is_repeatable(case: MetricsCase) -> None:
         for time in ("first", "second"):
             answer = await provider.answer(query)
             must(not isinstance(answer, NoData), f"query {_text(case.query)} returned NoData the {time} time")
-            must(query == case.query, f"measure changed its query from {case.query!r} to {query!r}")
+            must(query == case.query, f"measure() modified its query argument from {case.query!r} to {query!r}")
 
 
 async def _answers_are_not_mixed(case: MetricsCase) -> None:

@@ -24,11 +24,11 @@ _LIMITS: Final = ("ACTION_MAX_AGE_S", "ACT_TIMEOUT_S", "PREPARE_TIMEOUT_S")
 class SoakScenario:
     """The inputs of one soak test run: a rollout, its simulated environment (`world`), and the faults to inject.
 
-    `unhurried` removes the engine's limits on how late an action may start and how long it may take. A stalled call is
-    then applied minutes late instead of being abandoned. Safety must not depend on those limits.
+    The engine normally abandons an action that starts too late or takes too long. `unhurried=True` turns that off, so
+    that a stalled call takes effect minutes late. This tests that the engine is safe even without those time limits.
 
-    `polls_s` is how often the engine polls while it has nothing to do, in seconds. With a long interval, the engine
-    acts only on notifications and on the wake-ups that it scheduled.
+    `polls_s` is the engine's polling interval while it is idle, in seconds. A long interval tests that change
+    notifications and timers alone keep a release moving.
     """
 
     rollout: Rollout

@@ -71,7 +71,7 @@ _NAME = first("errors", "latency", "saturation")
 
 
 def comparisons() -> st.SearchStrategy[Comparison]:
-    """Return a strategy for the `Comparison` of a metric between the preview and the active revision."""
+    """Return a Hypothesis strategy for the settings that compare a metric's preview values with its active values."""
     return st.builds(Comparison, first(*Direction), first(0.25, 0.0, 1.0), first(0.98, 0.5, 0.999))
 
 
@@ -102,10 +102,11 @@ _BASE_FIELDS = ("comparison", "count", "consecutive_success_limit")
 def _complete_metric(
     draw: st.DrawFn, base: st.SearchStrategy[dict[str, Any]], streak_pinned: bool, pins: Pins
 ) -> Metric:
-    """Draw a `Metric`: first the fields that others depend on, from the strategy `base`, and then the rest.
+    """Draw a random valid `Metric` in two steps, because some fields depend on others.
 
-    `pins` holds the caller's fixed values or strategies for the rest. `consecutive_success_limit` is capped at `count`,
-    unless the caller set it explicitly (`streak_pinned`).
+    First, fields such as `count` are drawn from the strategy `base`. Then the remaining fields are drawn to fit them.
+    `pins` overrides remaining fields with fixed values or strategies. `streak_pinned` is True if the caller chose
+    `consecutive_success_limit`; otherwise that field is capped at `count`.
     """
     base_fields = draw(base)
     count = base_fields["count"] or 1

@@ -44,10 +44,10 @@ def seconds(most_s: float, least_s: float = 0.0) -> st.SearchStrategy[float]:
 
 @st.composite
 def _moments(draw: st.DrawFn, round_s: Sequence[float]) -> float:
-    """Draw a time in seconds: one of the round values in `round_s`, sometimes reduced by a random offset.
+    """Draw a time in seconds, for a Hypothesis strategy that shrinks to round values.
 
-    Hypothesis shrinks the offset to zero, which rounds the time up. A test that fails only for late times therefore
-    still fails with the round value.
+    This picks one of the sorted round values in `round_s`, and sometimes subtracts a random offset. Shrinking removes
+    the offset, so 587.3 becomes 600. It rounds up so that a test which fails only for late times keeps failing.
     """
     index = draw(st.integers(0, len(round_s) - 1))
     tenths = round((round_s[index] - round_s[index - 1]) * 10) if index else 0

@@ -101,8 +101,8 @@ def _at_most(
 
     `known` gives the fault classes and their field values for each kind. `at_s` is the strategy for start times.
 
-    Each allowed fault is included or left out by a separate random choice. If many are allowed, most are left out. This
-    shrinks better than a list, because Hypothesis can drop any one fault, whatever its position.
+    There is one yes/no draw for each fault that the limits allow, and "yes" gets rarer as the limits grow. This shrinks
+    better than drawing a list, because Hypothesis can drop any one fault, whatever its position.
     """
     slots: list[st.SearchStrategy[Any]] = []
     for name, limit in limits.items():
@@ -113,7 +113,10 @@ def _at_most(
 
 @st.composite
 def _plans(draw: st.DrawFn, slots: Sequence[st.SearchStrategy[Any]], used: st.SearchStrategy[bool]) -> Faults:
-    """Draw a schedule of faults, sorted by time. Each strategy in `slots` adds one fault if `used` draws True.
+    """Draw a schedule of faults to inject, sorted by time.
+
+    `slots` holds one Hypothesis strategy for each possible fault. For each of them, a boolean drawn from `used` decides
+    whether that fault is included.
 
     This uses `st.composite` instead of `map`, so that Hypothesis prints the resulting faults in a failing example,
     rather than the calls that produced them.

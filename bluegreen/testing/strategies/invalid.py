@@ -242,7 +242,10 @@ def _mutations(document: dict[str, JSON]) -> Iterator[tuple[str, Place]]:
 
 
 def _fields(value: JSON, place: Place) -> Iterator[Place]:
-    """Yield the path of every field inside this value whose name is fixed by the manifest schema."""
+    """Yield the path of every schema-defined field nested in `value`, the part of a manifest at the path `place`.
+
+    Free-form content, whose keys the user chooses, is skipped.
+    """
     if isinstance(value, dict):
         for key, child in value.items():
             if key not in _FREE_FORM and place[-2:-1] != ("metrics",):

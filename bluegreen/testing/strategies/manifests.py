@@ -230,7 +230,7 @@ def _service(service: Service) -> dict[str, JSON]:
 
 
 def _non_defaults(instance: Any, *names: str) -> dict[str, JSON]:
-    """Return those named fields of an attrs object that differ from their defaults, with camelCase keys."""
+    """Return the fields `names` of an attrs object as a dict with camelCase keys, omitting those at their default."""
     fields = {attribute.name: attribute for attribute in type(instance).__attrs_attrs__}
     return {_camel(name): _plain(getattr(instance, name)) for name in names if not _is_default(instance, fields[name])}
 

@@ -60,9 +60,9 @@ def _complete_rollout(
 def _adjust_dependent_fields(top_level: dict[str, Any], strategy: BlueGreen, pins: Pins) -> None:
     """Adjust randomly drawn `Rollout` fields (`top_level`) in place, so that they do not conflict with each other.
 
-    `min_ready_seconds` must be below the progress deadline, and `revision_history_limit` must be at least the
-    strategy's `scale_down_delay_revision_limit`. `pins` holds the fields that the caller set explicitly. Where
-    possible, another field is adjusted instead of those.
+    Two rules must hold: `min_ready_seconds` < the progress deadline, and `revision_history_limit` >=
+    `scale_down_delay_revision_limit` of the blue-green settings (`strategy`). `pins` holds the fields that the caller
+    set explicitly. If a rule is broken, a field that is not in `pins` is changed where possible.
     """
     if top_level["min_ready_seconds"] >= top_level["progress_deadline_seconds"]:
         if "min_ready_seconds" in pins:

@@ -73,7 +73,7 @@ class Assumptions:
         return assumptions
 
     def guessed(self, name: str) -> bool:
-        """Return True if the user did not set the assumption `name`, so its value is derived from the default."""
+        """Return True if the assumption `name` (such as `ready`, a replica's startup time) was not set by the user."""
         explicit = name in self.told or self.written(name) != Assumptions().written(name)
         return name in self.fitted or not explicit
 
@@ -95,7 +95,10 @@ class Assumptions:
         return [(name, self.written(name), description) for name, description in _DESCRIPTIONS.items()]
 
     def written(self, name: str) -> str:
-        """Format the value of the assumption `name` as for `--assume`, such as `2m`, or as `unknown` if unset."""
+        """Format the assumption `name` the way a user writes it in `bluegreen verify --assume`, such as `2m`.
+
+        An optional assumption that has no value, such as `capacity`, is formatted as `unknown`.
+        """
         value = getattr(self, _attribute_name(name))
         if name in _UNKNOWN and value is None:
             return "unknown"

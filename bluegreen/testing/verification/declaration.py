@@ -116,8 +116,8 @@ def fitting(rollout: Rollout, assumptions: Assumptions) -> Assumptions:
 def horizon_s(rollout: Rollout, assumptions: Assumptions, *, deadlines: bool = False) -> float:
     """Return how many seconds to simulate so that a release of this rollout has time to end, unless it is stuck.
 
-    With `deadlines=True`, also allow time for the rollout's deadlines to expire. Progress and hook deadlines count only
-    up to `assumptions.patience_s`, the time after which a release is considered stuck.
+    With `deadlines=True`, also allow time for the rollout's deadlines to expire. To keep the simulation short, progress
+    and hook deadlines are capped at `assumptions.patience_s`, the time after which a release is considered stuck.
     """
     patience_s = int(assumptions.patience_s)
     hooks = tuple(

@@ -1,7 +1,7 @@
-"""The release scenarios that verification simulates, in two groups.
+"""The release scenarios that `bluegreen verify` simulates, in two groups.
 
-`FirstFamily` is simulated first, and includes a release in which nothing fails. `SecondFamily` uses the timeline of
-that release to inject aborts, crashes and outages at the right times.
+The first group (`FirstFamily`) includes a release in which nothing fails. The second group (`SecondFamily`) is built
+afterwards, and uses the timeline of that release to decide when to inject aborts, crashes and outages.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ SILENCES = (
 
 @frozen
 class _Family:
-    """The base class for a group of scenarios that share a rollout and assumptions."""
+    """The base class for a group of release scenarios that `bluegreen verify` simulates for one rollout."""
 
     rollout: Rollout
     assumptions: Assumptions
@@ -103,7 +103,7 @@ class FirstFamily(_Family):
         yield from map(self.bad_live, sorted({self.assumptions.detect_s, *bad_after_s}))
 
     def _measured(self) -> Iterator[Scenario]:
-        """Yield the scenarios that apply only to rollouts with metrics."""
+        """Yield the release scenarios that need a rollout with metrics, such as missing data or bad metric values."""
         for name, story, silence in SILENCES:
             yield Scenario(name, story, self.build(metrics=steady(silence), live_metrics=steady(silence)))
         if len(self.rollout.strategy.analyses) == 2:

@@ -70,7 +70,7 @@ class Answer:
 
     @property
     def title(self) -> str:
-        """The heading to display for this finding. Programs should match on `question` or `fault` instead."""
+        """The heading to display for this finding. Scripts should match the stable `question` or `fault` fields."""
         return _TITLES.get(self.question, self.question)
 
 

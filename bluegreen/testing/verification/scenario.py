@@ -22,8 +22,8 @@ from bluegreen.testing.verification.phrases import FOREVER, span
 class Scenario:
     """A release to simulate: a new application version (`build`), and the commands and faults that occur meanwhile.
 
-    `happenings` lists those user commands and injected faults. `story` describes the scenario in the report, where it
-    follows the words "the new build", as in "never becomes ready".
+    `happenings` lists those user commands and injected faults. `story` describes the scenario for the report, and
+    completes a sentence that starts with "the new build". An example is "never becomes ready".
     """
 
     name: str
@@ -91,7 +91,7 @@ class PhaseEntry:
     message: str = ""
 
     def __str__(self) -> str:
-        """Format the entry like `1m3s Paused (Gate)`."""
+        """Format the phase as `TIME PHASE (REASON)`, for example `1m3s Paused (Gate)`."""
         return f"{span(self.at_s)} {self.phase}" + (f" ({self.reason})" if self.reason else "")
 
 
@@ -153,10 +153,10 @@ class ReleaseOutcome:
 def outcome_of(
     trace: Trace, stable: RevisionId, released: RevisionId, *, all_invariants: bool = True
 ) -> ReleaseOutcome:
-    """Summarize a simulation's log (`trace`): what happened to the revision `released`, meant to replace `stable`.
+    """Summarize what happened to the new revision in a simulated release, from the simulation's log (`trace`).
 
-    The summary also lists violations of the engine's invariants. Pass `all_invariants=False` to skip the one that
-    requires every release to end (number 7).
+    `released` is the new revision, and `stable` is the one that it should replace. The summary also lists violations of
+    the engine's invariants. Pass `all_invariants=False` to skip invariant 7, which requires every release to end.
     """
     moments = trace.since_release
     began_s = moments[0].at_s

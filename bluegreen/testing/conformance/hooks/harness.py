@@ -17,9 +17,8 @@ from bluegreen.testing.conformance.calls import Calls, must
 class HooksStage:
     """The test environment for one conformance test of a `Hooks` adapter: the adapter and some sample hooks.
 
-    Each hook is a mapping in the format of `RunHook`. One execution of a hook is called a step. `mark` is a unique
-    string that the test chooses, so that it can tell its hooks apart. Omit any optional field that your system does not
-    support.
+    Each hook is a mapping in the format of `RunHook`. `mark` is a unique string that the test chooses, so that it
+    can tell its hooks apart. Omit any optional field that your system does not support.
 
     - `quick(mark)` returns a hook that succeeds quickly, and `times(mark)` returns how often that hook has run.
     - `endless(mark)` returns a hook that never ends by itself, and `runs(mark)` returns whether it is running.
@@ -99,7 +98,7 @@ class HooksHarness:
                 outcomes.append(outcome)
             return bool(outcomes)
 
-        await self.calls.until(finished, f"step {step_key.run} {step_key.number} to finish")
+        await self.calls.until(finished, f"hook {step_key.run} {step_key.number} to finish")
         return outcomes[0]
 
     async def success(self, step_key: Key, by: Hooks | None = None) -> Outcome:
@@ -108,7 +107,7 @@ class HooksHarness:
         `by` is the adapter to poll, by default the one under test.
         """
         outcome = await self.outcome(step_key, by)
-        must(not outcome.error, f"step {step_key.run} {step_key.number}: expected success, got error {outcome.error!r}")
+        must(not outcome.error, f"hook {step_key.run} {step_key.number}: expected success, got error {outcome.error!r}")
         return outcome
 
     async def must_have_run_once(self, mark: str, when: str) -> None:
@@ -118,7 +117,7 @@ class HooksHarness:
         message.
         """
         times = self.stage.times(mark)
-        must(times == 1, f"{when}: expected the step to run once, but it ran {times} times")
+        must(times == 1, f"{when}: expected the hook to run once, but it ran {times} times")
 
     async def until_running(self, mark: str) -> None:
         """Wait until a never-ending sample hook is running. `mark` is the unique string that it was created with.
@@ -131,11 +130,14 @@ class HooksHarness:
         async def running() -> bool:
             return runs(mark)
 
-        await self.calls.until(running, "the endless step to start running")
+        await self.calls.until(running, "the never-ending test hook to start running")
 
 
 def key(run: str, number: int = 0, attempt: int = 1, revision: str = "bbb", metric: str = "") -> Key:
-    """Build the idempotency key that identifies one hook run, with defaults for tests."""
+    """Build the idempotency key that identifies one hook run, with defaults for tests.
+
+    `run` is the name of the gate that runs the hook, and `number` is the sequence number of the run.
+    """
     return Key(RevisionId(revision), attempt, run, metric, number)
 
 
@@ -152,10 +154,10 @@ def _check_outcome(outcome: Outcome, step_key: Key) -> None:
     """
     must(outcome.key == step_key, f"poll of {step_key!r} returned the result of a different hook run, {outcome.key!r}")
     zones = (outcome.started_at.tzinfo, outcome.finished_at.tzinfo)
-    must(None not in zones, f"the result of hook step {step_key.run} has a timestamp without a time zone")
+    must(None not in zones, f"the result of hook {step_key.run} has a timestamp without a time zone")
     must(
         outcome.started_at <= outcome.finished_at,
-        f"hook step {step_key.run} reports an end time before its start time: {outcome!r}",
+        f"hook {step_key.run} reports an end time before its start time: {outcome!r}",
     )
     if outcome.error:
         must(outcome.value is None, f"a hook result with an error must have no value, got {outcome!r:.300}")

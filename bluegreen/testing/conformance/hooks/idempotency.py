@@ -53,7 +53,7 @@ async def each_key_is_a_step(harness: HooksHarness) -> None:
         await harness.start(step_key, harness.stage.quick(f"each-{number}"))
     for number, step_key in enumerate(keys):
         await harness.success(step_key)
-        await harness.must_have_run_once(f"each-{number}", f"{step_key!r} is a distinct key")
+        await harness.must_have_run_once(f"each-{number}", f"after starting a hook with its own key {step_key!r}")
 
 
 async def concurrent_starts_run_once(harness: HooksHarness) -> None:
@@ -93,10 +93,10 @@ async def a_crash_loses_no_step(harness: HooksHarness) -> None:
         after.value == before.value,
         f"after a crash, a finished hook's result changed from {before.value!r:.200} to {after.value!r:.200}",
     )
-    await harness.must_have_run_once("crash", "after a finished step was started again following a crash")
+    await harness.must_have_run_once("crash", "after a finished hook was started again following a crash")
     await harness.start(running, harness.stage.endless("crash-endless"), new_adapter)
     outcome = await harness.poll(running, new_adapter)
-    must(outcome is None, f"expected a running step to survive a crash, but poll returned {outcome!r:.300}")
+    must(outcome is None, f"expected a running hook to survive a crash, but poll returned {outcome!r:.300}")
     await harness.cancel(running, new_adapter)
     await _must_be_cancelled(harness, await harness.outcome(running, new_adapter), "crash-endless")
 
@@ -115,14 +115,14 @@ async def cancel_stops_the_step(harness: HooksHarness) -> None:
 
 
 async def _must_be_cancelled(harness: HooksHarness, outcome: Outcome, mark: str) -> None:
-    must(bool(outcome.error), f"a cancelled step must end with an error, got {outcome!r:.300}")
-    must(not outcome.retry, "a cancelled step must not be retried, but its outcome has retry=True")
+    must(bool(outcome.error), f"a cancelled hook must end with an error, got {outcome!r:.300}")
+    must(not outcome.retry, "a cancelled hook must not be retried, but its result has retry=True")
     if (runs := harness.stage.runs) is not None:
 
         async def stopped() -> bool:
             return not runs(mark)
 
-        await harness.calls.until(stopped, "the cancelled step to stop running")
+        await harness.calls.until(stopped, "the cancelled hook to stop running")
 
 
 async def cancelling_is_harmless(harness: HooksHarness) -> None:

@@ -19,9 +19,9 @@ async def success_has_a_value(harness: HooksHarness) -> None:
     original = copy.deepcopy(dict(hook))
     await harness.start(key("well"), hook)
     outcome = await harness.success(key("well"))
-    must(outcome.value is not None and not outcome.no_data, f"a successful step must have a value, got {outcome!r}")
-    must_be_storable(outcome.value, "the value of a step")
-    await harness.must_have_run_once("well", "after a successful step")
+    must(outcome.value is not None and not outcome.no_data, f"a successful hook must have a value, got {outcome!r}")
+    must_be_storable(outcome.value, "the value of a hook")
+    await harness.must_have_run_once("well", "after a successful hook")
     must(hook == original, f"start changed the hook from {original!r} to {hook!r}")
 
 
@@ -65,7 +65,7 @@ async def outcomes_are_stable(harness: HooksHarness) -> None:
     await harness.until_running("endless")
     for _ in range(3):
         polled = await harness.poll(key("endless"))
-        must(polled is None, f"poll of a running step must return None, got {polled!r:.300}")
+        must(polled is None, f"poll of a running hook must return None, got {polled!r:.300}")
     await harness.cancel(key("endless"))
     for name in ("quick", "endless"):
         if name == "quick":
@@ -81,7 +81,9 @@ async def unknown_is_an_error(harness: HooksHarness) -> None:
 
     `poll` must not return None. None means "still running", so the engine would wait forever.
     """
-    polled = await harness.calls.or_failed(harness.adapter.poll(key("unknown")), "poll of an unknown key")
+    polled = await harness.calls.or_failed(
+        harness.adapter.poll(key("unknown")), "poll of a hook that was never started"
+    )
     must(polled is not None, "polling a hook that was never started returned None, which means that it is running")
     if isinstance(polled, Outcome):
         must(bool(polled.error), f"polling a hook that was never started: expected an error, got {polled!r:.300}")

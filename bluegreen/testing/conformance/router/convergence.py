@@ -16,7 +16,8 @@ from bluegreen.testing.conformance.router.harness import RouterHarness, must_rou
 async def prepare_moves_nothing(harness: RouterHarness) -> None:
     """Check that configuring a router's backends with `prepare` does not move any traffic.
 
-    The active and preview routes must keep pointing to the same revision, and it must keep serving their requests.
+    Both the active and the preview route must still point to the revision that they pointed to before the call. That
+    revision must keep serving their requests.
     """
     slots = await harness.begin()
     await _wait_until_converged(harness)
@@ -29,9 +30,10 @@ async def prepare_moves_nothing(harness: RouterHarness) -> None:
 
 
 async def only_these_are_prepared(harness: RouterHarness) -> None:
-    """Check that after `prepare(targets)`, the router has a backend for each listed revision and for no unused one.
+    """Check that `prepare(targets)` gives the router one backend for each revision in `targets`, and removes the rest.
 
-    A backend must be updated if its revision's addresses change. Repeating the call must change nothing.
+    A backend must be updated if its revision's addresses change. Repeating the call must change nothing. In this test,
+    `targets` always includes the revision that the routes point to.
     """
     await harness.begin()
     if (await harness.observe()).prepared is None:

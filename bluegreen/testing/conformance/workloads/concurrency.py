@@ -85,7 +85,7 @@ async def own_writes_are_seen(harness: WorkloadsHarness) -> None:
 
 
 async def one_of_two_wins(harness: WorkloadsHarness) -> None:
-    """Check that exactly one of two concurrent scale-downs succeeds if both pass the same concurrency token."""
+    """Check that if two concurrent scale-downs pass the same token (like resourceVersion), exactly one succeeds."""
     if (another := harness.stage.another) is None:
         return
     for _ in range(5):

@@ -111,7 +111,7 @@ class WorkloadsHarness:
                 return False
             return not left
 
-        await self.calls.until(forgotten, "forget to delete a revision without replicas")
+        await self.calls.until(forgotten, "forget() to delete a revision that has no replicas")
 
     async def until_available(self, rollout: Rollout, available: int) -> RevisionState:
         """Wait until the rollout's revision has exactly `available` available replicas, and return its state."""
@@ -124,5 +124,5 @@ class WorkloadsHarness:
 
 
 def must_have_replicas(state: RevisionState, expected: int, when: str) -> None:
-    """Raise `ConformanceError` unless the revision has the expected number of replicas."""
+    """Raise `ConformanceError` unless a revision (`state`) has `expected` replicas. `when` starts the error message."""
     must(state.replicas == expected, f"{when}: expected replicas={expected}, got {state.replicas}")

@@ -50,9 +50,10 @@ async def observe_changes_nothing(harness: WorkloadsHarness) -> None:
 
 
 async def ensure_creates_only_its_template(harness: WorkloadsHarness) -> None:
-    """Check that `ensure(rollout, revision, replicas)` creates a revision only if it matches the pod template.
+    """Check that the adapter's `ensure`, which creates or scales up a revision, creates only the current revision.
 
-    A revision that already exists must be scaled up even if the rollout's pod template has since changed.
+    It must refuse to create a revision whose id does not belong to the rollout's current pod template. It must still
+    scale up an existing revision of an older pod template.
     """
     a = await harness.name(harness.a)
     b = await harness.name(harness.b)
@@ -62,12 +63,12 @@ async def ensure_creates_only_its_template(harness: WorkloadsHarness) -> None:
     )
     must(not (await harness.observe()).revisions, "ensure was rejected, but still created a revision")
     created = await harness.ensure(harness.a, 1)
-    must(created.id == a, f"ensure created revision {created.id} instead of {a}")
+    must(created.id == a, f"ensure() created revision {created.id} instead of the requested revision {a}")
     what = "ensure of an existing revision after the template changed"
     await harness.calls.done(harness.adapter.ensure(harness.b, a, 2), what)
     state = await harness.observe()
     ids = [revision.id for revision in state.revisions]
-    must(ids == [a], f"after ensure of {a}: expected only that revision, got {ids}")
+    must(ids == [a], f"after creating and scaling revision {a}: expected only that revision, got {ids}")
     must_have_replicas(state.revisions[0], 2, what)
 
 

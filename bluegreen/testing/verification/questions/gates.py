@@ -79,9 +79,9 @@ def _was_promoted(evidence: Evidence, result: ScenarioResult) -> bool:
 
 
 def _live_without_data(went_live: list[ScenarioResult]) -> Answer:
-    """Return a warning that a revision with no metric data gets live traffic, as no analysis runs before the switch.
+    """Return a warning that a revision gets live traffic even if its metrics have no data.
 
-    `went_live` holds the simulations in which that happened.
+    This happens if the rollout has no pre-promotion analysis. `went_live` holds the simulations that show it.
     """
     still_live = [result for result in went_live if result.outcome.keeps_traffic]
     rests_on = describe_evidence(went_live)
@@ -196,22 +196,23 @@ def _check_conditions(evidence: Evidence) -> Iterator[Answer]:
     cannot_fail = [name for name, metric in metrics.items() if sample_results_of(metric).bad is None]
     cannot_pass = [name for name, metric in metrics.items() if sample_results_of(metric).good is None]
     if cannot_fail:
-        message = f"No value was found for which {with_verb(cannot_fail, 'fails', 'fail')}, so bad builds can go live."
+        message = (
+            f"No query result was found for which {with_verb(cannot_fail, 'fails', 'fail')}, so bad builds can go live."
+        )
         if len(cannot_fail) == len(metrics):
             yield BAD_METRICS.fault("cannot-fail", message, remedy, evidence.get("bad-from-the-start"), rests_on)
         else:
             yield BAD_METRICS.warning("cannot-fail", message, remedy, rests_on=rests_on)
     if cannot_pass:
         passes = with_verb(cannot_pass, "passes", "pass")
-        message = f"No value was found for which {passes}, so the other findings may be inaccurate."
+        message = f"No query result was found for which {passes}, so the other findings may be inaccurate."
         yield BAD_METRICS.warning("cannot-pass", message, remedy, rests_on=rests_on)
 
 
 def _check_bad_from_the_start(evidence: Evidence) -> Iterator[Answer]:
     """Yield a FAULT finding if the simulation promoted a revision whose metrics were bad from the start.
 
-    Yield nothing if no metric is a dry run and none has a condition that can fail, because `_check_conditions` already
-    reports that case.
+    If the cause is only that no metric's conditions can ever fail, yield nothing: `_check_conditions` reports that.
     """
     bad = evidence.results["bad-from-the-start"]
     rollout = evidence.rollout
@@ -288,7 +289,10 @@ def _skipped_by_declaration(evidence: Evidence) -> Iterator[Answer]:
 
 def _skipped_by_rollback(evidence: Evidence) -> Answer:
     window = evidence.rollout.rollback_window_revisions
-    message = "A rollback skips the gates if its target was stable, was never rolled back, and is still running"
+    message = (
+        "A rollback skips the gates if it returns to a revision that was stable, was never rolled back, "
+        "and is still running"
+    )
     if window is not None:
         message += f" or is within the last {counted(window, 'revision')} (rollbackWindow)"
     return SKIPPED.fine(f"{message}. The first deployment also skips them, as there is nothing to roll back to.")

@@ -119,9 +119,10 @@ def turned_bad(evidence: Evidence) -> list[tuple[float, ScenarioResult]]:
 
 
 def _late_failures(evidence: Evidence) -> Iterator[Answer]:
-    """Yield a warning if a failure that starts long enough after the traffic switch is never detected.
+    """Yield a warning if a new revision whose metrics turn bad long after the traffic switch is never rolled back.
 
-    The warning gives the earliest start time that was missed, and the last one before it that was detected.
+    The simulations try several delays between the switch and the bad metrics. The warning gives the shortest delay at
+    which the problem was missed, and the next shorter delay, at which it was still detected.
     """
     late = [(after_s, result) for after_s, result in turned_bad(evidence) if result.outcome.keeps_traffic]
     known = [after_s for after_s, _ in rolled_back(evidence)]
@@ -182,10 +183,10 @@ def check_rollback_time(evidence: Evidence) -> Iterator[Answer]:
 def _abort_with_faults(
     evidence: Evidence, message: str, aborts: list[ScenarioResult], baseline: ScenarioResult
 ) -> Answer:
-    """Return the finding on how long an abort takes, including the worst case during an outage or engine crash.
+    """Return the finding on how long an abort takes, both normally and during an outage or engine crash.
 
-    `message` is the finding's text for aborts with no other failure, and a sentence on the worst case is appended to
-    it. `aborts` holds the simulations with no other failure, and `baseline` is the slowest of them.
+    The caller supplies the normal case: `message` describes it, `aborts` holds its simulations, and `baseline` is the
+    slowest of those. This function appends a sentence on the slowest abort during an outage or crash.
     """
     faulty = [result for result in evidence.starting_with("abort-despite-") if result.outcome.live_at_s is not None]
     worst = worst_of(faulty, rollback_s)
