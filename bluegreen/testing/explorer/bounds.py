@@ -22,9 +22,10 @@ from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 
 @frozen
 class Check:
-    """A gate that takes one measurement. True passes, False fails, and any other value is inconclusive.
+    """A simplified gate that stands in for a metric analysis during model checking. It takes one measurement.
 
-    After an inconclusive result, an operator's `promote` makes the gate measure again.
+    The gate passes if the measured value is True and fails if it is False. Any other value is inconclusive, and the
+    gate then measures again when a user runs `promote`.
     """
 
     name: str = "check"
@@ -72,7 +73,10 @@ FAULTS: Final = ("crashes", "refusals", "given_up", "blind", "outsiders", "pod_f
 
 @frozen
 class Guards:
-    """The guarantees of the backend and the engine. Disable one in a search to see which failure it prevents."""
+    """Switches for the safeguards that the model checker assumes, such as conflict checks on writes.
+
+    Turn one off to see which failure that safeguard prevents.
+    """
 
     cas_layers: bool = True
     cas_workloads: bool = True
@@ -160,14 +164,18 @@ class Scope:
 
     @property
     def costs(self) -> tuple[str, ...]:
-        """The names of the events that may occur only a limited number of times in one execution, such as `crash`.
+        """The names of the events, such as `crash`, that the model checker allows only a limited number of times.
 
-        A transition's `cost` is an index into this tuple. Index 0 stands for an event without a limit.
+        Each step of the model has a `cost` field, an index into this tuple that says which limit the step counts
+        against. Index 0 means that the step is not limited.
         """
         return ("", "crash", "refuse", "give up", "hide", "outsider", "fail", "tick", *COMMANDS)
 
     def budget(self) -> tuple[int, ...]:
-        """Return the maximum number of times that each limited event, such as a crash, may occur, in `costs` order."""
+        """Return how many times each kind of limited event, such as a crash, may occur in one modelled execution.
+
+        The counts are in the same order as the event names in `self.costs`.
+        """
         return (
             0,
             *(getattr(self, name) for name in FAULTS),

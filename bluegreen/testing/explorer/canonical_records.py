@@ -33,10 +33,11 @@ HEALS_S = 120
 
 
 class RecordTable:
-    """Normalizes records and gives each distinct result an integer ID, which keeps the model checker's state small.
+    """Gives equivalent records the same integer ID, which keeps the number of model checker states small.
 
-    Data that affects no decision is dropped: history, messages, requesters and start times. A timestamp that is older
-    than every delay it is compared with is moved forward to that limit, since any older value behaves the same.
+    Records are normalized first. Data that affects no decision is dropped: history, messages, requesters and start
+    times. The age of each timestamp is capped at the longest delay that it is compared with. For example, if that delay
+    is 30 seconds, timestamps that are 40 and 90 seconds old lead to the same decisions.
     """
 
     def __init__(self, scope: Scope) -> None:
@@ -75,7 +76,10 @@ class RecordTable:
         return record_id
 
     def older(self, number: int, seconds: float) -> int:
-        """Return the ID of the record that results from moving all timestamps of record `number` back by `seconds`."""
+        """Simulate `seconds` passing for the record whose ID is `number`, and return the ID of the aged record.
+
+        The model's clock is fixed, so this moves all of the record's timestamps into the past instead.
+        """
         if not number:
             return 0
         record_id = self._older.get((number, seconds))

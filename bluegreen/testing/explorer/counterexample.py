@@ -1,4 +1,4 @@
-"""Writes the shortest path to an invariant violation as a trace script that real engines can replay."""
+"""Turns an invariant violation that the model checker found into a text script that replays it on real engines."""
 
 from __future__ import annotations
 
@@ -20,8 +20,10 @@ LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 class Counterexample:
     """The shortest sequence of events that the model checker found to violate an invariant.
 
-    `harm` describes the violation. `lines` are the events as trace script commands, and `settings` are that script's
-    header. `notes` describe the initial state, and what happens after the faults stop.
+    - `harm`: a description of the violation.
+    - `lines`: the events, as commands of a replayable test script (see `bluegreen.testing.scripts`).
+    - `settings`: the header lines of that script, which set up the rollout.
+    - `notes`: comments on the initial state, and on what happens after the faults stop.
     """
 
     harm: str
@@ -30,10 +32,10 @@ class Counterexample:
     notes: tuple[str, ...] = ()
 
     def script(self) -> str:
-        """Return a trace script that replays these events on real engines and then checks the invariants.
+        """Return the text of a test script that replays this counterexample on real engines and checks the invariants.
 
-        Two kinds of event have no script command and cannot be replayed: a decision made from a watch cache, and a
-        measurement result that the model checker chose (written as `check of A says yes`).
+        Two kinds of event cannot be replayed, because the script language has no command for them. One is a decision
+        made from a watch cache. The other is a measurement result that the model checker chose.
         """
         head = [f"# {line}" for line in (f"A search found: {self.harm}", *self.notes)]
         return "\n".join([*head, *self.settings, "", *(f"> {line}" for line in (*self.lines, "check"))]) + "\n"
@@ -77,13 +79,13 @@ def _without_faults(graph: StateGraph, world: int) -> Iterator[str]:
 
 
 def _settings(scope: Scope) -> tuple[str, ...]:
-    """Return the header lines of a trace script that sets up the same rollout and initial deployment as the search."""
+    """Return the header of a counterexample's replay script, which sets up the rollout as the model checker had it."""
     begin = "v1 is live" if scope.templates else "nothing is deployed"
     return (f"rollout: {fields_text(scope.rollout)}", f"begin: {begin}", "pods: ready when told")
 
 
 class _ScriptWriter:
-    """Converts the model checker's transitions into trace script commands.
+    """Converts the steps of a model checker counterexample into the commands of a test script that replays them.
 
     Engines are named A, B and so on. An engine that replaces a crashed one gets the next letter.
     """
@@ -100,7 +102,7 @@ class _ScriptWriter:
         self.lines += [f"apply {name}" for name in scope.templates[:1]]
 
     def add(self, engines: tuple[int, ...], transition: StateTransition) -> None:
-        """Add the script lines for a transition. `engines` holds the engines' states before it."""
+        """Add the replay commands for one step of a counterexample. `engines` has the engines' states before it."""
         values = self._space.engines.values
         who = transition.who
         changed = [(values[old], values[new]) for old, new in zip(engines, transition.engines, strict=True)]
@@ -133,9 +135,10 @@ class _ScriptWriter:
         return label.replace(LATE, owner)
 
     def _observe(self, name: str, before: EngineState, after: EngineState) -> None:
-        """Add a script line such as `B looks at edge` if the engine `name` read a component just before it changed.
+        """If the engine `name` read a router or the workloads just before a change, add that read to the replay script.
 
-        `before` and `after` are that engine's states on either side of the transition.
+        For example, `B looks at edge` makes engine B read the router `edge`. `before` and `after` are the engine's
+        states before and after the change.
         """
         if after.observed is None:
             return
@@ -148,9 +151,10 @@ class _ScriptWriter:
         return "workloads" if number == WORKLOADS else self._space.scope.layers[number - 1]
 
     def _add_conflicts(self, name: str, before: EngineState, after: EngineState) -> None:
-        """Add script lines for any save or action of the engine `name` that another actor's change has made fail.
+        """Add replay commands in which the engine `name` tries its saves or actions that now fail with a conflict.
 
-        `before` and `after` are that engine's states on either side of the change.
+        The conflict comes from a change by someone else. `before` and `after` are the engine's states before and after
+        that change.
         """
         if before.observed is not None and after.observed is None:
             self.lines.append(f"{name} saves")

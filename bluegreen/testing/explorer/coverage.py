@@ -106,7 +106,10 @@ def add_phase_change(changes: set[PhaseChange], before: Record, after: Record) -
 
 @contextmanager
 def record_phase_changes(changes: set[PhaseChange]) -> Generator[None]:
-    """Collect every phase change that `decide` makes in this process, including those within a single decision."""
+    """Within this context, add each phase change that `decide` makes to `changes`, as `(old phase, new phase)`.
+
+    One decision can pass through several phases, and those intermediate changes are collected too.
+    """
     slot: Any = Plan.__dict__["record"]
 
     def change(plan: Plan, record: Record) -> None:

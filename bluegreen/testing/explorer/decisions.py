@@ -1,4 +1,4 @@
-"""Calls the real `decide`: converts a search state into a snapshot, and the decision back into a search state."""
+"""Lets the model checker call the real `decide`, by converting its compact states to and from the engine's types."""
 
 from __future__ import annotations
 
@@ -54,11 +54,13 @@ EARLIER = "earlier"
 
 
 class DecisionInput(NamedTuple):
-    """The inputs of one `decide` call, in a compact, hashable form that serves as a cache key.
+    """The inputs of one `decide` call, in the model checker's compact form. It is hashable, to serve as a cache key.
 
-    `workloads`, or an entry of `layers` (the routers), is None if it could not be read. `cached` is a bit mask of the
-    components that were read from a cache. `outstanding` says, for each router and revision, whether the record lists
-    unconfirmed writes to it, and whether they carry the concurrency token in the snapshot.
+    - `workloads`: each revision's replica counts, or None if they could not be read.
+    - `layers`: each router's state, or None for a router that could not be read.
+    - `outstanding`: for each router and revision, flags for the writes that the record lists as not yet confirmed.
+      `FRESH` marks a write that carries the concurrency token in the snapshot, and `STALE` one with another token.
+    - `cached`: a bit mask that says which of the reads came from a cache.
     """
 
     record_id: int
@@ -74,8 +76,10 @@ class DecisionInput(NamedTuple):
 class DecisionResult(NamedTuple):
     """The result of one `decide` call, in the model checker's compact form.
 
-    `outstanding` has `FRESH` and `STALE` flags for the unconfirmed writes to each router and revision. `wake_s` is the
-    number of seconds until the next decision is due. `broken` describes the first invariant violation, if there is one.
+    - `outstanding`: for each router and revision, flags for the writes that the record lists as not yet confirmed.
+      `FRESH` marks a write that carries the concurrency token in the snapshot, and `STALE` one with another token.
+    - `wake_s`: the number of seconds until the next decision is due.
+    - `broken`: a description of the first invariant that the decision violates, or "".
     """
 
     record_id: int
@@ -107,7 +111,7 @@ class DecisionCache:
         return len(self._results)
 
     def decide(self, inputs: DecisionInput) -> DecisionResult:
-        """Return the decision for these inputs."""
+        """Return the engine's decision for these inputs, from the cache if they were seen before."""
         result = self._results.get(inputs)
         if result is None:
             result = self._results[inputs] = self._decide(inputs)
@@ -258,10 +262,11 @@ class DecisionCache:
 
 
 def outstanding_as_seen(part: ObservedPart, now: tuple[int, ...]) -> tuple[int, ...]:
-    """Return the `FRESH` and `STALE` flags of unconfirmed writes as they appear to an engine that read `part` earlier.
+    """Return the flags for unconfirmed writes from the viewpoint of an engine whose read may be out of date.
 
-    `part` is a read of one router or of the workloads. A write is `FRESH` if it carries the concurrency token that this
-    read returned. `now` holds the same flags, but compared with the objects' current tokens.
+    A write is flagged `FRESH` if it carries its object's concurrency token (like resourceVersion), and otherwise
+    `STALE`. `now` holds these flags relative to the objects' current tokens. The result holds them relative to the
+    tokens in `part`, the engine's earlier read of one router or of the workloads.
     """
     if part.outstanding is not None and part.value is not None:
         return part.outstanding

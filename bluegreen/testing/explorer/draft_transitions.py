@@ -1,10 +1,10 @@
-"""Transitions of engines that also decide from a watch cache, as the controller's engines do (`Scope.drafts`).
+"""Models engines that decide from a watch cache, as the Kubernetes controller's do. `Scope.drafts` enables this.
 
-An engine may use its cache from a complete observation until another engine saves. Each part of the cache is at least
-as new as that observation. It may lag arbitrarily far behind the world, including behind the engine's own writes.
+An engine may use its cache after it has taken a complete snapshot, until another engine saves the record. The cache is
+never older than that snapshot. Apart from that it may lag by any amount, and may even miss the engine's own writes.
 
-The model allows more than the controller does: any decision from the cache may be saved, and acted on without
-confirmation. The result therefore holds for whichever subset of these decisions the controller accepts.
+The model is more permissive than the real controller: it may save any decision made from the cache, and act on it
+without confirming it. So if the model is safe, the controller is too, whichever of these decisions it accepts.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _Parts = tuple[ObservedPart | None, ...]
 
 
 class DraftTransitions(EngineTransitions):
-    """The transitions of an engine that decides from both uncached reads and its cache."""
+    """Generates the model checker's steps for an engine that may decide from fresh reads or a lagging cache."""
 
     def _decide(self, world: WorldState, engine: EngineState) -> Iterator[WorldTransition]:
         yield from super()._decide(world, engine)
@@ -57,9 +57,10 @@ class DraftTransitions(EngineTransitions):
             yield step._replace(engine=self._space.engines.intern(after))
 
     def _cache_of(self, engine: EngineState, result: DecisionResult) -> _Parts:
-        """Return the most outdated contents that the engine's watch cache can have after this decision.
+        """Return the most outdated contents that the engine's watch cache can have after the decision `result`.
 
-        That is the snapshot that the decision was based on, plus flags for the writes that are unconfirmed after it.
+        The cache cannot be older than the snapshot that the decision was based on, so that snapshot is returned. It is
+        annotated with the writes that are still unconfirmed after the decision.
         """
 
         def outstanding(part: int) -> tuple[int, ...]:

@@ -47,9 +47,10 @@ class EngineTransitions:
         self._layers = len(space.scope.layers)
 
     def steps(self, world_id: int, engine_id: int) -> tuple[WorldTransition, ...]:
-        """Return every step that an engine in state `engine_id` can take from the shared state `world_id`.
+        """Return every step that one engine can take next in the model, such as saving the record or crashing.
 
-        Each step's description (`label`) is a template, such as `{} saves`, to be filled in with the engine's name.
+        `engine_id` identifies the engine's own state, and `world_id` the state of the workloads, routers and record.
+        Each step has a description such as `{} saves`, in which the caller replaces `{}` with the engine's name.
         """
         world = self._space.worlds.values[world_id]
         engine = self._space.engines.values[engine_id]
@@ -125,9 +126,10 @@ class EngineTransitions:
         inputs: DecisionInput,
         fresh: tuple[bool, ...],
     ) -> tuple[int, ...]:
-        """Return the flags that track unconfirmed writes to each router and revision, as they are after a save.
+        """Return the flags that track unconfirmed writes to each router and revision, after a decision is saved.
 
-        A write is flagged `STALE` if its object has changed since the engine read it, which `fresh` gives per object.
+        `fresh` says, for each router and revision, whether it is unchanged since the engine read it. If it has changed,
+        a write that the decision adds carries an outdated concurrency token, and is flagged `STALE`.
         """
         before = engine.loaded.outstanding if engine.loaded else world.outstanding
         outstanding: list[int] = []
@@ -172,7 +174,10 @@ class EngineTransitions:
             yield self._landed(world, remaining, action, label)
 
     def late(self, world: WorldState) -> Iterator[WorldTransition]:
-        """Yield a step for each timed-out write in which it finally takes effect, even if its engine has died."""
+        """Yield the model's steps in which a delayed write takes effect, one for each write that is still in flight.
+
+        The engine that sent such a write has stopped waiting for it, and may have crashed since.
+        """
         for index, action in enumerate(world.late):
             before = world._replace(late=(*world.late[:index], *world.late[index + 1 :]))
             yield self._landed(before, -1, action, f"{LATE} does {describe_action(action, self._space)}")
@@ -270,9 +275,10 @@ class EngineTransitions:
 
 
 def describe_action(action: PendingAction, space: StateSpace, *, call: bool = False) -> str:
-    """Return the action in trace script wording, such as `point edge at v2`.
+    """Return the text that describes an action in a counterexample's replay script.
 
-    With `call`, return the shorter form that the script command `refuse` takes, such as `point edge`.
+    For example, `point edge at v2` means that the router `edge` is switched to the revision `v2`. If `call` is set,
+    return only the name of the backend call (`point edge`), for the script command that makes a call fail.
     """
     scope = space.scope
     match action.kind:

@@ -17,9 +17,10 @@ STEPS_MAX = 2000
 
 
 class LivenessCheck:
-    """Checks that, from any state of the model, a single engine brings the rollout to rest correctly if faults stop.
+    """Checks that, from any state of the model, a single engine can finish the rollout correctly once faults stop.
 
-    All measurements return the same result during this check. `answer` is its 1-based index in `Scope.answers`.
+    All measurements return the same result during this check. `answer` selects that result from the possible ones in
+    `Scope.answers`, counting from 1.
     """
 
     def __init__(self, space: StateSpace, engines: EngineTransitions, *, answer: int = 1) -> None:
@@ -30,7 +31,10 @@ class LivenessCheck:
         self._results: dict[tuple[int, int], str] = {}
 
     def violation(self, number: int) -> str:
-        """Run one engine without faults from the state with ID `number`, and return the invariant violation, or ""."""
+        """Check that one engine finishes the rollout from the model state with ID `number`, if no more faults occur.
+
+        Return a description of the invariant that is violated on the way, or "" if there is none.
+        """
         state = (self._without_faults(number), self._space.engines.intern(self._space.idle))
         visited: dict[tuple[int, int], None] = {}
         violation = ""
@@ -53,7 +57,10 @@ class LivenessCheck:
         return violation
 
     def worlds(self, number: int) -> Iterator[int]:
-        """Run one engine without faults from the state with ID `number`, and yield each state's ID until it is idle."""
+        """Yield the IDs of the model states that one engine passes through until it is idle, if no more faults occur.
+
+        `number` is the ID of the state to start from.
+        """
         state = (self._without_faults(number), self._space.engines.intern(self._space.idle))
         for _ in range(STEPS_MAX):
             yield state[0]

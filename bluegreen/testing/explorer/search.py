@@ -36,16 +36,15 @@ class SearchProgress:
 
 @frozen
 class Explored:
-    """The result of a model-checking search. A "world" is one state of the workloads, routers and record.
+    """The result of a model-checking search.
 
     - `states`: the number of states found.
-    - `worlds`: the number of distinct worlds, including their records, among the expanded states.
+    - `worlds`: the number of distinct states of the workloads, routers and record explored, ignoring the engines.
     - `depth`: the number of steps in the longest path.
     - `decisions`: the number of distinct inputs on which `decide` was called.
     - `complete`: whether the search covered every state within its bounds.
     - `ways`: the phase changes reached, as `(old, new)` pairs, including those within a single decision.
-    - `exercised`: coverage counts of the actions that took effect, the phases saved, the events that happened, and the
-      decisions to which each invariant applied.
+    - `exercised`: how often each kind of action, phase and event occurred, and how often each invariant applied.
     """
 
     states: int

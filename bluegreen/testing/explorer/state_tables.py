@@ -27,7 +27,10 @@ from bluegreen.testing.explorer.states import (
 
 
 class StateSpace:
-    """The tables that map one search's states, records and changes to integer IDs, and the operations on them."""
+    """Holds the tables in which the model checker stores its states under integer IDs.
+
+    It also computes what an engine would read from a state, and how a change to the state affects each engine.
+    """
 
     def __init__(self, scope: Scope) -> None:
         self.scope = scope
@@ -63,10 +66,12 @@ class StateSpace:
         return ObservedPart(value, 1, world.outstanding[number - 1 : number])
 
     def decision_input(self, world: WorldState, engine: EngineState) -> tuple[DecisionInput, tuple[bool, ...]]:
-        """Complete the engine's snapshot from the current state `world`, and return it as the input to `decide`.
+        """Return the inputs that a modelled engine would pass to `decide` now.
 
-        Also return a flag for each router and revision, which is True if it has not been written since the engine read
-        it.
+        The engine may have read some routers or the workloads earlier, and keeps those possibly outdated values.
+        Everything else is read from `world`, the current state of the workloads, routers and record.
+
+        The second return value says, for each router and revision, whether it is unchanged since the engine read it.
         """
         record_id, outstanding, declared = engine.loaded or (world.record_id, world.outstanding, world.declared)
         if engine.observed is None:
@@ -122,9 +127,11 @@ class StateSpace:
         return world._replace(outstanding=outstanding, late=late)
 
     def changed(self, before: WorldState, after: WorldState, part: int, rewritten: int = 0) -> int:
-        """Register a change to one component (the workloads or a router), and return its ID, or 0 if nothing changed.
+        """Store a description of how the workloads or one router changed between the model states `before` and `after`.
 
-        `part` is the component's index. `rewritten` is a bit mask of its objects that got a new concurrency token.
+        Return the ID of the stored `Change`, or 0 if nothing changed. `part` is 0 for the workloads, or a router's
+        number counting from 1. `rewritten` is a bit mask that says which revisions, or whether the router, got a new
+        concurrency token.
         """
         old = self.part(before, part)
         new = self.part(after, part)
@@ -133,9 +140,10 @@ class StateSpace:
         return self.changes.intern(Change(part, old, new, rewritten))
 
     def recorded(self, before: WorldState, *, decided: bool = False) -> int:
-        """Register a change to the stored record, and return the change's ID.
+        """Store a `Change` that tells the modelled engines that the rollout's record was saved, and return its ID.
 
-        `before` is the state before the change. `decided` is True if an engine saved the record, rather than a user.
+        `before` is the model's state before the save. `decided` is True if an engine saved the record, and False if a
+        user did.
         """
         loaded = None
         if not self.scope.guards.cas_record:
@@ -162,10 +170,10 @@ class StateSpace:
         return numbers
 
     def lagging(self, engine: EngineState, number: int) -> list[EngineState]:
-        """Return the engine's possible states after the change with ID `number`, one for each way its cache can lag.
+        """Return the states that an engine with a lagging watch cache can be in after a router or the workloads change.
 
-        The watch cache either keeps its old value of the changed component, or has the value from just before the
-        change.
+        `number` is the ID of the change. There are up to two cases: the cache keeps the value that it already had, or
+        it has advanced to the value from just before the change.
         """
         cache = engine.cache
         change = self.changes.values[number]
@@ -247,7 +255,8 @@ class StateSpace:
     def _is_fenced(self, action: PendingAction, part: int, rewritten: int) -> bool:
         """Return True if a change has invalidated the action's concurrency token, so that the backend will reject it.
 
-        `part` is the index of the changed component. `rewritten` is a bit mask of its objects that got a new token.
+        `part` says what changed: 0 for the workloads, or a router's number counting from 1. `rewritten` is a bit mask
+        that says which revisions, or whether the router, got a new token.
         """
         guards = self.scope.guards
         if action.kind in ("point", "preview"):

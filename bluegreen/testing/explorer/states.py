@@ -2,8 +2,8 @@
 
 `InternTable` gives each state an integer ID. Routers and revisions are referred to by index, routers first.
 
-Concurrency tokens (like resourceVersion) are never stored. A snapshot or a write that would carry a token has one bit
-instead, which is set if the object has not been written since it was read.
+The model does not store the values of concurrency tokens (like resourceVersion). It only needs to know whether a token
+is still current, so it stores one bit: whether the object is unchanged since the engine read it.
 """
 
 from __future__ import annotations
@@ -47,7 +47,8 @@ class LayerState(NamedTuple):
 class WorldState(NamedTuple):
     """The state that all engines share: the workloads, the routers and the stored record.
 
-    - `outstanding`: for each router and revision, `FRESH` and `STALE` flags for its unconfirmed writes.
+    - `outstanding`: for each router and revision, flags for the writes to it that are not yet confirmed. `FRESH` marks
+      a write that carries the object's current concurrency token, and `STALE` one with an outdated token.
     - `hidden`: a bit mask of the components (the workloads and each router) that are unreachable.
     - `declared`: the index of the revision that the rollout's pod template specifies.
     - `record_id`: the ID of the stored record.
@@ -85,11 +86,12 @@ class PendingAction(NamedTuple):
 
 
 class ObservedPart(NamedTuple):
-    """The result of an engine's read of one component: a router, or the workloads (all revisions).
+    """What a modelled engine got when it read one router, or the workloads (all revisions).
 
-    `value` is None if the read failed. `fresh` has one bit for the router, or for each revision, which is set if that
-    object has not been written since the read. `outstanding` has flags for each object's unconfirmed writes at the time
-    of the read. It is None if they must be taken from the record that the engine loads later.
+    - `value`: the state that was read, or None if the read failed.
+    - `fresh`: one bit for the router, or one per revision. It is set if that object is unchanged since the read.
+    - `outstanding`: flags for the unconfirmed writes to each of those objects at the time of the read. It is None if
+      the engine has not loaded the record yet, because the record is what lists those writes.
     """
 
     value: LayerState | Workloads | None
@@ -98,7 +100,10 @@ class ObservedPart(NamedTuple):
 
 
 class LoadedRecord(NamedTuple):
-    """An engine's outdated copy of the record. It is only needed if the search disables conflict checks on saves."""
+    """A modelled engine's outdated copy of the record, kept after someone else has saved a newer one.
+
+    It is only needed in searches that turn off conflict checks, where the engine can overwrite the newer record.
+    """
 
     record_id: int
     outstanding: tuple[int, ...]
@@ -106,13 +111,14 @@ class LoadedRecord(NamedTuple):
 
 
 class EngineState(NamedTuple):
-    """The in-memory state of one engine, which is lost in a crash. A "part" is a router or the workloads.
+    """The in-memory state of one engine in the model checker. It is lost in a crash.
 
     - `age`: the uptime of its process, in seconds.
     - `tasks`: its measurements and hooks.
-    - `observed`: the parts that it has read and that have changed since. An unchanged part can simply be read again.
+    - `observed`: its reads of routers and workloads that have since become outdated. Reads that are still accurate are
+      not stored, because repeating them gives the same result.
     - `pending`: the actions that it is about to run. An engine never has both `observed` and `pending`.
-    - `cache`: the outdated parts that its watch cache may still return, or None if it has no such cache.
+    - `cache`: the outdated values that its watch cache may still return, or None if it has no such cache.
     """
 
     age: float
@@ -124,13 +130,13 @@ class EngineState(NamedTuple):
 
 
 class Change(NamedTuple):
-    """A change to the shared state, described so that its effect on each running engine can be computed.
+    """Describes one change in the model, so that the model checker can compute how it affects each running engine.
 
-    `part` says what changed:
+    `part` says what changed, and which other fields apply:
 
-    - The index of a router or of the workloads: its value went from `before` to `after`. `rewritten` is a bit mask of
-      its objects that got a new concurrency token.
-    - `RECORD`: the record, which was `loaded` before. `decided` is set if an engine saved it rather than a user.
+    - The index of a router or of the workloads. `before` and `after` are the old and new values. `rewritten` is a bit
+      mask that says which revisions, or whether the router, got a new concurrency token.
+    - `RECORD`: the record was saved. `loaded` is the previous record. `decided` is set if an engine, not a user, saved.
     - `TIME`: time advanced by `seconds`.
     """
 
@@ -150,7 +156,7 @@ TIME = -2
 class WorldTransition(NamedTuple):
     """One step of the model, such as an engine saving the record or a pod failing.
 
-    - `label`: a description of the step, in trace script wording.
+    - `label`: a description of the step, worded as a command of a counterexample's replay script.
     - `world`: the ID of the resulting state of the workloads, routers and record.
     - `engine`: the ID of the new state of the engine that took the step, or -1 if no engine did.
     - `change`: the ID of the `Change` that other engines can notice, or 0 for none.

@@ -145,10 +145,10 @@ class StateGraph:
         return steps
 
     def _pay(self, budget: int, cost: int) -> int:
-        """Count one event, such as a crash, against its limit. Return the ID of the remaining allowances.
+        """Deduct one event, such as a crash, from the number of such events that may still occur in this execution.
 
-        `budget` is the ID of the current allowances, and `cost` is the event's index in `Scope.costs`. Return -1 if the
-        event has already reached its limit.
+        `budget` is the ID of a tuple that holds the remaining count for each kind of event. `cost` is the index of this
+        event's kind in the tuple. Return the ID of the updated tuple, or -1 if the count was already 0.
         """
         budget_id = self._paid.get((budget, cost))
         if budget_id is None:
@@ -182,9 +182,10 @@ class StateGraph:
     # For counterexamples.
 
     def transitions(self, state: int, engines: tuple[int, ...]) -> Iterator[StateTransition]:
-        """Yield every transition from `state`, keeping the engines in the order given by `engines`.
+        """Yield every transition from `state`. `engines` lists the IDs of the engines' states, in the order to keep.
 
-        The search itself sorts the engines. A counterexample needs a fixed order, to say which engine took each step.
+        The search normally sorts the engines, because they are interchangeable. This method does not, so that a
+        counterexample can say which engine took each step.
         """
         world = state >> WORLD_SHIFT
         for step in self._by_world.get(world) or self._expand_world(world):
@@ -209,7 +210,11 @@ class StateGraph:
 
 
 def pack(world: int, group: int, budget: int) -> int:
-    """Pack the IDs of the shared state, the engines' states and the remaining fault allowance into one integer."""
+    """Encode a model checker state as one integer, from the IDs of its three parts.
+
+    `world` identifies the workloads, routers and record, `group` the states of all engines, and `budget` the numbers of
+    faults and commands that may still occur.
+    """
     assert group <= GROUP_MASK, "search too large: the ID of the engines' states overflows its bit field"
     assert budget <= BUDGET_MASK, "search too large: the ID of the fault allowance overflows its bit field"
     return world << WORLD_SHIFT | group << GROUP_SHIFT | budget

@@ -1,13 +1,12 @@
-"""Checks a trace against the invariants that every rollout must satisfy.
+"""Checks a test's event log (`Trace`) against the invariants that every rollout must satisfy.
 
     invariants.check(trace)
 
-The eight invariants are those listed in `bluegreen.core.decide`. A turn is one observation and the decision made from
-it. Each action is checked against the observation that it was decided on, because pods may fail and other processes
-may make changes between an observation and a write. Races between engines are checked against the actual state.
+The eight invariants are listed in `bluegreen.core.decide`. Each action is judged by the snapshot that the engine
+decided on, because the engine cannot prevent pod failures or outside changes between its read and its write. Races
+between engines, however, are judged by the actual state of the backend.
 
-If `trace.end_faults()` was called, the final state is checked too: the rollout must have settled by the end of the
-trace.
+If `trace.end_faults()` was called, the rollout must also have finished by the end of the trace.
 """
 
 from __future__ import annotations

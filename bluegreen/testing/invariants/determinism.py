@@ -21,8 +21,8 @@ DEFAULT_HORIZON = timedelta(days=1)
 def check_decisions_deterministic(facts: Facts) -> Iterator[Broken]:
     """Check invariant 8: calling `decide` again with the same inputs gives the same decision.
 
-    A decision to do nothing must also stay the same until the engine's next scheduled wake-up. To save time, such a
-    decision is skipped if its inputs equal those of the last one that was checked.
+    If the engine decided to do nothing, that must also remain the decision until its next scheduled wake-up. To save
+    time, consecutive do-nothing decisions with the same inputs are checked only once.
     """
     settled: Turn | None = None
     for turn in facts.turns:
@@ -65,8 +65,9 @@ def _without_timestamp(observation: Observed[Any] | Unobserved) -> object:
 def _check_stays_settled(turn: Turn) -> Iterator[Broken]:
     """Check that an engine that decided to do nothing would not have had work before its scheduled wake-up time.
 
-    `decide` is called again with the same snapshot, halfway to the wake-up time and just before it. Rollouts with a
-    `must_hold` gate, such as a time window, are skipped: that gate can stop passing at a time that only it knows.
+    `decide` is called again with the same snapshot, halfway to the wake-up time and just before it. The check is
+    skipped if the rollout has a gate that must keep passing (`must_hold`), such as a time window, because the check
+    cannot know when that gate closes.
     """
     inputs = turn.look
     wake_at = turn.decision.wake_at

@@ -135,9 +135,9 @@ def _check_new_stable(turn: Turn) -> Iterator[Broken]:
 
 
 def skipped_gates_text(revision: RevisionId) -> str:
-    """Return the words that name the revision in a violation message about wrongly skipped gates.
+    """Return the phrase "skips the gates for REVISION in attempt", which is part of an invariant violation message.
 
-    `explorer.safety` looks for this text to tell which revision a violation is about.
+    The model checker (`explorer.safety`) searches messages for this phrase to tell which revision they are about.
     """
     return f"skips the gates for {revision} in attempt"
 

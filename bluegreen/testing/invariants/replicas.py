@@ -77,7 +77,10 @@ def _check_scale_down(facts: Facts, landed: Landed) -> Iterator[Broken]:
 
 
 def _needed_by_layers(turn: Turn, stable: RevisionId | None, revision: RevisionId) -> Iterator[str]:
-    """Yield each reason why the routers, as the engine observed them, still need the revision's replicas."""
+    """Yield each reason why it was unsafe to scale down `revision`, judging by the routers in the engine's snapshot.
+
+    For example, a router may still route to the revision, or have open connections to it.
+    """
     for name, state in turn.layers.items():
         if stable is None:  # the first deployment was aborted
             reached = isinstance(state.active, Everything) and available(turn, revision)
@@ -92,7 +95,8 @@ def _needed_by_layers(turn: Turn, stable: RevisionId | None, revision: RevisionI
 def _check_scale_down_delay(facts: Facts, landed: Landed) -> Iterator[Broken]:
     """Check that a revision was not scaled down too soon after an engine moved live traffic away from it.
 
-    The minimum wait is the shortest applicable scale-down delay, or `GRACE_S` seconds if that is shorter.
+    The engine must wait for the shortest scale-down delay that applies to the revision. This check never requires a
+    wait of more than `GRACE_S` seconds.
     """
     revision = landed.action.revision  # type: ignore[union-attr]
     turn = landed.turn

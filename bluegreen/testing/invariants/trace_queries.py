@@ -29,11 +29,12 @@ class Broken:
 
 @frozen
 class Facts:
-    """The data that all invariant checks need, computed once from a trace.
+    """The data that all invariant checks need, computed once from a test's event log (the trace).
 
-    `turns` lists each decision with its snapshot, and `landed` each action that took effect. `engine_routed[i][name]`
-    is True if, at trace entry `i`, the active route of the router `name` was last changed by an engine rather than by
-    another process.
+    - `turns`: each decision, with the snapshot that it was based on.
+    - `landed`: each action that took effect.
+    - `engine_routed`: for each trace entry and router name, whether the last change to that router's active route
+      was made by an engine rather than by another process.
     """
 
     trace: Trace
@@ -101,9 +102,10 @@ def traffic_writes(turn: Turn) -> list[Point]:
 
 
 def has_address(turn: Turn, state: RouterState, revision: RevisionId | Nothing) -> bool:
-    """Return True if the router knows the address of at least one of the revision's replicas in the snapshot.
+    """Return True if a router has the address of at least one of the revision's replicas, so it can route to them.
 
-    Also return True for a router that needs no addresses, such as one that selects pods by label.
+    `state` is the router's state, and `turn` holds the snapshot that lists the replicas. The result is always True for
+    a router that needs no addresses, such as one that selects pods by label.
     """
     observed = (turn.revisions or {}).get(revision) if isinstance(revision, str) else None
     replica_addresses = set(observed.addresses) if observed else set[str]()

@@ -88,8 +88,8 @@ def _rollback_wait_s(facts: Facts, turn: Turn, layer: str, revision: RevisionId)
 def check_no_router_left_empty(facts: Facts) -> Iterator[Broken]:
     """Check invariant 2: no decision leaves a router without an available replica to send traffic to.
 
-    In addition, an engine that finds such a router in an uncached read must point it at the stable revision, if that
-    revision is available.
+    The engine must also repair a router that already has no such replica. If an uncached read shows one, and the stable
+    revision is available, the engine must point the router at the stable revision.
     """
     for landed in facts.landed:
         action = landed.action

@@ -1,4 +1,7 @@
-"""`python -m bluegreen.testing.scripts [--rewrite] FILES` runs trace scripts, and prints or accepts changed output."""
+"""The command line for running rollout test scripts: `python -m bluegreen.testing.scripts [--rewrite] FILES`.
+
+It prints any difference from a script's expected output. `--rewrite` also updates the expected output in the file.
+"""
 
 from __future__ import annotations
 

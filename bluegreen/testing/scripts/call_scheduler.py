@@ -1,4 +1,4 @@
-"""Holds back an engine's backend calls, so that a trace script can stall the engine or run it one call at a time."""
+"""Holds back an engine's backend calls, so that a test script can stall the engine or run it one call at a time."""
 
 from __future__ import annotations
 
@@ -26,9 +26,10 @@ async def settle() -> None:
 
 
 def call_named(text: str) -> str:
-    """Translate a trace script's name for a backend call into the name that fault injection matches on.
+    """Translate the name that test scripts use for a backend call into the call's internal name.
 
-    For example, `point edge` becomes `layer edge point`. Raises `ValueError` for an unknown call.
+    For example, scripts write `save` for saving the record, and the internal name is `records save`. Injected faults
+    select calls by internal name. Raises `ValueError` for an unknown call.
     """
     verb, _, argument = text.partition(" ")
     match verb:
@@ -53,7 +54,10 @@ def call_named(text: str) -> str:
 
 
 def _call_text(call: str, action: Action | None) -> str:
-    """Return the trace script wording for a backend call, such as `look at edge` for `layer edge observe`."""
+    """Return the name that test scripts use for the backend call whose internal name is `call`.
+
+    For example, a read of the router `edge` is `layer edge observe` internally, and `look at edge` in a script.
+    """
     if action is not None:
         return action_text(action)
     target, _, verb = call.rpartition(" ")
@@ -96,10 +100,11 @@ class PendingCall:
 
 
 class CallScheduler:
-    """Runs the backend calls of the engine `who`, either immediately or when a script permits them.
+    """Controls when the backend calls of the engine `who` run, so that a test script can reproduce a race.
 
-    If `stepped` is set, every call waits for permission. If `stall_before` is set, calls wait from the next one whose
-    name contains that text until `release` is called. Hook polls and cancellations never wait.
+    By default, calls run immediately. If `stepped` is set, each call waits until the script permits it. If
+    `stall_before` is set, the engine stalls at the next call whose name contains that text, until `release` is called.
+    Calls that poll or cancel a hook never wait.
     """
 
     def __init__(self, who: str, transcript: Transcript, proxy: FaultProxy, *, stepped: bool) -> None:
@@ -112,7 +117,7 @@ class CallScheduler:
         proxy.scheduler = self.call
 
     async def call(self, name: str, operation: Operation) -> Any:
-        """Run the backend call `operation`. If the script is holding back this engine's calls, wait for it first."""
+        """Run the backend call `operation`. If the test script has paused the engine, first wait for permission."""
         action = None
         if name.endswith((" point", " prepare", " ensure", " retire", " forget")):
             action = self._transcript.actions.get(self._who)

@@ -117,7 +117,8 @@ def _show(run: ScriptRuntime, part: str) -> None:
 def _refuse(run: ScriptRuntime, call: str = "save", about: str = "", count: int = 1) -> None:
     """Make the next `count` backend calls of one kind fail.
 
-    `call` is the verb and `about` its object, as in the script line `refuse point edge`.
+    `call` is the operation, and `about` is what it acts on. For example, the script line `refuse point edge` fails a
+    routing change (`call` is `point`) on the router named `edge` (`about`).
     """
     name = call_named(f"{call} {about}".strip())
     if name.startswith("layer"):
@@ -136,7 +137,7 @@ def _configure_layer(**fields: Any) -> Callable[[ScriptRuntime, str], None]:
 
 
 def _converge(run: ScriptRuntime, layer: str) -> None:
-    """Make the router's data plane apply the last write now, and later writes immediately."""
+    """Make the simulated router `layer` finish propagating its last routing change, and apply future ones instantly."""
     _configure_layer(converge_after_s=0.0, converged_at=run.world.time())(run, layer)
     run.world.touch(layer)
 
@@ -168,7 +169,7 @@ def _delete(run: ScriptRuntime, build: str) -> None:
 
 
 def _delete_record(run: ScriptRuntime) -> None:
-    """Delete the stored record, but keep the declared rollout."""
+    """Simulate another process deleting the rollout's stored record. The rollout's spec is kept."""
     world = run.world
 
     def delete() -> None:

@@ -1,4 +1,4 @@
-"""Trace script commands that inject faults into an engine, or advance it by one read, save or action at a time."""
+"""Test script commands that inject faults into an engine, or advance it by one read, save or action at a time."""
 
 from __future__ import annotations
 
@@ -15,9 +15,10 @@ async def kill(run: ScriptRuntime, who: str) -> None:
 
 
 def crash_at(run: ScriptRuntime, when: str, call: str, about: str = "") -> None:
-    """Make the default engine, A, crash `before` or `after` (`when`) its next backend call of one kind.
+    """Make the default engine, A, crash at its next backend call of one kind. `when` is `before` or `after`.
 
-    `call` is the verb and `about` its object, as in `crash before point edge`. The verb `act` matches any action.
+    `call` is the operation, or `act` for any action, and `about` is what it acts on. For example, the script line
+    `crash before point edge` crashes just before a routing change (`point`) on the router named `edge`.
     """
     process = run.process("A")
     if when not in ("before", "after"):
@@ -37,7 +38,8 @@ async def jump_clock(run: ScriptRuntime, duration: float) -> None:
 def lose_reply(run: ScriptRuntime, call: str, about: str) -> None:
     """Make a backend call of the default engine, A, take effect but appear to fail because the reply is lost.
 
-    This affects the next call with the verb `call` and the object `about`, as in `point edge`.
+    This affects the next call of the operation `call` on the object `about`. For example, `point` and `edge` select the
+    next routing change on the router named `edge`.
     """
     run.process("A").proxy.lost_replies.append((call_named(f"{call} {about}"), 1))
 
@@ -48,10 +50,10 @@ def read_from_cache(run: ScriptRuntime, count: int = 3) -> None:
 
 
 def stall(run: ScriptRuntime, who: str, call: str, about: str = "", duration: float | None = None) -> None:
-    """Pause the engine `who` just before its next backend call of one kind, such as `point edge`.
+    """Pause the engine `who` just before its next backend call of the operation `call` on the object `about`.
 
-    `call` is the verb and `about` its object. The engine resumes after `duration` seconds, or when the script says `A
-    goes on` (for engine A).
+    For example, `point` and `edge` select the next routing change on the router named `edge`. The engine resumes after
+    `duration` seconds, or at a script line such as `A goes on`, where A is the engine's name.
     """
     run.process(who)
     scheduler = run.schedulers[who]
@@ -84,26 +86,28 @@ def _scheduler(run: ScriptRuntime, who: str) -> CallScheduler:
 
 
 async def observe(run: ScriptRuntime, who: str, rest: str = "") -> None:
-    """Let the script-controlled engine `who` read the components listed in `rest`, such as `edge and workloads`.
+    """Let the engine `who`, which a test script runs step by step, read routers or workloads for its next snapshot.
 
-    If `rest` is empty, the engine reads everything that its snapshot still lacks. It first loads the record, unless it
-    has already done so for this snapshot.
+    `rest` lists what to read: `edge and workloads` reads the router named `edge` and the workloads. If it is empty, the
+    engine reads everything that it has not read yet. The record is loaded first, once per snapshot.
     """
     await _begin_turn(run, who)
     requested = [f"look at {part}" for part in rest.replace(",", " and ").split(" and ") if part.strip()]
     requested = [" ".join(read.split()) for read in requested]
     waiting = {call.description: call for call in _pending_reads(run, who)}
     if missing := [read for read in requested if read not in waiting]:
-        raise ValueError(f"{who} cannot {missing[0]} now; it can: {', '.join(waiting) or 'nothing'}")
+        raise ValueError(
+            f"engine {who} is not waiting to {missing[0]}; its waiting reads are: {', '.join(waiting) or '(none)'}"
+        )
     for description, call in waiting.items():
         if description in requested or not requested:
             await _scheduler(run, who).permit(call)
 
 
 async def save(run: ScriptRuntime, who: str) -> None:
-    """Let the script-controlled engine `who` complete its snapshot, make a decision and save the record.
+    """Let the engine `who`, which a test script runs step by step, take its snapshot, decide and save the record.
 
-    If the record is unchanged, the engine skips the save and waits to run its actions.
+    If the decision leaves the record unchanged, nothing is saved. The decided actions wait for a later script command.
     """
     scheduler = _scheduler(run, who)
     if who not in run.transcript.decided:
@@ -117,17 +121,18 @@ async def save(run: ScriptRuntime, who: str) -> None:
 
 
 async def act(run: ScriptRuntime, who: str, rest: str = "") -> None:
-    """Let the script-controlled engine `who` run the waiting action `rest`, such as `point edge at v2`.
+    """Let the engine `who`, which a test script runs step by step, carry out an action that it has decided on.
 
-    If `rest` is empty, all waiting actions run. A write takes effect even if the engine has since timed out on it or
-    been killed, which simulates a delayed request.
+    `rest` names the action, such as `scale v1 down`. If it is empty, all waiting actions run. A write takes effect even
+    if the engine has since timed out on it or been killed, which simulates a delayed request.
     """
     scheduler = _scheduler(run, who)
     waiting = [call for call in scheduler.pending if call.is_action]
     chosen = [call for call in waiting if call.description == rest] if rest else waiting
     if rest and not chosen:
         raise ValueError(
-            f"{who} cannot {rest} now; it can: {', '.join(call.description for call in waiting) or 'nothing'}"
+            f"engine {who} is not waiting to {rest}; its waiting actions are: "
+            f"{', '.join(call.description for call in waiting) or '(none)'}"
         )
     for call in chosen[:1] if rest else chosen:
         await scheduler.permit(call)

@@ -29,7 +29,10 @@ _SECONDS: Final = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0}
 
 @frozen
 class Form:
-    """A command pattern and its handler. Each `{name}` in `usage` is passed to `do` as a keyword argument."""
+    """One command of the test script language: its syntax (`usage`) and the function that executes it (`do`).
+
+    `usage` has placeholders, as in `pods of {build} fail`. Their values are passed to `do` as keyword arguments.
+    """
 
     usage: str
     do: Callable[..., Awaitable[object] | None]
@@ -48,7 +51,7 @@ FORMS: Final = tuple(Form(usage, do) for usage, do in COMMANDS.items())
 
 @frozen
 class ScriptCommand:
-    """One command line of a trace script (`step`), with the function that executes it (`do`)."""
+    """One parsed command of a test script: its line in the file (`step`), and the function that executes it (`do`)."""
 
     step: ScriptStep
     do: Callable[[ScriptRuntime], Awaitable[None]]
@@ -60,7 +63,10 @@ def parse_commands(script: Script, rollout: Rollout) -> list[ScriptCommand]:
 
 
 def is_stepped(script: Script) -> bool:
-    """Return True if the script has a line such as `engine A`, which starts an engine that it runs call by call."""
+    """Return True if the test script runs any engine step by step, permitting one backend call at a time.
+
+    A script starts such an engine with the command `engine NAME`.
+    """
     return any(re.fullmatch(r"engine [A-Z]", step.words) for step in script.steps)
 
 

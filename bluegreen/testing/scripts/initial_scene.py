@@ -1,4 +1,4 @@
-"""Parses the settings at the top of a trace script into the rollout and the state in which the test starts."""
+"""Parses the settings at the top of a test script into the rollout and the state in which the test starts."""
 
 from __future__ import annotations
 
@@ -114,7 +114,10 @@ def _one_of(setting: str, value: str, known: tuple[str, ...]) -> str:
 
 
 def with_fields(rollout: Rollout, source: str) -> Rollout:
-    """Return the rollout with the listed fields set, as in `replicas 4, scaleDownDelaySeconds 60, layers edge service`.
+    """Return a copy of the rollout with the settings in `source` applied.
+
+    `source` is a comma-separated list of field names and values, such as `replicas 4, scaleDownDelaySeconds 60`. The
+    field `layers` takes router names, separated by spaces.
 
     Raises `ValueError` for an unknown field, and `SpecError` if the resulting rollout is invalid.
     """
@@ -138,9 +141,10 @@ def with_fields(rollout: Rollout, source: str) -> Rollout:
 
 
 def fields_text(rollout: Rollout) -> str:
-    """Format the rollout's settings as a script's `rollout:` value, such as `layers edge, replicas 4`.
+    """Format the rollout's settings for the `rollout:` line of a test script, as in `layers edge, replicas 4`.
 
-    `with_fields` parses this format. Default values, the pod template, gates, hooks and analyses are left out.
+    `layers` lists the router names. `with_fields` parses this format. Default values, the pod template, gates, hooks
+    and analyses are left out.
     """
     owners = ((Rollout, rollout, DEFAULT), (BlueGreen, rollout.strategy, DEFAULT.strategy))
     items = ["layers " + " ".join(router.name for router in rollout.policy.routers)]
@@ -205,9 +209,10 @@ def _parse_options(owner: type, source: str) -> tuple[str, dict[str, Any]]:
 
 
 def _parse_metric(source: str) -> Metric:
-    """Parse a metric such as `errors < 0.05, count 3, intervalSeconds 10`.
+    """Parse a test script's definition of a metric, such as `errors < 0.05, count 3, intervalSeconds 10`.
 
-    The provider is named after the metric by default, so that calls for different metrics can be distinguished.
+    By default, the metric's provider gets the metric's name (`errors`). A script can then make the calls for one metric
+    fail without affecting the others.
     """
     head, options = _parse_options(Metric, source)
     name, _, condition = head.partition(" ")
@@ -224,7 +229,10 @@ def _parse_hook(source: str) -> Hook:
 
 
 def _parse_gate(source: str) -> Gate:
-    """Parse a manual gate such as `sign-off postPromotion, deadlineSeconds 60`, which passes on `approve`."""
+    """Parse a test script's definition of a manual approval gate, such as `sign-off postPromotion, deadlineSeconds 60`.
+
+    The definition gives the gate's name, the point in the release at which it applies, and any options.
+    """
     head, options = _parse_options(ManualGate, source)
     name, _, stage = head.partition(" ")
     return ManualGate(name, Stage(stage.strip()), **options)

@@ -1,4 +1,4 @@
-"""Runs a trace script on real engines with an in-memory backend, in virtual time, and logs each change as output."""
+"""Runs a test script's commands on real engines, with an in-memory backend and virtual time, and logs each change."""
 
 from __future__ import annotations
 
@@ -29,9 +29,10 @@ _FINAL_UPDATE_S: Final = 15.0
 
 
 class ScriptRuntime(Harness):
-    """The test environment for one run of a trace script. It is bound to one event loop.
+    """The test environment for one run of a test script. It is bound to one event loop.
 
-    If `stepped` is set, no engine starts automatically, because the script starts its own and runs them call by call.
+    Normally an engine starts automatically. If `stepped` is set, none does: the script starts its own engines, and
+    permits their backend calls one at a time.
     """
 
     def __init__(self, scene: Scene, *, stepped: bool = False) -> None:
@@ -71,7 +72,10 @@ class ScriptRuntime(Harness):
         return dict(self.rollout.template) if build == self.first_build else with_build(self.rollout.template, build)
 
     def revision(self, build: str) -> RevisionId:
-        """Return the revision ID of an application version such as `v2`, and make the output show it by that name."""
+        """Return the revision ID of the application version `build`, such as `v2`.
+
+        As a side effect, the script's output shows the name `build` instead of that ID from now on.
+        """
         revision = revision_of(self.template(build))
         self.transcript.builds[revision] = build
         return revision
@@ -87,10 +91,10 @@ class ScriptRuntime(Harness):
         raise ValueError(unknown("deployed build", build, known))
 
     def part(self, name: str) -> str:
-        """Translate a script's name for a component into the name that fault injection uses.
+        """Translate a test script's name for a backend component into the internal name, which injected faults use.
 
-        The router `edge` becomes `layer edge`. `workloads` and `records` stay as they are. Any other name raises
-        `ValueError`.
+        A router's name gets the prefix `layer`, so `edge` becomes `layer edge`. `workloads` and `records` stay as they
+        are. Any other name raises `ValueError`.
         """
         if name in self.world.layers:
             return f"layer {name}"
@@ -185,7 +189,7 @@ class ScriptRuntime(Harness):
         await settle()
 
     async def check(self) -> None:
-        """End all faults, give the rollout time to finish, and check the eight invariants."""
+        """End all faults, give the rollout time to finish, and check that the run violated no invariant."""
         if self.transcript.calm_at_s is None:
             await self.end_faults()
         await self.tick(long_enough_s(self.rollout), _FINAL_UPDATE_S)

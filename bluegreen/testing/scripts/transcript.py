@@ -1,6 +1,7 @@
-"""Produces a trace script's output: one line for each change of phase, traffic, replicas or gates.
+"""Produces the output of a rollout test script: one line for each change of phase, traffic, replicas or gates.
 
-Users keep transcripts in files as expected output, so rewording the fixed text in this module breaks their tests.
+Users store this output in their script files as the expected result. Rewording the fixed text in this module therefore
+breaks their tests.
 """
 
 from __future__ import annotations
@@ -30,13 +31,13 @@ _PRINTED_NOTES = ("stalls before", "does ", "comes too late")
 
 
 class Transcript(Trace):
-    """A trace that also produces a script's output, one line per change, such as `0:30  v2: no replicas any more`.
+    """An event log that also produces a test script's output, one timestamped line per change to the rollout.
 
     Output starts when `begin_at` is called.
 
     - `builds`: the display name of each revision, such as `v2`.
-    - `stepped`: the engines that the script runs call by call. Their decisions are printed too, so that the script's
-      author can see which actions are waiting.
+    - `stepped`: the engines that the script runs one backend call at a time. Their decisions are printed too, so that
+      the script's author can see which actions are waiting.
     - `actions`: the last action that each engine started.
     - `decided`: the engines that have made a decision since the script last told them to save or restarted them.
     """
@@ -205,7 +206,10 @@ class Transcript(Trace):
 
 
 def action_text(action: Action) -> str:
-    """Return the name that scripts use for an action, such as `point edge at v2`."""
+    """Return the text that test scripts use for an engine action.
+
+    For example, `point edge at v2` means switching live traffic on the router `edge` to the revision `v2`.
+    """
     match action:
         case Point(layer, slot, revision):
             return f"point {'the preview of ' if slot is Slot.PREVIEW else ''}{layer} at {revision}"

@@ -39,10 +39,10 @@ def simulated_clock(offset_s: float = 0.0, begins_at: datetime = START) -> Clock
 
 
 class EngineProcess:
-    """Runs one engine, from construction until it is killed or stopped.
+    """A simulated process that runs one engine until it is killed or stopped.
 
-    `proxy` injects faults into the engine's calls. Each `(event name, n)` entry of `kills_after_events` kills the
-    engine after the n-th such event.
+    `proxy` injects faults into the engine's backend calls. `kills_after_events` schedules crashes: for example, the
+    entry `("Saved", 2)` kills the engine after its second `Saved` event.
     """
 
     def __init__(self, who: str, rollout: Rollout, backend: Backend, trace: Trace, clock_s: float = 0.0) -> None:
@@ -109,10 +109,13 @@ class EngineProcess:
 
 
 class SimulatedReader(WorldReader):
-    """A reader for the engine that can return stale snapshots, and repeat measurement and hook results.
+    """Reads the record and takes snapshots for a simulated engine, and can inject two faults into the snapshots.
 
-    The next `stale_looks` snapshots show the routers and workloads as they were `age` snapshots ago, flagged as cached.
-    The next `repeats` snapshots include every result that was already reported.
+    Stale cache: `stale_looks` is the number of upcoming snapshots that are out of date. Each shows the routers and
+    workloads as they were `age` snapshots ago, and is flagged as cached.
+
+    Duplicate delivery: `repeats` is the number of upcoming snapshots that include all earlier measurement and hook
+    results again.
     """
 
     stale_looks = 0

@@ -38,7 +38,8 @@ _TARGETS: dict[str, Shown] = {"nothing": NOTHING, "everything": EVERYTHING, "for
 class FaultInjector:
     """Applies faults to the engines, pods and routers of a running simulation.
 
-    `harness` is the running test environment. `spec` defines the application versions that faults refer to by name.
+    `harness` is the running test environment. `spec` describes the simulation, and is used to look up the application
+    version that a fault names, such as `v2`.
     """
 
     def __init__(self, harness: Harness, spec: SimulatedWorld) -> None:

@@ -23,8 +23,8 @@ _WRITES = (" point", " prepare", " ensure", " retire", " forget")
 class FaultProxy:
     """Injects faults into the backend calls of one engine process. Any field may be changed at any time.
 
-    Calls have names such as `layer edge point`, `workloads observe` and `records save`. A fault applies to the next
-    calls whose name contains its text.
+    Each call is named after a component and an operation, such as `records save`, or `layer edge point` for a routing
+    change on the router `edge`. Each fault has a substring, and applies to the next calls whose name contains it.
 
     - `stalls`: the call waits for the given number of seconds, or until `released` is set.
     - `kills_before`, `kills_after`: the n-th matching call kills the process.

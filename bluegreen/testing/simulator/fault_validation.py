@@ -63,7 +63,11 @@ def _known_names(rollout: Rollout, world: SimulatedWorld) -> dict[str, list[str]
 
 
 def _problems(fault: Happening, known: Mapping[str, list[str]]) -> Iterator[str]:
-    """Yield an error message for each name in the fault that is not in `known`, and each infinite or NaN time."""
+    """Yield an error message for each invalid field of a simulated fault.
+
+    A field is invalid if it is an infinite or NaN time, or names something that does not exist, such as a router.
+    `known` lists the valid names of each kind.
+    """
     values: dict[str, Any] = {field.name: getattr(fault, field.name) for field in attrs.fields(type(fault))}
     for name in ("at_s", "for_s", "back_after_s", "clock_s", "converge_after_s"):
         if not math.isfinite(values.get(name, 0.0)) and (name != "for_s" or "what" in values or "before" in values):

@@ -1,7 +1,7 @@
 """The faults and user commands that a simulation can include. Each occurs `at_s` seconds after the release starts.
 
-Engines are identified by name. Engine `A` runs from the start, and any other engine is an unwanted duplicate.
-Routers are identified by name, or as `first` and `last`.
+A fault refers to an engine by name. Engine `A` runs from the start, and any other engine is an unwanted duplicate. A
+fault refers to a router by name, or by its place in the promotion order: `first` or `last`.
 """
 
 from __future__ import annotations
@@ -15,16 +15,16 @@ from bluegreen.core.snapshot import Slot
 
 @frozen
 class Crash:
-    """A fault that kills an engine. A replacement starts `back_after_s` seconds later.
+    """A simulated fault that kills an engine. A replacement starts `back_after_s` seconds later.
 
-    By default the engine dies immediately. With `before` or `after`, it dies at the next call whose name contains that
-    text. With `after`, the call takes effect but the engine never gets the reply. Calls are named as in
-    `backends.memory`: `layer edge point`, `workloads observe`, `records save`. With `on`, the engine dies after an
-    engine event instead, such as `Saved` or `Acting`.
+    By default the engine dies immediately. Three fields can make it wait for a trigger instead:
 
-    The replacement's wall clock is offset by `clock_s` seconds.
+    - `before`: it dies just before a backend call whose name contains this text, such as `records save`.
+    - `after`: it dies after such a call has taken effect, but before it gets the reply.
+    - `on`: it dies after an engine event of this type, such as `Saved` or `Acting`.
 
-    `times` selects which matching call or event kills the engine: 1 is the next one, 2 the one after that.
+    `times` says which occurrence of the trigger counts: 1 is the next one, 2 the one after that. Call names are those
+    of `backends.memory`. The replacement's wall clock is offset by `clock_s` seconds.
     """
 
     at_s: float
@@ -87,9 +87,9 @@ class Refuse:
 
 @frozen
 class Lose:
-    """A fault that loses the replies to the next `times` calls whose name contains `call`.
+    """A simulated fault in which backend calls take effect, but the engine sees them fail because the reply is lost.
 
-    The calls take effect, but the engine sees them fail.
+    It affects the next `times` calls whose name contains the string `call`, such as `records save`.
     """
 
     at_s: float
@@ -204,7 +204,10 @@ Happening: TypeAlias = (
 
 
 def waits_for_call(fault: Happening) -> bool:
-    """Return True if the fault is triggered by the next matching call or event, rather than at `at_s` itself."""
+    """Return True if the fault does not strike at its scheduled time, but waits for a backend call or engine event.
+
+    An example is a crash that is set to happen just before the engine next saves the record.
+    """
     return isinstance(fault, Stall | Refuse | Lose) or (
         isinstance(fault, Crash) and bool(fault.before or fault.after or fault.on)
     )

@@ -65,9 +65,10 @@ class Harness:
     # Engines.
 
     async def start(self, who: str = "A", *, clock_s: float = 0.0) -> EngineProcess:
-        """Start the engine `who` with a clock offset of `clock_s` seconds. Any engine of that name is killed first.
+        """Start an engine named `who`, killing any engine of that name first.
 
-        The clock may jump across a restart. Engines that run at the same time differ by at most half a second.
+        `clock_s` offsets the engine's clock, in seconds, to simulate a clock jump across a restart. The offset is
+        limited while another engine is running, so that their clocks differ by at most half a second.
         """
         await self.kill(who)
         others = [process.clock_s for process in self.processes.values() if process.alive]
@@ -149,9 +150,9 @@ class Harness:
         self.trace.note(what, "an outsider")
 
     def nth(self, index: int) -> MemoryRevision | None:
-        """Return the existing revision at position `index`, oldest first, or None if there are no revisions.
+        """Return one of the existing revisions, selected by `index` (0 is the oldest), or None if there are none.
 
-        `index` is taken modulo the number of revisions, so any integer is valid.
+        `index` is taken modulo the number of revisions, so a test can pass any random integer.
         """
         revisions = sorted(self.world.revisions.values(), key=lambda revision: revision.ordinal)
         return revisions[index % len(revisions)] if revisions else None

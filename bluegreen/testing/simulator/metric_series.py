@@ -10,7 +10,7 @@ from attrs import frozen
 
 
 class Silence(StrEnum):
-    """The ways in which a measurement can return no usable value."""
+    """The ways in which a simulated metric can have no usable value, such as an empty result or a provider outage."""
 
     NO_DATA = "no data"
     NAN = "NaN"
@@ -29,7 +29,8 @@ BAD: Final = 1.0
 class Piece:
     """One segment of a simulated metric's time series. It lasts from `from_s` seconds until the next segment.
 
-    The metric's level runs from 0 (good) to 1 (bad). It starts at `says` and rises by `per_s` each second.
+    The metric is expressed as a level from 0 (good) to 1 (bad). The field `says` is the level at the start of the
+    segment, and `per_s` is how much the level rises each second.
     """
 
     from_s: float
@@ -39,18 +40,20 @@ class Piece:
 
 @frozen
 class Series:
-    """The metric level of a simulated application version over time, from 0 (good) to 1 (bad).
+    """How a simulated application version's metric changes over time, as a level from 0 (good) to 1 (bad).
 
-    Time is counted in seconds from when the version first has an available replica (`Build.metrics`) or live traffic
-    (`Build.live_metrics`). The level is good before the first piece. If `every_s` is set, the series repeats with that
-    period.
+    The series is a list of segments (`Piece`), and the level is 0 before the first one. If `every_s` is set, the series
+    repeats with that period.
+
+    Time is in seconds. If the series is used as `Build.metrics`, time starts when the first replica is available. If it
+    is used as `Build.live_metrics`, time starts when the application version first gets live traffic.
     """
 
     pieces: tuple[Piece, ...] = ()
     every_s: float | None = None
 
     def at(self, seconds: float) -> Reading:
-        """Return the metric's level `seconds` into the series, from 0 (good) to 1 (bad), or a `Silence`."""
+        """Return the metric's level after `seconds`, from 0 (good) to 1 (bad), or a `Silence` if it has no value."""
         now_s = seconds % self.every_s if self.every_s else seconds
         reading: Reading = GOOD
         for piece in self.pieces:
@@ -95,13 +98,17 @@ def ramp(from_s: float, for_s: float) -> Series:
 
 
 def spike(at_s: float, for_s: float, says: Reading = BAD) -> Series:
-    """Return a simulated metric that is good, except that it has the level `says` for `for_s` seconds from `at_s`.
+    """Return a simulated metric that is good, except for an episode of `for_s` seconds that starts at `at_s`.
 
-    Use it for a spike of errors, a gap in the data (`Silence.NO_DATA`) or a provider outage.
+    `says` is what the metric reports during the episode. It is a level from 0 (good) to 1 (bad), or a `Silence` such as
+    `Silence.NO_DATA` to simulate a gap in the data or a provider outage.
     """
     return Series((Piece(at_s, says), Piece(at_s + for_s, GOOD)))
 
 
 def flapping(every_s: float, says: Reading = BAD) -> Series:
-    """Return a simulated metric that alternates between good and the level `says`, with a period of `every_s`."""
+    """Return a simulated metric that alternates between good and bad, with a period of `every_s` seconds.
+
+    `says` is what the metric reports in the bad part of each period, on a scale from 0 (good) to 1 (bad).
+    """
     return Series((Piece(0.0, GOOD), Piece(every_s / 2, says)), every_s)

@@ -1,4 +1,7 @@
-"""Finds provider results that pass and that fail a metric, by trying candidates against its conditions."""
+"""Finds example values that make a metric pass or fail, so that the simulator can fake good and bad releases.
+
+It tries candidate values against the metric's success and failure conditions.
+"""
 
 from __future__ import annotations
 
@@ -87,10 +90,11 @@ def _without_conditions(both: bool, direction: Direction | None) -> SampleResult
 
 
 def _candidate_results(sources: tuple[str, ...], both: bool) -> Iterator[JSON]:
-    """Yield metric results to try against the condition expressions in `sources`, to find one that passes or fails.
+    """Yield made-up metric results, among which the simulator looks for one that passes and one that fails.
 
-    Each result has the fields that the conditions read, with numbers close to their thresholds. With `both`, it has the
-    keys `preview` and `active`.
+    `sources` are the metric's success and failure conditions. Each result has the fields that they read, with numbers
+    close to their thresholds. `both` means that the metric measures two revisions, so each result has the keys
+    `preview` and `active`.
     """
     nodes = [node for source in sources if source for node in _nodes(source)]
     unique_paths = {path for node in nodes if (path := _result_path(node)) is not None}
@@ -140,10 +144,10 @@ def _result_path(node: Node) -> Path | None:
 
 
 def _candidate_values(nodes: list[Node], *, few: bool) -> list[JSON]:
-    """Return values that are likely to make a metric condition pass or fail.
+    """Return values that are likely to make a metric condition pass or fail. `nodes` is the parsed condition.
 
-    The literals in the condition's syntax `nodes` come first, with numbers just above and below them. Common values
-    such as 0 and 1 follow. `few` shortens that second list.
+    The constants in the condition come first, with numbers just above and below them. Common values such as 0 and 1
+    follow. If `few` is set, fewer of the common values are included.
     """
     literals: list[JSON] = []
     subscripts = [node.args[1] for node in nodes if node.op == "index" or node.value == "lookup"]
@@ -166,7 +170,7 @@ def _candidate_values(nodes: list[Node], *, few: bool) -> list[JSON]:
 
 
 def _with_value_at(result: JSON, path: Path, value: JSON) -> JSON:
-    """Return a copy of `result` with `value` set at `path`."""
+    """Return a copy of the JSON data `result` with `value` set at `path`, a sequence of keys and list indexes."""
     if not path:
         return value
     first = path[0]
@@ -193,7 +197,7 @@ def _interpolate(good: JSON, bad: JSON, share: float) -> JSON:
 
 
 def with_numbers(value: JSON, number: float) -> JSON:
-    """Return the value with every finite number in it replaced by `number`, for example by NaN."""
+    """Return a copy of the JSON data `value` in which every finite number is replaced by `number`, such as NaN."""
     if isinstance(value, dict):
         return {key: with_numbers(item, number) for key, item in value.items()}
     if isinstance(value, list):

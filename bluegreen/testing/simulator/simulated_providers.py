@@ -43,10 +43,13 @@ def with_simulated_queries(rollout: Rollout) -> Rollout:
 
 @define
 class SimulatedProviders:
-    """A fake metric provider and hook runner. Results depend on how `spec` says each application version behaves.
+    """A fake metric provider and hook runner for simulations.
 
-    Trace scripts can override the result of a metric or hook by name. `metric_results` holds an exact result, or a
-    `Silence` for no value. `hook_results` holds `succeeds`, `fails` or `never ends`.
+    By default, results follow `spec`, which describes the metrics and hooks of each application version. A test can
+    override them by metric or hook name:
+
+    - `metric_results`: the exact value that a metric returns, or a `Silence` to make it return no value.
+    - `hook_results`: what a hook does, which is `succeeds`, `fails` or `never ends`.
     """
 
     rollout: Rollout
@@ -60,7 +63,7 @@ class SimulatedProviders:
 
     @property
     def by_name(self) -> dict[str, SimulatedProviders]:
-        """This fake provider under each provider name that the rollout's metrics use, so that it serves all of them."""
+        """A dict that maps every metric provider name in the rollout to this fake, so that it gets all queries."""
         return {metric.provider: self for metric in self.rollout.strategy.metrics}
 
     def update(self) -> None:
@@ -97,10 +100,10 @@ class SimulatedProviders:
     # Metrics.
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON | NoData:
-        """Return the simulated value of the metric that `query` names.
+        """Return a simulated value for the metric query.
 
-        `query` must come from a rollout rewritten by `with_simulated_queries`. If the metric compares two revisions,
-        the stable revision's value is good.
+        The query must come from a rollout rewritten by `with_simulated_queries`. If the metric compares the new
+        revision with the stable one, the stable revision always gets a passing value.
         """
         metric = next(candidate for candidate in self.rollout.strategy.metrics if candidate.name == query["metric"])
         await asyncio.sleep(self.spec.measures.get(metric.name, self.spec.measure_s))
@@ -120,10 +123,10 @@ class SimulatedProviders:
         return result
 
     def _badness(self, revision: RevisionId | None) -> Reading:
-        """Return the revision's simulated metric level now, from 0 (good) to 1 (bad), or a `Silence` for no value.
+        """Return the revision's current simulated metric level, from 0 (good) to 1 (bad), or a `Silence` for no value.
 
-        None means the revision being released. The level depends on how long the revision has been available, or has
-        had live traffic.
+        If `revision` is None, the revision being released is used. The level depends on how long the revision has been
+        available, or has had live traffic.
         """
         revision = revision or (self.world.record.current if self.world.record else None)
         build = self.spec.builds.get(revision) if revision else None

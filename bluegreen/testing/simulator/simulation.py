@@ -52,7 +52,7 @@ def simulate(
 
 
 def long_enough_s(rollout: Rollout) -> float:
-    """Return the seconds within which a fault-free release of this rollout ends, based on its deadlines and delays."""
+    """Return an upper bound, in seconds, on a fault-free release of this rollout, from its deadlines and delays."""
     strategy = rollout.strategy
     policy = rollout.policy
     measuring_s = sum(_analysis_s(analysis) for analysis in strategy.analyses)
@@ -137,8 +137,8 @@ class _Simulation:
     def _duration_s(self, fault: Happening) -> float:
         """Return how many seconds the simulation must keep running after the fault starts, to let it take effect.
 
-        A fault that waits for a particular call may fire at any point, so it gets the duration of a whole release, up
-        to `WAITS_FOR_CALL_S`.
+        Some faults wait for a particular backend call, which may come at any point in a release. For those, the result
+        is the duration of a whole release, capped at `WAITS_FOR_CALL_S` seconds.
         """
         if waits_for_call(fault):
             return min(long_enough_s(self.rollout), WAITS_FOR_CALL_S)

@@ -65,9 +65,9 @@ class ScheduledRelease:
 class LayerBehaviour:
     """The simulated behaviour of a router.
 
-    `converge_after_s` is the number of seconds that its data plane takes to apply a write. `drains_after_s` is how long
-    requests stay in flight after a write. `probed` is whether new connections are verified to reach the new target
-    (`RouterState.probed`).
+    - `converge_after_s`: the seconds that its data plane takes to apply a routing change.
+    - `drains_after_s`: the seconds for which requests to the old revision stay in flight after a routing change.
+    - `probed`: whether the router verifies that new connections reach the new revision (`RouterState.probed`).
     """
 
     converge_after_s: float = 0.0
@@ -130,9 +130,10 @@ class SimulatedWorld:
         return evolve(world, releases=releases) if releases else world
 
     def template_of(self, build: Build) -> dict[str, JSON]:
-        """Return the pod template of an application version: the rollout's, with `build.name` as the image tag.
+        """Return the pod template that deploys the simulated application version `build`.
 
-        The initial version uses the rollout's template unchanged.
+        It is the rollout's template with `build.name` as the image tag. The initial version uses the template
+        unchanged.
         """
         return dict(self.template) if build == self.stable else with_build(self.template, build.name)
 
@@ -152,7 +153,10 @@ class SimulatedWorld:
 
 
 def with_build(template: Mapping[str, JSON], name: str) -> dict[str, JSON]:
-    """Return the template with `name` as the first container's image tag, or as a label if it has no containers."""
+    """Return a copy of the pod template with `name` as the first container's image tag, which makes a new revision.
+
+    If the template has no containers, `name` is put in a pod label instead.
+    """
     spec = template.get("spec", {})
     containers = list(spec.get("containers", ()))
     if not containers:

@@ -45,7 +45,10 @@ class Truth:
     record: Record | None
 
     def shows(self, layer: str) -> Shown:
-        """Return where the router named `layer` sends live traffic, which is usually a revision ID."""
+        """Return the destination of live traffic on the router named `layer`.
+
+        The destination is a revision ID, or a special value such as `NOTHING` (no pods) or `EVERYTHING` (all pods).
+        """
         return self.layers[layer].active
 
     def replicas(self, revision: RevisionId) -> int:
@@ -70,9 +73,9 @@ class Moment:
 
 @frozen
 class Turn:
-    """One reconcile pass of the engine `who`: the snapshot that it took (`look`) and the decision that it made.
+    """One reconcile pass of an engine, as logged in a test trace: the snapshot it took and the decision it made.
 
-    `number` is the position of the decision in the trace.
+    `who` is the engine's name, `look` holds the snapshot, and `number` is the position of the decision in the trace.
     """
 
     number: int
@@ -96,9 +99,9 @@ class Turn:
 
 @frozen
 class Landed:
-    """An engine's action that took effect, with the actual state before and after it.
+    """An engine's action that took effect in a test, with the actual state of the backend before and after it.
 
-    `turn` holds the snapshot and the decision that led to the action. `number` is its position in the trace.
+    `turn` holds the snapshot and the decision that led to the action. `number` is the action's position in the trace.
     """
 
     number: int

@@ -16,9 +16,10 @@ from bluegreen.testing.trace.events import Moment, Truth
 
 @frozen
 class Promotion:
-    """A completed release: the revision, the time since the first release started, and the gates that passed.
+    """A completed release in a test trace: which revision was promoted, when, and which gates passed.
 
-    `waived` is the reason why the gates were skipped. It is empty if they were evaluated.
+    The time is counted from the start of the trace's first release. If the gates were skipped, `waived` says why.
+    Otherwise it is empty.
     """
 
     revision: RevisionId
@@ -52,7 +53,10 @@ def downtime(moments: Sequence[Moment]) -> timedelta:
 
 
 def weakest(moments: Sequence[Moment]) -> int:
-    """Return the lowest number of available replicas behind any router, from when that router first served traffic."""
+    """Return the fewest available replicas that any router was sending live traffic to, at any point in the trace.
+
+    A router is ignored until it first serves traffic, so the first deployment does not make the result 0.
+    """
     served = set[str]()
     counts = list[int]()
     for moment in moments:
@@ -71,7 +75,7 @@ def weakest(moments: Sequence[Moment]) -> int:
 
 
 def promotions(moments: Sequence[Moment]) -> list[Promotion]:
-    """Return a `Promotion` for each time the record became Healthy with a new revision or in a new attempt."""
+    """Return a trace's completed releases: each time the rollout became Healthy with a new revision or attempt."""
     completed: list[Promotion] = []
     for before, moment in pairwise(moments):
         record = moment.truth.record

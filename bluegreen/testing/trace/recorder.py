@@ -80,13 +80,16 @@ class Trace:
         self._add(who, what)
 
     def begin(self, names: Mapping[RevisionId, str]) -> None:
-        """Mark the start of the first release, and set the display names of the revisions."""
+        """Mark where in the trace the first release starts. `names` maps revision IDs to names such as `v2`."""
         self.names = names
         self._add("the release", "begins")
         self.released = self.moments[-1].number
 
     def end_faults(self) -> None:
-        """Mark the end of all faults. The invariants then require the rollout to finish before the trace ends."""
+        """Record that the test injects no more faults from now on.
+
+        The invariant checks then also require that the rollout has finished by the end of the trace.
+        """
         self._add("the faults", "stop")
         self.calm_at_s = self.moments[-1].at_s
 
@@ -126,7 +129,7 @@ class Trace:
     # Queries for testing policies. All times use the world's clock, not the engines' clocks.
 
     def live(self, revision: RevisionId | None) -> timedelta:
-        """Return the total time for which the revision had live traffic on any router. None returns zero.
+        """Return the total time for which the revision had live traffic on any router, or zero if `revision` is None.
 
         `revision` may also be a display name such as `v2`. Raises `ValueError` if the trace has no such revision.
         """
@@ -158,7 +161,10 @@ class Trace:
 
     @property
     def phases(self) -> list[tuple[timedelta, Phase]]:
-        """Each phase with its start time since the first release. Changes to the message alone are omitted."""
+        """The rollout's phases in order, each with its start time, counted from the start of the first release.
+
+        A change to a phase's status message alone does not add an entry.
+        """
         return queries.phases(self.since_release)
 
     @property
@@ -177,13 +183,17 @@ class Trace:
 
     @property
     def weakest(self) -> int:
-        """The lowest number of available replicas behind any router, from when that router first served traffic."""
+        """The fewest available replicas that any router was sending live traffic to, at any point in the trace.
+
+        A router is ignored until it first serves traffic.
+        """
         return queries.weakest(self.since_release)
 
     def around(self, number: int, before: int = 30, after: int = 3) -> str:
-        """Return an excerpt of the trace as text, with up to `before` lines before the entry at index `number`.
+        """Return the part of the trace around the entry at index `number` as text, with that entry marked by `>`.
 
-        That entry is marked with `>` and is the first of up to `after` further lines. Repeated lines are omitted.
+        `before` limits the lines shown before the entry. `after` limits the remaining lines, including the entry
+        itself. Repeated lines are omitted.
         """
         lines: list[tuple[int, str]] = []
         for moment in self.moments[: number + after]:

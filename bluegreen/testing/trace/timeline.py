@@ -24,10 +24,12 @@ The timeline omits these notes.
 
 @frozen
 class Row:
-    """One row of the timeline.
+    """One row of the table that shows a test's traffic, replicas and phases over time.
 
-    If `who` is set, `why` describes what that actor did. Otherwise `why` is the phase's message.
-    `live` maps each router to the target of its live traffic. `replicas` maps each revision to its available and
+    A row reports either an intervention or a change of state. For an intervention, `who` names the actor and `why` says
+    what it did. Otherwise `why` is the rollout's status message.
+
+    `live` maps each router to the destination of its live traffic. `replicas` maps each revision to its available and
     desired replica counts.
     """
 
@@ -73,7 +75,7 @@ def timeline_lines(
 ) -> Iterator[str]:
     """Yield the timeline as aligned columns of text, starting with a header line.
 
-    If `begins_at` (the time at which the world started) is given, the rows show wall-clock times.
+    `begins_at` is the wall-clock time at which the simulation started. If it is given, the rows show wall-clock times.
     """
     cells = [("time", "phase", "live traffic", "available", "why")]
     for row in timeline_rows(moments, names):
@@ -190,7 +192,10 @@ def _record_text(record: Record | None) -> str:
 
 
 def format_action(action: Action) -> str:
-    """Return a short description of an action, such as `point preview edge shop-6f7`."""
+    """Return a short description of an engine action, for display in a trace.
+
+    For example, `point preview edge shop-6f7` sets the preview route of the router `edge` to the revision `shop-6f7`.
+    """
     name = type(action).__name__.lower()
     slot = f" {action.slot}" if getattr(action, "slot", Slot.ACTIVE) is Slot.PREVIEW else ""  # type: ignore[union-attr]
     parts = [str(getattr(action, field)) for field in ("layer", "revision", "replicas") if hasattr(action, field)]
