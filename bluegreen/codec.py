@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 
 def dump_record(record: Record) -> str:
-    """Serialize the record as compact JSON. Fields with default values are omitted, as is the schema if it is 1."""
+    """Serialize the record as compact JSON, omitting default values. The schema version is omitted if it is 1."""
     data = _converter().unstructure(record)
     if record.schema != 1:  # even if it is this version's default: older versions must be able to detect it
         data["schema"] = record.schema

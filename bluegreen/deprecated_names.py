@@ -150,9 +150,10 @@ def attributes(module: str) -> Callable[[str], Any]:
 
 
 def members(**renamed: str) -> Callable[[_Class], _Class]:
-    """Return a class decorator that keeps old method and property names working. Arguments are `old="new"`.
+    """Return a class decorator that keeps the old names of renamed methods and properties working.
 
-    If a subclass overrides the old name, the library's calls to the new name reach that override.
+    Pass each rename as a keyword argument: `@members(old_name="new_name")`. If a user's subclass overrides the method
+    under its old name, that override still runs when the library calls the new name.
     """
 
     def decorate(cls: _Class) -> _Class:
@@ -171,7 +172,10 @@ def members(**renamed: str) -> Callable[[_Class], _Class]:
 
 
 def parameters(**renamed: str) -> Callable[[_Function], _Function]:
-    """Return a decorator that keeps old names of optional keyword parameters working. Arguments are `old="new"`."""
+    """Return a decorator that keeps the old names of a function's renamed optional keyword parameters working.
+
+    Pass each rename as a keyword argument: `@parameters(old_name="new_name")`.
+    """
     from inspect import signature  # slow to import, and `import bluegreen` does not need it
 
     def decorate(function: _Function) -> _Function:
@@ -206,7 +210,7 @@ def install() -> None:
 
 
 class _OldMember:
-    """The old name of a method or property."""
+    """A deprecated alias that forwards the old name of a renamed method or property to the new name."""
 
     def __init__(self, cls: type, old: str, new: str) -> None:
         self._names = (f"{cls.__name__}.{old}", f"{cls.__name__}.{new}")
@@ -231,7 +235,7 @@ class _Finder:
 
 
 class _Loader(Loader):
-    """Loads an old module path as an alias of its successor."""
+    """An import loader that makes a deprecated module path return the module at its new path."""
 
     def __init__(self, successor: str) -> None:
         self._successor = successor

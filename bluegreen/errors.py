@@ -97,7 +97,7 @@ class DriverBusy(BackendError):
         self.driver = driver
         super().__init__(
             f"rollout {rollout} is already managed by {driver_words(driver)} ({where}); "
-            "commands still work, but a second supervisor cannot be started"
+            "commands still work, but a second process cannot reconcile the same rollout"
         )
 
 

@@ -32,10 +32,10 @@ def installed(group: str) -> tuple[str, ...]:
 
 
 def check_of(plugin: Any) -> Callable[[Mapping[str, Any]], Iterable[Any]] | None:
-    """Return a metric provider's function for validating a query, or None if it has none.
+    """Return the function with which a metric provider plugin validates a query, or None if it has none.
 
-    The function is called before any provider instance exists, so it should be a static or class method. If it is an
-    instance method, it receives an uninitialized instance.
+    Queries are validated before any provider is constructed, so plugins should define it as a static or class method.
+    If a plugin defines an instance method, its `self` is an object whose `__init__` has not run.
     """
     method = getattr_static(plugin, "check", None)
     if isinstance(plugin, type) and isfunction(method):
@@ -44,10 +44,10 @@ def check_of(plugin: Any) -> Callable[[Mapping[str, Any]], Iterable[Any]] | None
 
 
 def secret_refs_of(plugin: Any, query: Mapping[str, Any]) -> Mapping[SecretKeyRef, bool]:
-    """Return the Secret keys that a metric provider plugin reads implicitly when it runs `query`.
+    """Return the Secret keys that a metric provider plugin reads for `query` without the query naming them.
 
-    These are the keys that the query does not name in a `secretKeyRef`. Each maps to True if it is required, and to
-    False if it is optional.
+    An example is a default Secret that holds the provider's API token. The result maps each key to True if it is
+    required, and to False if it is optional.
     """
     refs = getattr(plugin, "secret_refs", None)
     return refs(query) if refs else {}

@@ -80,7 +80,8 @@ class Measure:
 
     `key` identifies the measurement, so repeating the action does not measure twice.
 
-    The caller replaces each `{{args.NAME}}` in the query with the secret of that name in `secrets`.
+    `secrets` holds references to secrets, not their values. Just before sending the query, the engine reads each secret
+    and substitutes it for the matching `{{args.NAME}}` placeholder.
     """
 
     key: Key
@@ -94,11 +95,14 @@ class Measure:
 class RunHook:
     """An action that runs a hook, such as a migration, with a timeout of `timeout_s` seconds.
 
-    `key` identifies the run, so repeating the action does not run the hook twice. The caller replaces each
-    `{{args.NAME}}` in `hook` with the secret of that name in `secrets`.
+    `key` identifies the run, so repeating the action does not run the hook twice. `secrets` holds references to
+    secrets. The engine reads each one and substitutes it for the matching `{{args.NAME}}` placeholder in `hook`.
 
-    `hook` contains `kind`, the options of that kind, and `release` (the details of the release that the hook receives).
-    It also contains `resumed` if the hook was requested before, in which case an earlier engine may have started it.
+    `hook` is a mapping with these entries:
+
+    - `kind`: the type of hook, such as `command` or `webhook`. The options of that type are further entries.
+    - `release`: the details of the release, which are passed to the hook.
+    - `resumed`: present if the hook was requested before, in which case an earlier engine may have started it.
     """
 
     key: Key
@@ -131,6 +135,7 @@ def revision_label(revision: RevisionId | Nothing) -> str:
 def router_label(name: str) -> str:
     """Return `layer NAME`, the phrase that names a router in the description of a failed action.
 
-    Search for it as whole words, so that `layer edge` does not match `layer edge2`.
+    "Layer" is the code's word for a router. To find a router's failures, match the phrase as whole words, so that
+    `layer edge` does not match `layer edge2`.
     """
     return f"layer {name}"

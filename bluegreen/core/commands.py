@@ -41,10 +41,13 @@ def _must_be_current(record: Record, revision: RevisionId, command: str) -> None
 
 
 def promote(record: Record, revision: RevisionId, by: str, now: datetime) -> Record:
-    """End the pause before promotion, for this attempt only. No other gate is skipped.
+    """Return the record with the pause before promotion ended, for this attempt only. No other gate is skipped.
 
-    The command may be given early, while the revision is still starting. It then takes effect once, when the gate is
-    evaluated. If an analysis was inconclusive, this runs it again, as in Argo. Use `approve` to pass it instead.
+    The command may be given early, while the revision is still starting. It is then remembered, and ends the pause when
+    the release gets there.
+
+    If the release is waiting on an inconclusive analysis, this command reruns the analysis, as in Argo. To accept the
+    inconclusive result instead, use `approve`.
     """
     _must_be_current(record, revision, "promote")
     phase = record.phase
@@ -108,10 +111,10 @@ def terminate(record: Record, revision: RevisionId, by: str, now: datetime, *, g
 
 
 def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: str = "") -> Record:
-    """Abort the release, and roll traffic back to the stable revision.
+    """Return the record with the release aborted, so that the engine rolls traffic back.
 
-    If the release has already completed (Healthy), roll back to the previous revision, provided that it is still
-    running.
+    During a release, traffic returns to the stable revision. After the release has completed (Healthy), traffic returns
+    to the revision that was stable before. Raises `IllegalCommand` if that revision is no longer running.
     """
     _must_be_current(record, revision, "abort")
     phase = record.phase
@@ -148,9 +151,9 @@ def failed(record: Record, reason: Reason, why: str, now: datetime) -> Record:
 
 
 def retry(record: Record, revision: RevisionId, by: str, now: datetime) -> Record:
-    """Request a new attempt to release the same revision.
+    """Return the record with a request for a new attempt to release the same revision.
 
-    The attempt starts once no router update from the last attempt can still take effect.
+    The new attempt does not start while a traffic switch that the last attempt requested could still be applied.
     """
     _must_be_current(record, revision, "retry")
     if not isinstance(record.phase, Degraded):
@@ -178,9 +181,9 @@ def resume(rollout: Rollout) -> Rollout:
 
 
 def keep_pause(rollout: Rollout, stored: Rollout | None) -> Rollout:
-    """Return the rollout to store when the newly applied `rollout` replaces `stored`, keeping a manual pause.
+    """Return the newly applied `rollout`, paused if a human operator had paused the `stored` rollout that it replaces.
 
-    Applying a manifest does not end a manual pause. Applying a rollout returned by `resume` does.
+    This keeps a routine manifest update from ending a manual pause. To end the pause, apply the result of `resume`.
     """
     if rollout.paused_by_hand is None and stored is not None and stored.paused and stored.paused_by_hand:
         return pause(rollout)
@@ -233,7 +236,7 @@ def choose_undo(record: Record, workloads: WorkloadsState, to_revision: int | Re
 
 
 def _rank_for_undo(record: Record, state: RevisionState) -> tuple[int, UndoChoice]:
-    """Return the revision's rank as an undo target (0 is best), and the reason for that rank."""
+    """Rank the revision `state` as a candidate for `undo` to roll back to. Return the rank (0 is best) and why."""
     ended = [
         entry.what
         for entry in record.history

@@ -60,13 +60,13 @@ class Stage(StrEnum):
 
 @frozen
 class Yes:
-    """The result of a gate that has passed. It is final for the attempt, unless the gate sets `must_hold`.
+    """The result of a gate that has passed.
 
-    A gate with `must_hold` is checked repeatedly until the promotion. `until` is the time of its next check, by default
-    in one minute.
+    An ordinary gate is not evaluated again in this attempt. A gate that sets `must_hold` is checked repeatedly until
+    the promotion. For such a gate, `until` is the time of the next check, by default in one minute.
 
-    `run` is the gate's analysis run, if it has one. The engine stores it in place of the raw measurement results, and
-    passes it back in `Release.run` at the next evaluation. The other gate result classes have the same field.
+    `run` is the gate's analysis run, if it has one. The engine stores it, and passes it back to the gate in
+    `Release.run` at the next evaluation. The raw measurement results that the run contains are then discarded.
     """
 
     reason: str
@@ -117,15 +117,16 @@ Answer: TypeAlias = Yes | No | WaitUntil | CannotSay
 
 @frozen
 class Release:
-    """The information about a release that a gate receives.
+    """The information about a release that is passed to a gate each time the gate is evaluated.
 
     - `asked_at`: when this gate was first evaluated in this attempt.
-    - `approval`: an operator's approval of this gate in this attempt, if any.
+    - `approval`: a human operator's approval of this gate in this attempt, if any.
     - `outcomes`: the results of this attempt's finished measurements and hooks, oldest first. Results that an analysis
       run already contains are left out.
     - `asked`: the keys of the measurements and hooks that were requested and have not finished.
-    - `again`: how many times an operator has requested that this gate run again.
-    - `run`: the analysis run that the gate returned with its last answer.
+    - `again`: how many times a human operator has requested that this gate run again.
+    - `run`: the analysis run (measurements and verdict so far) that this gate returned the last time it was evaluated.
+      Gates keep no state of their own, so this is how an analysis continues.
     """
 
     rollout: Rollout
@@ -243,9 +244,10 @@ class HookGate:
 
     @property
     def on_deadline(self) -> OnDeadline:
-        """What to do if the hook misses its deadline.
+        """What to do if the hook has not finished by its deadline: the hook's `on_deadline` setting.
 
-        This is the hook's own setting, except that `ABORT` becomes `CONTINUE` for a hook whose failures are ignored.
+        If the hook's failures are configured to be ignored, a missed deadline does not abort the release either, so
+        `ABORT` is replaced by `CONTINUE`.
         """
         policy = self.hook.on_deadline
         return OnDeadline.CONTINUE if policy is OnDeadline.ABORT and self.harmless else policy

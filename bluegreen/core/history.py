@@ -60,9 +60,10 @@ def without_forgotten(record: Record, known: Collection[RevisionId | None]) -> R
 def note_declaration(
     record: Record | None, before: Rollout | None, after: Rollout, revision: RevisionId, by: str, now: datetime
 ) -> Record:
-    """Return the record with a history entry for a newly applied rollout. A pause or resume gets its own entry.
+    """Return the record with a history entry that says what changed when a new rollout configuration was applied.
 
-    `before` is the rollout that was applied until now. `revision` is the revision that `after` declares.
+    `before` and `after` are the old and the new configuration. `revision` is the revision ID of the new pod template,
+    and `by` is who applied it. A pause or resume gets its own entry.
     """
     record = record or Record.new(now)
     old_pause = (before.paused, bool(before.paused_by_hand)) if before else (False, False)

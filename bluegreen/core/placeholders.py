@@ -48,9 +48,10 @@ def placeholders(text: str) -> Iterator[Placeholder]:
 
 
 def filled(value: JSON, known: Mapping[str, str]) -> JSON:
-    """Return the value with the placeholders named in `known` substituted. All other text is left unchanged.
+    """Return `value` with placeholders such as `{{args.NAME}}` replaced, using the name-to-text mapping `known`.
 
-    Substituted text is not scanned again, so an argument cannot inject placeholders.
+    Placeholders that are not in `known` are left unchanged. Substituted text is not scanned again, so an argument
+    cannot inject placeholders.
     """
     if isinstance(value, str):
         return _filled_text(value, known)

@@ -140,9 +140,9 @@ class GateMemory:
 
 @frozen
 class Approval:
-    """An approval of one gate by an operator or a program. It is valid for one attempt only.
+    """An approval of one gate by a human operator or a program, valid for one attempt only.
 
-    If `again` is true, this is not an approval but a request to run the gate again.
+    The same class also stores requests to run a gate again. Those have `again` set, and do not pass the gate.
     """
 
     gate: str
@@ -155,7 +155,7 @@ class Approval:
 
 @frozen
 class Waiver:
-    """The reason why gates are skipped in an attempt: a first deployment, promote-full, or a fast-track rollback."""
+    """Why an attempt skips its gates: a first deployment, promote-full, or a rollback to a recent revision."""
 
     revision: RevisionId
     attempt: int
@@ -269,7 +269,10 @@ class Record:
         return Record(Progressing(None, now, "observing the current state"))
 
     def layer(self, name: str) -> LayerMemory:
-        """Return the stored state of the router's active or preview route with this name, or an empty state."""
+        """Return what the record stores about one router's active or preview route, such as when it last switched.
+
+        `name` identifies the router and the route. If nothing is stored for it yet, return a blank entry.
+        """
         for memory in self.layers:
             if memory.name == name:
                 return memory

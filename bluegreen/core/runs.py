@@ -98,7 +98,10 @@ class MetricResult:
     half: tuple[Outcome, ...] = ()
 
     def stopped(self, phase: AnalysisPhase) -> MetricResult:
-        """Return this metric's result for a run that ended in `phase`. An unfinished metric becomes inconclusive."""
+        """Return this metric's final result, now that its analysis run has ended with the status `phase`.
+
+        A metric that had not finished becomes inconclusive.
+        """
         if self.phase.is_terminal:
             return self
         message = f"metric {self.name}: stopped because the run is {phase}"

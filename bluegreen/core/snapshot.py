@@ -95,7 +95,10 @@ class RouterState:
         return self.preview_version if slot is Slot.PREVIEW and self.preview_version is not None else self.version
 
     def busy(self, revision: RevisionId) -> bool:
-        """Return True if requests may still be in flight to this revision. Do not call it for the active revision."""
+        """Return True if the router may still have requests in flight to an old `revision`.
+
+        The result is meaningful only for a revision that is not the active one.
+        """
         return not self.drained and (self.in_flight is None or revision in self.in_flight)
 
 
@@ -140,7 +143,7 @@ class WorkloadsState:
 class Observed(Generic[T]):
     """A value that was read successfully. `live` is False if it came from a cache and may be stale.
 
-    `started_at` is when the read started. The value was true at some time since then.
+    `started_at` is when the read started. The value shows the state at some point during the read.
     """
 
     value: T
@@ -150,10 +153,10 @@ class Observed(Generic[T]):
 
 @frozen
 class Unobserved:
-    """Takes the place of a router's or the workloads' state in a snapshot if reads have been failing since `since`.
+    """A placeholder in a snapshot for a router, or for the workloads, that could not be read.
 
-    `error` is a message for operators. `unexpected` means that the exception is not one that adapters should raise, so
-    it is probably a bug in the adapter.
+    Reads have been failing since `since`. `error` is a message for human operators. `unexpected` means that the
+    exception is not one that adapters should raise, so it is probably a bug in the adapter.
     """
 
     since: datetime
@@ -211,9 +214,10 @@ class Outcome:
 class ActionFailure:
     """An action, such as a scale-up or a traffic switch, that the backend rejected.
 
-    `what` describes the action. It contains `revision ID` or `layer NAME`, from which `decide` finds the affected
-    revision or router. `permanent` means that the action will keep failing until a human operator fixes `error`.
-    `unexpected` means that the exception is probably a bug in the adapter.
+    - `what`: a description of the action. It names a revision as `revision ID`, or a router as `layer NAME`. The state
+      machine searches for these phrases to find out which object is affected.
+    - `permanent`: the action will keep failing until a human operator fixes the cause given in `error`.
+    - `unexpected`: the exception is probably a bug in the adapter.
     """
 
     what: str

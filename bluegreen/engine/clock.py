@@ -16,8 +16,9 @@ from bluegreen import deprecated_names
 class Clock:
     """A clock that never jumps or runs backwards during the life of the process.
 
-    `monotonic` returns seconds. It defaults to the running event loop's clock, so virtual time works. `wall` returns
-    the wall time, and is called only once.
+    It calls the function `wall` once, for the starting time, and then adds the seconds elapsed according to the
+    function `monotonic`. By default that is the running event loop's clock, so tests can use a loop with simulated
+    time.
     """
 
     def __init__(
@@ -37,7 +38,10 @@ class Clock:
 
 
 def with_uptime(clock: Any) -> Clock:
-    """Return a clock that has an `uptime_s` method, wrapping a custom clock that has only the deprecated `lived_s`."""
+    """Return `clock` in a form that has an `uptime_s` method.
+
+    A custom clock that still uses the method's deprecated name, `lived_s`, is wrapped in an adapter.
+    """
     if not hasattr(clock, "uptime_s"):
         warnings.warn("Clock.lived_s is now Clock.uptime_s", DeprecationWarning, stacklevel=3)
         clock = SimpleNamespace(started_at=clock.started_at, now=clock.now, uptime_s=clock.lived_s)

@@ -15,11 +15,11 @@ from bluegreen.engine.observation import Observation
 class Draft:
     """A decision that was made at time `now` from cached data, to avoid waiting for an uncached read.
 
-    Its record may be saved and its scale-ups may run at once. Any other action runs only if an uncached read leads to
-    exactly the same decision.
+    The engine may save the decision's record and run its scale-ups at once. Any other action runs only if an uncached
+    read leads to exactly the same decision.
 
-    The cache must not be older than the data that the stored record was based on. Otherwise a traffic switch or
-    scale-down that is still in flight could be mistaken for a finished one.
+    The caller must ensure that the cache is at least as recent as the observation from which the stored record was
+    computed. Otherwise a traffic switch or scale-down that is still in flight could be mistaken for a finished one.
     """
 
     look: Observation
@@ -32,5 +32,5 @@ class Draft:
         return not all(isinstance(action, Ensure) for action in self.decision.actions)
 
     def is_confirmed_by(self, live: Observation) -> bool:
-        """Return True if deciding again from the uncached observation `live`, with the same record, changes nothing."""
+        """Return True if the uncached observation `live` leads to the same decision as the cached data did."""
         return decide(live.rollout, live.stored.record, live.snapshot, self.now) == self.decision

@@ -82,10 +82,11 @@ class Step:
         )
 
     def wait_s(self, now: datetime, *, watched: bool, missed_s: float = POLL_SETTLED_S) -> float:
-        """Return the maximum seconds to wait before the next step.
+        """Return the maximum seconds to wait before the next reconcile step.
 
-        Set `watched` if the caller is notified of changes or expects none. It then polls only every `missed_s` seconds,
-        in case a notification was missed.
+        This is the time until the next timer, retry or poll, whichever is first. Set `watched` if the caller is
+        notified of changes, or expects none. Polling is then only a fallback for missed notifications, and happens
+        every `missed_s` seconds.
         """
         if self.again_s == 0.0:
             return 0.0
@@ -247,7 +248,10 @@ class Driver:
         self.wake.set()
 
     async def _note_failure(self, error: Exception) -> None:
-        """Notify waiters if the record itself is unusable, because waiting longer will not fix that."""
+        """If `error` means that the stored record is unusable, pass it on to the coroutines waiting for a step.
+
+        They would otherwise keep waiting for a problem that does not go away by itself.
+        """
         if isinstance(error, RecordError):
             async with self._stepped:
                 self.failure = error
@@ -281,7 +285,7 @@ class Driver:
     # Notifying observers.
 
     def saved(self, before: Record | None, after: Record, version: str) -> None:
-        """Emit `Saved` for a saved record, and `Transition` if its phase changed."""
+        """Tell the observers that the record was saved: emit a `Saved` event, and `Transition` if the phase changed."""
         self.emit(Saved(after, version))
         if before is None or type(before.phase) is not type(after.phase):
             self.emit(Transition(before.phase if before else None, after.phase, self.clock.now()))

@@ -66,7 +66,10 @@ class Engine:
 
     @property
     def tasks(self) -> Tasks:
-        """The running measurements and hooks. Enter this async context manager if you call `step` yourself."""
+        """The manager of the background tasks that run measurements and hooks.
+
+        If you call `step` yourself instead of running the loop, do so inside `async with engine.tasks:`.
+        """
         return self._driver.tasks
 
     @property
@@ -222,11 +225,11 @@ class Engine:
     async def wait_for(self, phase: type[P], *others: type[Q], timeout_s: float | None = None) -> P | Q: ...
 
     async def wait_for(self, phase: Any, *others: Any, timeout_s: float | None = None) -> Any:
-        """Wait until the declared revision is in one of the given phases, and return the phase.
+        """Wait until the revision of the rollout's pod template is in one of the given phases, and return the phase.
 
-        When this returns a pause for manual promotion, the preview route already reaches the revision, so you can test
-        it. Raises `RolloutDegraded` if the rollout becomes Degraded instead, and `WaitTimedOut` after `timeout_s`
-        seconds.
+        If the result is Paused, waiting for manual promotion, the preview route already reaches the new revision, so
+        you can test it. Raises `RolloutDegraded` if the rollout becomes Degraded instead, and `WaitTimedOut` after
+        `timeout_s` seconds.
         """
         phase_types = tuple(phase_type for phase_type in (phase, *others) if isinstance(phase_type, type))
         if others and not isinstance(others[-1], type):  # wait_for(Healthy, 60)
@@ -287,11 +290,13 @@ class Engine:
             raise WaitTimedOut(f"not {wanted} within {timeout_s:g} s", self.stands(last)) from None
 
     def _may_be_outdated(self, phase: Phase, steps_before: int) -> bool:
-        """Return True if `phase` may be stale, so that a waiting caller should let another reconcile step confirm it.
+        """Return True if `phase` may be stale, so that `wait` should run another reconcile step to confirm it.
 
-        It may be stale if no step has started and completed since the wait began, when `steps_before` steps had
-        started. This applies only to Healthy, Degraded and Paused, in which the loop is idle and may be slow to notice
-        a change by another process. The other phases are short-lived, and waiting for another step could miss them.
+        `steps_before` is the number of steps that had started when the wait began. The phase may be stale until a later
+        step has completed.
+
+        Only Healthy, Degraded and Paused need confirming: in these the loop is idle, and may be slow to notice a change
+        by another process. The other phases are short-lived, and waiting for another step could miss them.
         """
         return self._is_running and self._driver.done <= steps_before and isinstance(phase, Healthy | Degraded | Paused)
 

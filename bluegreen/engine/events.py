@@ -18,7 +18,10 @@ from bluegreen.core.spec import Rollout
 
 @frozen
 class SnapshotTaken:
-    """The engine loaded the record and then observed the backend. `rollout` is the one in effect for this step."""
+    """An event: the engine has loaded the record and observed the workloads and routers.
+
+    `rollout` is the configuration that this reconcile step uses.
+    """
 
     record: Record | None
     snapshot: Snapshot

@@ -38,7 +38,10 @@ class ReleaseResult(StrEnum):
 
 @frozen
 class ReleaseReport:
-    """The outcome of a release, with an explanation. `revision` is None if applying the rollout was never confirmed."""
+    """The result of `release`: how the release ended, and an explanation.
+
+    `revision` is None if it is not known whether the rollout was applied, for example after a timeout.
+    """
 
     result: ReleaseResult
     revision: RevisionId | None
@@ -85,7 +88,7 @@ async def release(
 
 
 async def _with_retries(call: Callable[[], Awaitable[T]]) -> T:
-    """Call until it succeeds, retrying transient backend errors."""
+    """Await `call()` and return its result, trying again after each transient backend error."""
     while True:
         try:
             return await call()

@@ -30,9 +30,10 @@ _GO_JSON_ESCAPES = str.maketrans({"<": "\\u003c", ">": "\\u003e", "&": "\\u0026"
 
 
 async def secrets_of(backend: Backend, wanted: Mapping[str, SecretKeyRef]) -> dict[str, str]:
-    """Read the secrets of these arguments, and return their values keyed by placeholder name (`args.NAME`).
+    """Read the secrets that the arguments in `wanted` refer to, for substitution into a metric query or a hook.
 
-    Raises `PermanentBackendError` if the backend has no source of secrets. Errors from the source propagate.
+    The values are keyed by placeholder name (`args.NAME`). Raises `PermanentBackendError` if the backend has no secret
+    store. Errors from the store propagate.
     """
     if not wanted:
         return {}
@@ -60,7 +61,11 @@ def in_result(value: JSON, secrets: Mapping[str, str]) -> bool:
 
 
 def _forms(secret: str) -> set[str]:
-    """Return every form of a secret to mask: plain, stripped, as in hook output, quoted, URL-encoded and base64."""
+    """Return every form in which a secret could appear in a result or an error, so that each can be masked.
+
+    The forms are: unchanged, without surrounding whitespace, as cleaned up for display in a hook's output, escaped
+    inside quotes, URL-encoded and base64-encoded.
+    """
     exact = {secret, secret.strip()} - {""}
     plain = exact | {_as_displayed(text) for text in exact}
     quoted = {form for text in plain for form in _quoted(text)}
@@ -101,9 +106,10 @@ def _base64(secret: str) -> set[str]:
 
 
 def _fragments(secret: str) -> set[str]:
-    """Return the parts of a secret that may be left when the start of some output is cut off, so they can be masked.
+    """Return the parts of a secret that could remain in truncated output, so that they can be masked too.
 
-    These are the secret's lines, and each line with one or more leading words removed.
+    If only the end of a command's output is kept, the cut may fall inside a secret. The parts are therefore the
+    secret's lines, and each line with one or more leading words removed.
     """
     forms: set[str] = set()
     for line in secret.splitlines():

@@ -152,7 +152,7 @@ class Tasks:
             raise LookupError(f"no metric provider named {task.provider!r}; available providers: {known}")
         query = filled(task.query, secrets)
         if missing := unfilled(query):
-            remedy = "check what the argument refers to"
+            remedy = "check that the field or secret that this analysis argument refers to exists"
             raise PermanentBackendError(f"the query was not sent: {{{{{missing}}}}} has no value", remedy=remedy)
         provider = self._backend.metrics[task.provider]
         read = self._secrets_read_by.setdefault(task.provider, {})

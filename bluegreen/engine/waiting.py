@@ -14,10 +14,11 @@ def watched(port: object) -> TypeGuard[Watched]:
 
 
 async def wait_for_change(backend: Backend | None, wake: asyncio.Event, seconds: float) -> None:
-    """Wait until `seconds` have elapsed, `wake` is set, or an adapter reports a possible change.
+    """Wait until `seconds` have elapsed, the event `wake` is set, or an adapter reports a possible change.
 
-    `wake` is cleared if it ends the wait. If it is set at any other time, it ends the next wait. An adapter that cannot
-    be watched, or whose watch fails, is covered only by the timeout. If `backend` is None, no adapter is watched.
+    If `wake` ends the wait, it is cleared. If it is set while nobody is waiting, the next call returns at once. Changes
+    in an adapter that cannot be watched, or whose watch fails, are noticed only after the timeout. If `backend` is
+    None, no adapter is watched.
     """
 
     async def woken() -> None:

@@ -26,15 +26,19 @@ _SCOPE: Final[ContextVar[_Scope | None]] = ContextVar("bluegreen_metric_secrets"
 
 
 def allow_secrets(source: Secrets | None, named: Collection[SecretKeyRef], values: dict[str, str]) -> None:
-    """Allow the current task and its child tasks to read the `named` secrets. Each value read is added to `values`."""
+    """Allow the current asyncio task and its children to read the `named` secrets from the secret store `source`.
+
+    Each value that is read is added to `values`, so that the engine can mask it in results and errors.
+    """
     _SCOPE.set(_Scope(source, named, values))
 
 
 class ProviderSecrets:
-    """The implementation of the `Secrets` port that metric providers receive in their context.
+    """The object through which a metric provider reads secrets, such as an API token.
 
-    It reads from the backend of the engine that is measuring, and only the secrets that the metric references. If a
-    program passes its own reader as `own`, that reader is used instead, without this restriction.
+    By default it reads from the secret store of the engine that is taking the measurement, and allows only the secrets
+    that the metric references. A program may pass its own secret reader as `own`. All reads then go to that reader, and
+    any secret is allowed.
     """
 
     def __init__(self, own: Secrets | None = None) -> None:

@@ -51,10 +51,11 @@ SETTLE_SECONDS: Final = between(0, 3600, "a number of seconds from 0 to 3600")
 
 
 class OptionReader:
-    """Reads one mapping field by field, and collects what is wrong with it in `problems`.
+    """Reads one mapping of manifest options field by field, and collects validation errors in `problems`.
 
-    A null value counts as an absent field. After an invalid value, a method returns a stand-in so that reading can
-    continue. Call `finish` before you use the values. With `ignore_nulls`, unknown fields that are null are allowed.
+    A null value counts as an absent field. If a value is invalid, the method that reads it records the problem and
+    returns a dummy value, so that the remaining fields can still be checked. Call `finish`, which raises if there were
+    problems, before you use the values. With `ignore_nulls`, unknown fields that are null are allowed.
     """
 
     _UNKNOWN_KEY_MAX: ClassVar[int | None] = None
@@ -72,7 +73,10 @@ class OptionReader:
         return self._values.get(key) is not None
 
     def wrong(self, message: str, remedy: str = "", *path: str | int) -> None:
-        """Record a problem. `path` is relative to this mapping."""
+        """Record a validation problem, with a hint on how to fix it (`remedy`).
+
+        Any further arguments are the keys and list indexes that lead from this mapping to the invalid field.
+        """
         self.problems.append(Problem((*self._path, *path), message, remedy))
 
     def json(self, key: str, *, wanted: bool = False) -> JSON:
@@ -102,7 +106,11 @@ class OptionReader:
         return tuple(item for index, item in self._items(key) if self._check(item, expected, key, index))
 
     def unique_names(self, key: str, pattern: str, sizes: range, description: str, remedy: str) -> tuple[str, ...]:
-        """Return a required list of distinct strings that match `pattern`. Its length must be in `sizes`."""
+        """Return the required field `key`, which must be a list of distinct strings that match the regex `pattern`.
+
+        `sizes` is the range of allowed list lengths. In error messages, `description` says what was expected, and
+        `remedy` says how to fix it.
+        """
         is_list = Expected(description, lambda value: isinstance(value, list) and len(value) in sizes, remedy)
         is_name = matching(pattern, f"a valid entry of {key}", remedy)
         names = self.required(key, is_list)

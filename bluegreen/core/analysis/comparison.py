@@ -45,17 +45,16 @@ class Shift(NamedTuple):
 
 
 def compare(preview: Sequence[float], active: Sequence[float], comparison: Comparison) -> Compared:
-    """Test whether the new revision's values are worse than the active revision's by more than the tolerance.
+    """Test whether the new revision's metric values (`preview`) are significantly worse than the active revision's.
 
-    The result is Failed if the whole confidence interval of the shift is worse, in the configured direction, than
-    `tolerance` times the absolute median of the active values. If that median is 0, any significant shift fails.
-    Otherwise the result is Successful, even if the samples merely cannot be distinguished.
+    The test estimates the difference between the two samples, with a confidence interval. The allowed difference is
+    `comparison.tolerance * abs(median(active))`. The result is Failed if the whole interval is worse than that, in
+    `comparison.direction`. So if the active median is 0, any significant worsening fails. In all other cases the result
+    is Successful, even if the samples merely cannot be distinguished.
 
-    Special cases, in order:
-
-    1. If a side has no values, or there are too few to ever reach the confidence, the result is Inconclusive.
-    2. Two samples with the same values are Successful.
-    3. Two constant samples are compared directly, because their interval is a single point.
+    Three special cases are checked first. If either sample is empty, or too small to ever reach the confidence, the
+    result is Inconclusive. Two samples with the same values are Successful. Two constant samples are compared directly,
+    because their interval is a single point.
 
     Pass the values oldest first. Non-finite values are dropped, and the newest `SAMPLES_MAX` are used. Never raises.
     """
@@ -84,7 +83,7 @@ def compare(preview: Sequence[float], active: Sequence[float], comparison: Compa
 
 
 def needed(confidence: float) -> int:
-    """Return the number of values needed per revision to detect a shift with this confidence."""
+    """Return how many measured values each revision needs before a comparison can reach this `confidence`."""
     size = 1
     while not _reachable(size, size, confidence):
         size += 1
@@ -112,7 +111,7 @@ def shift(x: Sequence[float], y: Sequence[float], confidence: float) -> Shift:
 
 
 def median(values: Sequence[float]) -> float:
-    """Return the median. The result is finite if the values are, because the midpoint cannot overflow."""
+    """Return the median of `values`, averaging the two middle values in a way that cannot overflow to infinity."""
     ordered = sorted(values)
     below = ordered[(len(ordered) - 1) // 2]
     above = ordered[len(ordered) // 2]

@@ -56,7 +56,10 @@ class AnalysisGate:
                 assert_never(run.phase)
 
     def _run(self, release: Release, now: datetime) -> AnalysisRun:
-        """Return this gate's analysis run, or a new one if there is none, the analysis changed, or a rerun is due."""
+        """Return this gate's stored analysis run, or a new run.
+
+        A new run starts if none is stored, if the declared analysis changed, or if a human operator requested a rerun.
+        """
         run = release.run
         definition = definition_of(self.analysis)
         if run is not None and run.definition == definition and run.again >= release.again:

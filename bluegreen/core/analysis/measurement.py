@@ -72,10 +72,10 @@ def judge(metric: Metric, outcome: Outcome) -> Judged:
 
 
 def _judged_value(phase: AnalysisPhase, came: ResultKind, why: str) -> Judged:
-    """Build the verdict for a measurement that returned data.
+    """Build the verdict for a measurement that returned data, from its status (`phase`) and the explanation `why`.
 
-    The measurement counts towards the metric's minimum number of samples, unless `phase` is Error, which means that its
-    conditions could not be evaluated.
+    The measurement counts towards the metric's minimum number of samples. The exception is the status Error, which
+    means that the metric's conditions could not be evaluated.
     """
     if phase is AnalysisPhase.ERROR:
         return Judged(phase, ResultKind.ERROR, why)
@@ -83,7 +83,10 @@ def _judged_value(phase: AnalysisPhase, came: ResultKind, why: str) -> Judged:
 
 
 def _is_empty(value: JSON) -> bool:
-    """Return True if the value holds no data, however deeply it is nested. A bare empty string counts as data."""
+    """Return True if a query result holds no data, even in nested form, such as `[]` or `[[]]`.
+
+    A result that is just an empty string counts as data.
+    """
     if isinstance(value, list | dict):
         return all(item == "" or _is_empty(item) for item in (value.values() if isinstance(value, dict) else value))
     return value is None
@@ -156,8 +159,12 @@ def _describe(program: Program, variables: Mapping[str, JSON], *, passed: bool, 
 def _judge_no_data(metric: Metric, outcome: Outcome, success: Program | None, failure: Program | None) -> Judged:
     """Evaluate a measurement that returned no data. It does not count towards the minimum number of samples.
 
-    The metric's `on_no_data` setting decides. Without it, the conditions decide if they can handle an empty value.
-    Otherwise the measurement is retried, because metrics often appear late after a start. Argo retries it as an error.
+    The first of these that applies gives the verdict:
+
+    - The metric's `on_no_data` setting, if it is set.
+    - The `success` and `failure` conditions, if they can be evaluated on an empty result.
+    - Otherwise the measurement is retried, because a new pod's metrics often appear late. Argo also retries, but counts
+      the measurement as an error.
     """
     match metric.on_no_data:
         case OnNoData.PASS:
@@ -190,8 +197,8 @@ def _judge_not_finite(
 ) -> Judged:
     """Evaluate a measurement that contains NaN or infinity. `names` lists which: `NaN`, `+Inf` or `-Inf`.
 
-    It can succeed only if the conditions test for those values with `isNaN` or `isInf`. Otherwise a success is reported
-    as inconclusive.
+    The measurement can succeed only if the metric's conditions test for those values with `isNaN` or `isInf`. If the
+    conditions pass without such a test, the measurement is inconclusive, because they may have passed by accident.
     """
     phase, why = _by_conditions(success, failure, outcome.value, outcome.labels)
     tested = {name for program in (success, failure) if program for name in program.minds}

@@ -42,7 +42,7 @@ class Progress:
 
 
 def definition_of(analysis: Analysis) -> str:
-    """Return a digest of the declared analysis. Analyses with equal digests have the same queries and conditions."""
+    """Return a hash of the analysis's configuration, used to detect that it was edited after a run started."""
     text = json.dumps(asdict(analysis), sort_keys=True, default=str)
     return hashlib.sha256(text.encode()).hexdigest()[:16]
 
@@ -83,7 +83,11 @@ def advance(
 def _take_outcomes(
     metric: Metric, run: AnalysisRun, outcomes: Mapping[tuple[str, int], Outcome], known: Mapping[str, str]
 ) -> MetricResult:
-    """Return the metric's accumulated result, updated with its latest measurement if that is in `outcomes`."""
+    """Return the metric's results so far in this analysis run, with the next measurement added if it has finished.
+
+    `outcomes` holds the finished measurements, keyed by metric name and measurement number. `known` holds the values
+    for the placeholders in the metric's query.
+    """
     result = evolve(run.metric(metric.name), dry_run=metric.dry_run)
     if not result.query:
         result = evolve(result, query=filled(metric.query, known))
@@ -148,10 +152,11 @@ def _tasks(
 
 
 def resolve_args(args: tuple[Arg, ...], about: RunContext) -> dict[str, str]:
-    """Return the current value of each argument, keyed by its placeholder name (`args.NAME`).
+    """Return the current value of each analysis argument, keyed by its placeholder name (`args.NAME`).
 
-    Secret arguments are omitted, as are field references that resolve to nothing. A query that still contains a
-    placeholder is never sent.
+    Secret arguments are omitted, because they are read only when the query is sent. An argument that refers to a
+    missing pod template field is omitted too. Its placeholder then stays in the query, and the engine refuses to send
+    it.
     """
     values: dict[str, str] = {}
     for arg in args:

@@ -155,9 +155,10 @@ def _finished(result: MetricResult, phase: AnalysisPhase, message: str) -> Metri
 
 
 def verdict(results: Iterable[MetricResult]) -> AnalysisPhase:
-    """Return the phase of a run: that of its worst finished metric, or Successful once all have succeeded.
+    """Return the overall status of an analysis run, given the `results` of its metrics.
 
-    Dry-run metrics must finish, but their verdicts are ignored.
+    The run takes the worst status among its finished metrics, but is Successful only once all metrics have finished.
+    Dry-run metrics must finish too, but their verdicts are ignored.
     """
     all_results = list(results)
     phases = {result.phase for result in all_results if not result.dry_run}

@@ -91,7 +91,7 @@ class _Evaluator(Evaluator):
         self._variables = variables
 
     def value(self) -> Value:
-        """Evaluate the tree with the current values of the variables."""
+        """Evaluate the parsed CEL expression with the current values of its variables."""
         return self._evaluate(self.ast)
 
     def visit_children(self, tree: Tree[Any]) -> list[Value]:

@@ -197,8 +197,8 @@ def item(container: Value, key: Value) -> Value:
 def convert_number(value: Value, *, whole: bool, not_finite: bool) -> Value:
     """Convert a number or a string to a double or, if `whole` is true, to an integer (truncating any fraction).
 
-    A string converts to NaN or infinity only if `not_finite` is true, which means that the condition calls `isNaN` or
-    `isInf`. Otherwise such a value could pass the condition by accident.
+    A string such as "NaN" or "Inf" is accepted only if `not_finite` is true. The caller sets that flag if the metric
+    condition calls `isNaN` or `isInf`. In any other condition, such a value could pass by accident.
     """
     if not isinstance(value, StringType):
         numeric = number(value, "int" if whole else "double")

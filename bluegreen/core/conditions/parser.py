@@ -92,9 +92,10 @@ class _Parser(TokenReader):
         return (text, False) if text in _PRECEDENCE else None
 
     def _compared_with_nil(self, node: Node, other: Node) -> Node:
-        """If `node` is compared with expr-lang's `nil` (`other`), rewrite it so that a missing key evaluates to null.
+        """Return `node`, rewritten to tolerate a missing key if the operand it is compared with (`other`) is `nil`.
 
-        `result.x == nil` is then true if `x` is missing. In CEL's `result.x == null`, a missing key stays an error.
+        This matches expr-lang, where `result.x == nil` is true if `x` is missing. With CEL's spelling, `result.x ==
+        null`, a missing key is still an error.
         """
         nil = other.op == "literal" and other.value is None and self.source.startswith("nil", other.at)
         return self.tolerant(node) if nil else node

@@ -66,7 +66,10 @@ class Program(Protocol):
         ...
 
     def evaluate(self, variables: Mapping[str, JSON]) -> bool | Fault:
-        """Evaluate the condition on `result` and `labels`, which may contain NaN. Return a `Fault`; never raise."""
+        """Return whether the condition holds, or a `Fault` with the reason if it cannot be evaluated. Never raises.
+
+        `variables` holds `result` (the measured value, which may contain NaN) and `labels` (its time series labels).
+        """
         ...
 
     def mismatch(self, result: JSON) -> str:

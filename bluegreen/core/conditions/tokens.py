@@ -111,8 +111,11 @@ def _unescaped(source: str, at: int, text: str) -> str:
 class TokenReader(ABC):
     """The parser's position in the tokens of a condition, with helpers to consume tokens and build nodes.
 
-    `names` are the variables in scope. `pointers` are the generated names for `#`, which is the current element in an
-    expr-lang predicate such as `all(result, {# > 0})`. There is one per nested predicate, innermost last.
+    `names` are the variables in scope.
+
+    In an expr-lang predicate such as `all(result, {# > 0})`, `#` means the current list element. CEL needs a named
+    variable instead, so the parser generates one. `pointers` holds these names for the enclosing predicates, innermost
+    last.
     """
 
     def __init__(self, source: str, variables: Collection[str]) -> None:
@@ -218,7 +221,10 @@ class TokenReader(ABC):
         self.names, self.pointers = before
 
     def tolerant(self, node: Node) -> Node:
-        """Rewrite a key access so that a missing key evaluates to null, as it evaluates to nil in expr-lang."""
+        """Rewrite a key access such as `result.x` so that it gives null, not an error, if the key is missing.
+
+        This is how expr-lang behaves.
+        """
         if node.op == "field":
             key = self.node("literal", node.at, value=node.value)
             return self.node("call", node.at, *node.args, key, value="lookup")

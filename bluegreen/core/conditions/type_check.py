@@ -232,7 +232,11 @@ def _literal(node: Node) -> ValueType:
 
 
 def _branch_type(if_true: ValueType, if_false: ValueType) -> ValueType:
-    """Return the type of `condition ? a : b` when `a` and `b` differ in type: `ANY` if either can be a boolean."""
+    """Return the static type of `condition ? a : b` when the branches `a` and `b` have different types.
+
+    If either branch is a boolean or of unknown type, the result is `ANY` (unknown), because the expression may still be
+    a valid condition. Otherwise it is the type of `a`.
+    """
     return ValueType.ANY if {if_true, if_false} & {ValueType.BOOL, ValueType.ANY} else if_true
 
 

@@ -127,8 +127,9 @@ def _all_live(snapshot: Snapshot) -> bool:
 
 
 def _is_safe_on_cached_data(plan: Plan, changed: bool) -> bool:
-    """Return True if the decision may be based on cached, possibly stale data.
+    """Return True if the decision is harmless even if its snapshot came from a stale cache.
 
-    This is so if it leaves the record unchanged, moves no traffic and scales nothing down.
+    A harmless decision leaves the record unchanged (`changed` is False). Its only actions are scale-ups, and starting
+    or cancelling measurements and hooks.
     """
     return not changed and all(isinstance(action, Ensure | Measure | RunHook | Cancel) for action in plan.actions)

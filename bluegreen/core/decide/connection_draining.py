@@ -28,10 +28,13 @@ def mark_unserved(plan: Plan, revision: RevisionId) -> None:
 
 
 def unmark_unserved(plan: Plan, served: Collection[RevisionId]) -> None:
-    """Clear the record's "has had no live traffic" flag for the revisions in `served`, which may now have traffic.
+    """Clear the record's "has had no live traffic" flag wherever it may no longer be true or is no longer needed.
 
-    The flag lets a revision skip connection draining. It is also cleared for old revisions that have no replicas left,
-    and for every revision if a router selects all revisions at once.
+    A flagged revision is scaled down without connection draining. The flag is cleared for:
+
+    - the revisions in `served`, which may now have traffic
+    - old revisions that have no replicas left
+    - every revision, if a router sends traffic to the pods of all revisions at once
     """
     marks = unserved(plan)
     if not marks:
@@ -44,7 +47,10 @@ def unmark_unserved(plan: Plan, served: Collection[RevisionId]) -> None:
 
 
 def unserved(plan: Plan) -> tuple[LayerMemory, ...]:
-    """Return the record's entries that flag a revision as having had no live traffic. Their `on` is the revision ID."""
+    """Return the record's entries that flag a revision as having had no live traffic.
+
+    Such a revision needs no connection draining. The `on` field of each entry holds the revision ID.
+    """
     return tuple(memory for memory in plan.record.layers if memory.name.startswith(UNSERVED))
 
 
@@ -56,10 +62,11 @@ def is_unserved(plan: Plan, revision: RevisionId) -> bool:
 def drain_seconds(plan: Plan, revision: RevisionId) -> float:
     """Return how many seconds a revision must keep running after every router has switched away from it.
 
-    The result is 0 if the revision never had live traffic. Otherwise new connections may arrive until the change has
-    propagated to whatever is in front of the routers. A router's HTTP probe detects when that has happened. For a
-    router without a probe, a fixed delay (`settleSeconds`) is added instead. After that, requests in flight get the
-    minimum drain time to finish.
+    The result is 0 if the revision never had live traffic. Otherwise it is the sum of two times:
+
+    - The time for the switch to reach clients (`settleSeconds`), during which new connections may still arrive. Routers
+      with an HTTP probe add nothing here, because the probe has already confirmed the switch.
+    - The policy's minimum drain time, in which requests in flight can finish.
     """
     if is_unserved(plan, revision):
         return 0
@@ -68,15 +75,15 @@ def drain_seconds(plan: Plan, revision: RevisionId) -> float:
 
 
 def settle_seconds(plan: Plan, state: RouterState) -> float:
-    """Return how many seconds to allow for a change to propagate from a router that has no probe."""
+    """Return how many seconds to wait for a router's traffic switch to reach clients, if no HTTP probe can check it."""
     return plan.rollout.policy.settle_seconds if state.settle_s is None else state.settle_s
 
 
 def left_at(plan: Plan, since: datetime) -> datetime:
-    """Return the time from which an old revision's connection draining is counted.
+    """Return the time at which connection draining of an old revision is taken to have started.
 
-    This is `since`, the start of its scale-down timer. If every router had already finished switching to the stable
-    revision before then, it is the time at which the last router finished.
+    This is the earlier of two times: the start of the revision's scale-down timer (`since`), and the time when the last
+    router finished switching to the stable revision. If a router has not finished yet, `since` is returned.
     """
     layers = [plan.record.layer(name) for name, _ in plan.layers]
     moved = [memory.converged_at for memory in layers if memory.converged_at and memory.on == plan.record.stable]

@@ -62,7 +62,7 @@ class Plan:
 
     @staticmethod
     def of(rollout: Rollout, record: Record, snapshot: Snapshot, now: datetime) -> Plan:
-        """Return a plan in which nothing is decided yet."""
+        """Return a new `Plan`, the builder of one decision, with these inputs and no actions yet."""
         layers = tuple(
             (layer.name, layer.seen.value if isinstance(layer.seen, Observed) else None) for layer in snapshot.layers
         )
@@ -108,7 +108,7 @@ class Plan:
         return any(write.object.startswith("layer:") for write in self.record.outstanding)
 
     def passed(self, since: datetime, seconds: float) -> bool:
-        """Return True if `seconds` have elapsed since `since`. Otherwise schedule a wake-up for that time."""
+        """Return True if `seconds` have elapsed since `since`. If not, ask to decide again when they have."""
         try:
             due = since + timedelta(seconds=seconds)
         except OverflowError:  # beyond the largest datetime, so it is never due
@@ -119,7 +119,10 @@ class Plan:
         return False
 
     def in_time(self, since: datetime, seconds: float) -> bool:
-        """Return True if fewer than `seconds` have elapsed since `since`, ignoring time before this process started."""
+        """Return True if a deadline of `seconds`, counted from `since`, has not expired yet.
+
+        If the engine started after `since`, the deadline counts from its start, so that downtime causes no timeout.
+        """
         return not self.passed(max(since, self.snapshot.running_since), seconds)
 
     # Changes.
@@ -130,14 +133,14 @@ class Plan:
             self.wake_at = at
 
     def remember(self, **changes: Any) -> None:
-        """Set fields of the record."""
+        """Update the given fields in the record that this decision will save."""
         values = list(_field_values(self.record))
         for name, value in changes.items():
             values[_FIELD_INDEX[name]] = value
         self.record = Record(*values)  # `evolve` takes twice as long, and this runs in every decision
 
     def enter(self, phase: Phase) -> None:
-        """Enter a phase, or update the fields of the current one."""
+        """Set the rollout's phase (such as Paused) in the record. If the phase is the same, update its details."""
         if phase != self.record.phase:
             self.remember(phase=phase)
 
@@ -164,7 +167,7 @@ class Plan:
         self.remember(runs=tuple(reversed(kept)))
 
     def memorize(self, memory: LayerMemory) -> None:
-        """Store `memory`, the tracked state of one router's active or preview route, in the record."""
+        """Store in the record what is known about one router's active or preview route, such as when it switched."""
         if memory == self.record.layer(memory.name):
             return
         others = (layer for layer in self.record.layers if layer.name != memory.name)

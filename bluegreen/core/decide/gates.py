@@ -129,10 +129,10 @@ def _open_stages(plan: Plan) -> set[Stage]:
 
 
 def _waiver_for(plan: Plan, stage: Stage) -> Waiver | None:
-    """Return the reason to skip the gates of `stage` in this attempt, such as promote-full, or None if they must run.
+    """Return the reason to skip the gates at this point of the release (`stage`), or None if they must run.
 
-    Gates that run after an abort are never skipped. A first deployment still runs the gates that come before the
-    revision gets replicas.
+    The possible reasons are promote-full, a rollback to a recent revision, and a first deployment. Gates that run after
+    an abort are never skipped. A first deployment does not skip the gates that run before the revision gets replicas.
     """
     waiver = plan.record.waived()
     needed = stage is Stage.ON_ABORT or (
@@ -185,7 +185,10 @@ def failure_message(gate: Gate, reason: str) -> str:
 
 
 def waiting_message(gate: Gate, reason: str) -> str:
-    """Return the reason of a pending gate, prefixed with the gate's name. A hook's reason already contains it."""
+    """Return the status text for a pending gate: its name, followed by the `reason` why it is waiting.
+
+    For a hook, the name is not added, because `reason` already contains it.
+    """
     return reason if isinstance(gate, HookGate) else f"{gate.name}: {reason}"
 
 
@@ -242,7 +245,10 @@ def _evaluate(plan: Plan, gate: Gate, memory: GateMemory) -> Answer:
 
 
 def _store_run(plan: Plan, gate: Gate, memory: GateMemory, run: AnalysisRun) -> None:
-    """Store a gate's analysis run in the record, and remove the raw measurement results that the run now contains."""
+    """Store a gate's analysis `run` in the record.
+
+    Measurement results that the run has absorbed are removed from the record's own list, so they are not stored twice.
+    """
     if memory.run is not None and memory.run.id != run.id:
         plan.archive_runs([memory.run.ended(plan.now, "the analysis was restarted")])
     if memory.run != run:

@@ -16,9 +16,10 @@ _FutureCheck: TypeAlias = Callable[[Any, datetime], bool]
 
 
 def clamped(value: Any, now: datetime) -> Any:
-    """Return the value with every timestamp that is later than `now` replaced by `now`.
+    """Return a copy of `value` (such as a record) in which every timestamp later than `now` is replaced by `now`.
 
-    Fields named `until` are left alone. They hold due times, which each decision recomputes from past events.
+    This keeps past events in the past after the clock is set back. Fields named `until` are left alone, because they
+    hold the expiry times of timers, which are meant to be in the future.
     """
     if isinstance(value, datetime):
         return min(value, now)

@@ -87,9 +87,11 @@ def promoting(plan: Plan) -> None:
 def _has_switched(plan: Plan, name: str, state: RouterState | None, current: RevisionId) -> bool:
     """Return True if this router has switched to the new revision (`current`), so that the promotion can continue.
 
-    If another router or a post-promotion gate comes next, the change must also have propagated. A gate would otherwise
-    measure the old revision. If nothing comes next, the router's own confirmation is enough, because entering Healthy
-    scales down no revision that is still needed.
+    If this is the last router and there are no post-promotion gates, it is enough that the router reports the switch as
+    applied. That is safe because completing the release scales down no revision that is still needed.
+
+    Otherwise the switch must also have had time to reach clients. Without that wait, a post-promotion gate could
+    measure the old revision.
     """
     has_post_gates = gates_of(plan.rollout, Stage.POST_PROMOTION) and not plan.record.waived()
     nothing_follows = name == plan.layers[-1][0] and not has_post_gates
@@ -137,7 +139,8 @@ def _ask_after_promotion(plan: Plan, current: RevisionId) -> None:
 def healthy(plan: Plan) -> None:
     """Handle the Healthy phase: keep every router on the stable revision.
 
-    While the previous revision is still fully available, also fail the release if the stable one loses all replicas.
+    If the stable revision loses all its available replicas while the previous revision is still fully available, fail
+    the release, so that traffic is rolled back.
     """
     stable = plan.record.stable
     assert stable is not None  # Healthy always has a stable revision

@@ -127,10 +127,10 @@ def _preview_size(plan: Plan) -> int:
 
 
 def _may_prepare(plan: Plan, stable: RevisionId | None) -> bool:
-    """Return True if the new revision may be scaled up, because no rollback has to finish first.
+    """Return True if the new revision may be scaled up now, without waiting for a rollback to the stable revision.
 
-    This is so if every observed router routes to the stable revision. It is also so if a rollback is impossible,
-    because the stable revision still has no available replicas after `DEAD_AFTER_S` seconds.
+    There is no need to wait if every observed router already routes to the stable revision. There is no point in
+    waiting if the stable revision still has no available replicas after `DEAD_AFTER_S` seconds.
     """
     if stable is None:
         return True

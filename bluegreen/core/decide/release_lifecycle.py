@@ -30,9 +30,11 @@ def adopt(plan: Plan) -> bool:
 
     Return False until the workloads and all routers have been observed together, and True from then on.
 
-    If a router selects the pods of all revisions, and only one revision has available replicas, that one is stable. If
-    the routers route to different revisions, a serving revision that differs from the rollout's pod template is
-    preferred, because the template's revision may not have passed its gates.
+    Two special cases:
+
+    - A router selects the pods of all revisions. If only one revision has available replicas, it becomes stable.
+    - The routers route to different revisions. The revision of the rollout's current pod template may not have passed
+      its gates, so another revision that has traffic is preferred.
     """
     if plan.record.adopted:
         return True
@@ -61,8 +63,9 @@ def adopt(plan: Plan) -> bool:
 def follow_template(plan: Plan) -> bool:
     """Start a new attempt if the pod template changed, or if a human operator requested one.
 
-    A traffic switch of the last attempt that may still take effect delays the new attempt. The function then works on
-    cancelling that switch, and returns False so that the caller skips the phase handlers. Otherwise it returns True.
+    The new attempt must wait if a traffic switch that the last attempt requested could still be applied. In that case
+    this function adds actions to cancel the switch, and returns False to tell the caller to do nothing else in this
+    decision. In all other cases it returns True.
     """
     record = plan.record
     template = plan.workloads.template if plan.workloads else record.current
@@ -173,11 +176,14 @@ _SKIPPED = "gates and hooks are skipped"
 
 
 def fast_track(plan: Plan, revision: RevisionId) -> str:
-    """Return why this revision can skip gates and hooks, or "" if it cannot.
+    """Return the reason why releasing `revision` counts as a quick rollback, which skips gates and hooks, or "".
 
-    The revision must have been stable before and never rolled back. It must also be still running, or within the
-    rollback window. A revision newer than the stable one gets no fast track if there are hooks, because the effects of
-    their earlier run may be out of date.
+    All of these must be true:
+
+    - The revision was stable before, and was never rolled back.
+    - It is still running, or it is within the rollout's `rollbackWindow`.
+    - If the rollout has hooks, the revision is not newer than the stable one. For a newer revision, the effects of the
+      hooks' earlier run may be out of date.
     """
     record = plan.record
     state = plan.revisions.get(revision)

@@ -187,10 +187,10 @@ def ensure_replicas(plan: Plan) -> None:
 
 
 def _largest_preview(plan: Plan, revision: RevisionId) -> int:
-    """Return previewReplicaCount if `revision` is being released and is not stable yet, and 0 otherwise.
+    """Return how many replicas `revision` may keep as the preview, even if spec.replicas is lower.
 
-    The revision may keep that many replicas even if spec.replicas is lower. If it were scaled down while the promotion
-    is blocked, it would no longer have enough replicas for its gates.
+    This is previewReplicaCount for a revision that is being released and is not stable yet, and 0 for any other. The
+    allowance ensures that a revision that is waiting for promotion keeps enough replicas for its gates.
     """
     record = plan.record
     if revision != record.current or revision == record.stable:
@@ -199,9 +199,10 @@ def _largest_preview(plan: Plan, revision: RevisionId) -> int:
 
 
 def _desired_size(plan: Plan, revision: RevisionId) -> int:
-    """Return the number of replicas that a revision should have.
+    """Return the number of replicas that a revision should have: normally spec.replicas.
 
-    previewReplicaCount applies only to the current revision, until its gates pass, and while it has no live traffic.
+    The revision being released gets previewReplicaCount instead, if that is set, as long as its gates have not passed
+    and it has no live traffic.
     """
     preview = plan.rollout.strategy.preview_replica_count
     record = plan.record
@@ -233,10 +234,10 @@ def forget_oldest(plan: Plan) -> None:
 
 
 def prepare_layers(plan: Plan) -> None:
-    """Update each router's backends to match the revisions that have replicas. Routers without backends are skipped.
+    """Add actions so that each router has a backend for exactly the revisions that have replicas.
 
-    A router always keeps the backend that its active or preview route uses. Such a backend does not trigger an update,
-    even if its revision has no replicas.
+    Routers that need no backends configured are skipped. A backend that the router's active or preview route uses is
+    always kept, even if its revision has no replicas, so it does not count as a difference.
     """
     if plan.workloads is None:
         return

@@ -75,9 +75,11 @@ def _update_may_show(plan: Plan) -> None:
 
 
 def track(plan: Plan, target: RevisionId, *, in_turn: bool = False) -> None:
-    """Record, for each router, since when it has routed to the `target` revision, or since when it has failed to.
+    """Record when each router reached the `target` revision or, if it has not, since when it has been elsewhere.
 
-    Set `in_turn` if the routers are switched one at a time. A router is then not counted as late until the changes to
+    These times are used for propagation delays and for the deadline of a traffic switch.
+
+    Set `in_turn` if the routers are switched one at a time. A router's deadline then starts only once the switches of
     the routers before it have propagated.
     """
     waiting = False
@@ -187,9 +189,11 @@ def end_pending(plan: Plan, name: str, state: RouterState) -> None:
 
 
 def point(plan: Plan, name: str, state: RouterState, revision: RevisionId, *, wholly: bool = False) -> bool:
-    """Add an action that routes live traffic to the revision, if it can serve on this router now. Return True if so.
+    """Add an action that switches this router's live traffic to the revision, if that is safe. Return True if added.
 
-    With `wholly`, the router must know the address of every available replica. Otherwise one is enough.
+    The revision must have an available replica, and no scale-down in flight. If the router keeps a list of replica
+    addresses, that list must include at least one of the revision's replicas. With `wholly=True`, it must include all
+    the available ones.
     """
     if plan.available(revision) < 1 or plan.pending("revision", revision):
         return False
@@ -200,9 +204,10 @@ def point(plan: Plan, name: str, state: RouterState, revision: RevisionId, *, wh
 
 
 def addressable(plan: Plan, state: RouterState, revision: RevisionId, *, wholly: bool = False) -> bool:
-    """Return True if the router has a backend for the revision, or needs no backends to be configured.
+    """Return True if the router is configured to reach the revision, so that traffic can be switched to it.
 
-    If the revision's replicas have addresses, the backend must list at least one of them, or all of them with `wholly`.
+    A router that needs no backends configured always is. Any other router must have a backend for the revision. If
+    replicas are reached by address, the backend must list at least one available replica, or all if `wholly` is true.
     """
     if state.prepared is None:
         return True
@@ -304,9 +309,10 @@ def _may_go_back(plan: Plan, name: str, state: RouterState, target: RevisionId) 
 
 
 def _serving_replicas(plan: Plan, shown: Shown, target: RevisionId) -> int:
-    """Return the number of available replicas behind a route whose current destination is `shown`.
+    """Return the number of available replicas that a router's route now sends traffic to. `shown` is its destination.
 
-    If the route selects all revisions at once, the replicas of the `target` revision are not counted.
+    `target` is the revision that the caller wants to switch the route to. It matters only if the route selects the pods
+    of all revisions at once: then only the replicas of the other revisions are counted.
     """
 
     def others() -> list[RevisionState]:

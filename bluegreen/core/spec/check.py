@@ -228,10 +228,10 @@ def _metric_relation_problems(metric: Metric) -> Iterator[tuple[tuple[str | int,
 
 
 def _count_problems(metric: Metric, count: int) -> Iterator[tuple[tuple[str | int, ...], str, str]]:
-    """Yield a validation problem for each of the metric's limits that `count` measurements can never reach.
+    """Yield a validation problem for each limit of the metric that cannot be reached in `count` measurements.
 
-    If the manifest sets no count, the metric is measured once. Failure and inconclusive limits are then not checked,
-    because higher values do no harm.
+    An example is a failureLimit of 5 with a count of 3. If the manifest sets no count, the metric is measured once, and
+    its failure and inconclusive limits are not checked, because higher values do no harm there.
     """
     limit = metric.failure_limit
     streak = metric.consecutive_success_limit

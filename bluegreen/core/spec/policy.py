@@ -51,7 +51,10 @@ class ProbeSpec:
 
 @frozen
 class RouterSpec:
-    """The configuration of a traffic router. `kind` selects the adapter (`service`, `istio`, ...) for `options`."""
+    """The configuration of a traffic router.
+
+    `kind` selects the adapter, such as `service` or `istio`, and `options` are the settings passed to that adapter.
+    """
 
     kind: str = "service"
     name: str = "service"
@@ -124,7 +127,10 @@ class LocalSpec:
 
 
 class PolicySource(StrEnum):
-    """Where a policy setting came from, such as the rollout's own policy or a default. Highest precedence first."""
+    """Where a policy setting came from: the rollout's own policy, or a namespace, cluster or built-in default.
+
+    The members are listed from highest to lowest precedence.
+    """
 
     ROLLOUT = "rollout"
     """The Rollout's own policy."""
@@ -145,7 +151,8 @@ class RolloutPolicy:
     `drain_max_seconds` is how long a scale-down waits for open connections to close. None means no limit.
 
     `sources` maps each setting's manifest field name to where its value came from: the rollout's own policy, or a
-    namespace or cluster default. Entries of the first kind are ignored when two policies are tested for equality.
+    namespace or cluster default. When two policies are compared with `==`, only the entries of `sources` that name a
+    default are compared.
     """
 
     routers: tuple[RouterSpec, ...] = (RouterSpec(),)
