@@ -163,7 +163,7 @@ class Controller:
         return self._informers.alive()
 
     def managed_objects(self, *kinds: Kind) -> Iterator[CachedObject]:
-        """Yield all cached objects of these kinds, except Rollouts with another controller's instance ID.
+        """Yield all cached objects of the given kinds, except Rollouts with another controller's instance ID.
 
         Yields nothing while this process is not the leader.
         """
@@ -213,7 +213,7 @@ class Controller:
         self._report(key, timing, error)
 
     def _report(self, key: ObjectKey, timing: WorkTiming, error: Exception | None) -> None:
-        """Notify the observers of a finished reconcile. An error in an observer is logged and stops nothing."""
+        """Pass a reconcile's result to the `on_reconciled` and `on_event` callbacks. Their errors are only logged."""
         try:
             self._on_reconciled(key, timing, error)
             if error and key.kind in CLEANUPS:

@@ -75,7 +75,7 @@ class LeaderOnlyWrites(RequestCounter):
     leads: Callable[[], bool] = staticmethod(lambda: False)
 
     def sends(self, ask: ApiRequest) -> None:
-        """Raise `NotLeading` if the request is a write and this process is not the leader."""
+        """Check the API request `ask` before it is sent. Raise `NotLeading` for a write if this is not the leader."""
         if ask.verb not in READS and not self.leads():
             raise NotLeading(f"{ask.verb} {ask.what}: this controller is not the leader")
 

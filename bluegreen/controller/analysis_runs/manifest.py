@@ -66,7 +66,7 @@ def run_spec(analysis: Analysis, context: RunContext) -> dict[str, Any]:
 
 
 def _metric_fields(metric: Metric) -> Iterator[tuple[str, Any]]:
-    """Yield the fields of an analysis metric as a manifest writes them. Fields with Argo's default are left out."""
+    """Yield the name and value of each field of `metric` for an AnalysisRun's spec, except those at Argo's default."""
     yield "name", metric.name
     kind = metric.provider if "/" in metric.provider else f"bluegreen/{metric.provider}"
     yield "provider", {metric.provider: metric.query} if metric.provider in TYPES else {"plugin": {kind: metric.query}}

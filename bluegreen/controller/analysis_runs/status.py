@@ -105,9 +105,10 @@ def _extra_state(result: MetricResult) -> dict[str, str]:
 
 
 def _implied_state(count: int, successful: int, error: int) -> dict[str, int]:
-    """Derive bluegreen's own counters for a metric from the three counters in Argo's AnalysisRun status.
+    """Return the default values of bluegreen's extra counters for a metric, derived from Argo's counters.
 
-    The result assumes that no measurement came back without data. Only counters that differ from it need to be stored.
+    `count`, `successful` and `error` come from the metric's result in the AnalysisRun status. The defaults are correct
+    if every measurement returned data. An extra counter is only stored in the status if it differs from its default.
     """
     return {"taken": count + error, "samples": count, "passed": successful, "noData": 0}
 

@@ -40,7 +40,7 @@ from bluegreen.errors import BackendError, CommandError
 
 RETRY_S: Final = 10.0
 """Seconds before a failed write is retried."""
-ORPHANED: Final = "ended without a verdict because the release continued without this run"
+ORPHANED: Final = "ended without a verdict because the release no longer uses this AnalysisRun"
 log = logging.getLogger("bluegreen")
 
 
@@ -65,7 +65,7 @@ class DesiredRuns:
         return {run_name(self.rollout.name, run): run for run in self.record.runs} | self.current
 
     def analysis(self, run: AnalysisRun) -> Analysis | None:
-        """Return the pre- or post-promotion analysis in the Rollout's spec that `run` is a run of."""
+        """Return the analysis in the Rollout's spec (pre-promotion or post-promotion) that `run` was started for."""
         strategy = self.rollout.strategy
         return strategy.pre_promotion_analysis if run.name == PRE_ANALYSIS else strategy.post_promotion_analysis
 
@@ -226,7 +226,7 @@ class AnalysisRunClient:
             self._written[name] = await self._api.create(ANALYSIS_RUN, namespace, body)
 
     async def update(self, body: Object, status: Mapping[str, Any]) -> None:
-        """Write the status if it has changed."""
+        """Patch the status of the AnalysisRun object `body` to `status`, if the two differ."""
         if patch := merge_patch(body.get("status") or {}, status):
             namespace = body["metadata"]["namespace"]
             name = body["metadata"]["name"]

@@ -111,10 +111,11 @@ def _changes(target: Object, annotations: Mapping[str, str | None]) -> dict[str,
 
 
 async def _workload_generation(cache: Api, rollout: Rollout) -> dict[str, str]:
-    """Return the `workload-generation` annotation for a Rollout, or an empty dict if there is no such generation.
+    """Return the Rollout's `workload-generation` annotation as a dict with one entry.
 
-    Its value is the `metadata.generation` of the workload that `workloadRef` names. The value is copied to
-    `status.workloadObservedGeneration` once the workload's current pod template is the one being released.
+    Its value is the `metadata.generation` of the workload that `workloadRef` names. The dict is empty if there is no
+    `workloadRef`, or if that generation cannot be read from the cache. The value is later copied to
+    `status.workloadObservedGeneration`, once the workload's current pod template is the one being released.
     """
     ref = rollout.workload_ref
     if ref is not None:

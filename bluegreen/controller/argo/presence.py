@@ -4,10 +4,13 @@
 Argo Rollouts up to 1.9.1 uses the same Lease with and without an instance ID. With `--leader-elect=false` there is no
 Lease. In those cases only new writes prove that Argo's controller is running, because old writes outlive it.
 
-    unknown     Argo wrote last, and its Lease was not seen to expire. A probe is sent.
-    probed      One Rollout's status has a message that Argo's controller, and nothing else, overwrites at once.
-    active      Argo has written something. The namespace is left alone until a minute without writes, and a probe.
-    gone        Argo did not respond to the probe. Its rollouts are taken over.
+To provoke such a write, this controller sends a *probe*: it writes a test message into one Rollout's status. A running
+Argo controller overwrites that message at once, and nothing else does. Each namespace is in one of these states:
+
+    unknown     Argo wrote last, and its Lease was not seen to expire. A probe will be sent.
+    probed      A probe was sent, and this controller is waiting to see whether Argo overwrites it.
+    active      Argo has written something. This controller waits for a minute without such writes, ending in a probe.
+    gone        Argo did not overwrite the probe. This controller takes over the namespace's Rollouts.
 """
 
 from __future__ import annotations

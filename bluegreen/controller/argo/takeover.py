@@ -95,7 +95,7 @@ class _ArgoStatus:
 
     @property
     def current(self) -> RevisionId:
-        """The revision of the template that was last declared."""
+        """The revision of the latest pod template that Argo's controller saw (`status.currentPodHash`)."""
         return RevisionId(self.status.get("currentPodHash", ""))
 
     @property
@@ -105,7 +105,7 @@ class _ArgoStatus:
 
     @property
     def active(self) -> str:
-        """The revision that the active Service selected. Empty if its selector had no hash."""
+        """The revision that the active Service selected. Empty if its selector had no pod template hash."""
         return str(self.status.get("blueGreen", {}).get("activeSelector", ""))
 
     @property
@@ -181,7 +181,7 @@ class _ArgoStatus:
         return Paused(self.current, since, PauseReason.CLOCK, gate=PROMOTION, until=until)
 
     def _run_status(self, gate: str) -> Mapping[str, str]:
-        """Return the status of this gate's last analysis run, or an empty dict if it was for another revision."""
+        """Return Argo's status of the gate's last analysis run. It is empty if that run tested another revision."""
         run_status: Mapping[str, str] = self.status.get("blueGreen", {}).get(f"{gate}RunStatus", {})
         return run_status if f"-{self.current}-" in run_status.get("name", "") else {}
 

@@ -54,7 +54,7 @@ class ClosedGate:
 
     @property
     def name(self) -> str:
-        """The gate's name: `declaration/` followed by the point in the release that it blocks."""
+        """The gate's name: `declaration/<stage>`, where the stage is the point in the release that the gate blocks."""
         return f"declaration/{self.stage}"
 
     def answer(self, release: Release, now: datetime) -> CannotSay:

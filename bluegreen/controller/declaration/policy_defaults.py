@@ -166,8 +166,8 @@ class AttemptDefaults:
     async def _has_only_default_router(self, cache: CachedClient, declared: Object, record: Record) -> bool:
         """Return True if the rollout switches traffic only through its active Service, and has no other router.
 
-        This is for when the policy, which lists the routers, cannot be read. The evidence is the routers in the record
-        and the Service's managed-by annotation.
+        The rollout's RolloutPolicy normally lists its routers. This check is used when that policy cannot be read. It
+        looks at the routers named in the record, and at the active Service's managed-by annotation.
         """
         strategy = (declared["spec"].get("strategy") or {}).get("blueGreen") or {}
         service = await cache.get(SERVICE, self._namespace, str(strategy.get("activeService", "")))

@@ -68,11 +68,11 @@ def _related_objects(rollout: Rollout) -> Iterator[tuple[Kind, str]]:
 
 
 def _fingerprint(body: Object) -> str:
-    """Return a fingerprint of a Kubernetes object, which shows whether it needs to be linted again.
+    """Return a fingerprint of a Kubernetes object. The object is linted again only if its fingerprint changes.
 
-    It changes when the object's spec changes, or the annotation that suppresses lint warnings. A Service has no
-    `metadata.generation`, so its content is hashed. The revision in its selector is left out, so a traffic switch does
-    not change the fingerprint.
+    The fingerprint covers the object's spec and the annotation that suppresses lint warnings. A Service has no
+    `metadata.generation`, so its content is hashed. The revision label in its selector is left out, so a traffic
+    switch does not change the fingerprint.
     """
     if generation := body["metadata"].get("generation"):
         return f"{generation} {annotations_of(body).get(ALLOW)}"

@@ -55,7 +55,7 @@ class SpecReader:
         return self._parse(objects, declared["metadata"].get("uid", ""))
 
     def problems_of(self, defaults: Sequence[Object]) -> str:
-        """Return the problems of these default policies on one line, or an empty string if they are valid."""
+        """Validate the default RolloutPolicy objects. Return their errors on one line, or "" if there are none."""
         try:
             if defaults:
                 self._parse(list(defaults))
@@ -157,7 +157,10 @@ def _as_authored(body: Object) -> dict[str, Any]:
 
 
 def _template_references(block: Any) -> Iterator[tuple[Kind, str]]:
-    """Yield the templates that a manifest block refers to. Invalid entries are skipped: `read_objects` reports them."""
+    """Yield the analysis templates that a part of a manifest refers to.
+
+    Invalid references are skipped here, because the manifest parser (`read_objects`) reports them.
+    """
     for reference in (block.get("templates") if isinstance(block, dict) else None) or ():
         if isinstance(reference, dict) and isinstance(name := reference.get("templateName"), str):
             yield CLUSTER_ANALYSIS_TEMPLATE if reference.get("clusterScope") else ANALYSIS_TEMPLATE, name

@@ -40,7 +40,10 @@ class MetricsPage:
         self._since_s = monotonic()
 
     async def pause(self) -> None:
-        """Yield to the event loop if `SLICE_S` seconds have passed since the last yield. Call it once per object."""
+        """Let other asyncio tasks run if the page has been built for `SLICE_S` seconds without a break.
+
+        Call this once for each exported object, so that a large `/metrics` page does not block the event loop.
+        """
         if monotonic() - self._since_s > SLICE_S:
             await asyncio.sleep(0)
             self._since_s = monotonic()
@@ -62,7 +65,10 @@ class MetricsPage:
 
 
 def join_samples(name: str, samples: Iterable[str]) -> str:
-    """Join several samples of one metric into a single item for `MetricsPage.write`."""
+    """Join several samples of the metric `name` into one multi-line string, to pass to `MetricsPage.write` as a sample.
+
+    Every line except the first starts with `name`. `write` adds the name to the first line.
+    """
     return f"\n{name}".join(samples)
 
 

@@ -104,7 +104,7 @@ def _should_log(tracker: RolloutTracker, record: Record) -> bool:
 
 
 def _traceback(error: Exception) -> str:
-    """Return the stack of an unexpected error on one line. Its causes are omitted because they may contain secrets."""
+    """Return the stack trace of an unexpected error on one line, without chained exceptions (they may hold secrets)."""
     if isinstance(error, BluegreenError | TimeoutError):
         return ""
     frames = reversed(extract_tb(error.__traceback__)[-FRAMES_MAX:])

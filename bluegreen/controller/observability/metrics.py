@@ -70,7 +70,7 @@ class ControllerMetrics:
             ),
             "switch": histogram(
                 "bluegreen_switch_seconds",
-                "Time from the decision to switch a router until it has propagated.",
+                "Time from the decision to switch traffic on a router until the switch has taken effect.",
                 "direction",
                 SWITCH_S,
             ),
@@ -78,10 +78,12 @@ class ControllerMetrics:
                 "bluegreen_rollback_seconds", "Time from an abort until all traffic is rolled back.", "", SWITCH_S
             ),
         }
-        self._decisions = Counter("bluegreen_decisions", "Number of decisions made by the engines.", registry=registry)
+        self._decisions = Counter(
+            "bluegreen_decisions", "Number of times that the next step of a rollout was decided.", registry=registry
+        )
         self._writes = Counter(
             "bluegreen_writes",
-            "Number of record saves and of changes to workloads and routers, by type.",
+            "Number of writes by type: saves of a rollout's record, and changes to workloads and routers.",
             ["what"],
             registry=registry,
         )
@@ -123,7 +125,7 @@ class ControllerMetrics:
                 pass
 
     def on_duration(self, duration: Duration) -> None:
-        """Record a duration in its histogram."""
+        """Add a measured duration, such as that of a release or a traffic switch, to its Prometheus histogram."""
         histogram = self._durations[duration.what]
         (histogram.labels(duration.label) if duration.label else histogram).observe(duration.seconds)
 
@@ -153,7 +155,9 @@ class ControllerMetrics:
         leads = f'{{name="bluegreen-controller"}} {int(controller.leads)}'
         await page.write("leader_election_master_status", "gauge", "1 if this controller is the leader.", [leads])
         standby = (f"{{{format_labels(namespace=namespace)}}} 1" for namespace in controller.argo.at_work())
-        await page.write("bluegreen_standby", "gauge", "Namespaces left to the Argo Rollouts controller.", standby)
+        await page.write(
+            "bluegreen_standby", "gauge", "1 for each namespace skipped because Argo Rollouts is active there.", standby
+        )
         return page.finish(generate_latest(self._registry))
 
 
@@ -171,10 +175,10 @@ class WorkqueueMetrics:
         def counter(suffix: str, help_text: str) -> Counter:
             return Counter(f"workqueue_{suffix}", help_text, ["name"], registry=registry).labels(name)
 
-        self._adds = counter("adds", "Number of keys taken from the queue.")
-        self._retries = counter("retries", "Number of keys requeued after a failure.")
-        self._waited = histogram("queue_duration_seconds", "Time a key waits in the queue.")
-        self._worked = histogram("work_duration_seconds", "Time taken to process a key.")
+        self._adds = counter("adds", "Number of objects taken from the work queue to be reconciled.")
+        self._retries = counter("retries", "Number of objects requeued after a failed reconcile.")
+        self._waited = histogram("queue_duration_seconds", "Time a due object waits in the work queue for a worker.")
+        self._worked = histogram("work_duration_seconds", "Time taken to reconcile an object from the work queue.")
 
     def on_done(self, timing: WorkTiming, *, failed: bool) -> None:
         """Update the work queue metrics after one key has been processed."""
@@ -188,11 +192,11 @@ class WorkqueueMetrics:
         """Write the queue's current gauges to the page."""
         in_progress_s = queue.in_hand_s()
         for suffix, help_text, value in (
-            ("depth", "Number of keys that are due.", queue.due()),
-            ("unfinished_work_seconds", "Total time spent so far on work in progress.", sum(in_progress_s)),
+            ("depth", "Number of objects in the work queue that are due for a reconcile.", queue.due()),
+            ("unfinished_work_seconds", "Total time spent so far on reconciles in progress.", sum(in_progress_s)),
             (
                 "longest_running_processor_seconds",
-                "Age of the oldest work in progress.",
+                "Time spent so far on the longest-running reconcile in progress.",
                 max(in_progress_s, default=0.0),
             ),
         ):

@@ -163,7 +163,7 @@ def _number(value: JSON) -> float | None:
 
 
 def rollout_row(body: Object) -> Row:
-    """Return a Rollout's samples for `ROLLOUT_GAUGES`."""
+    """Return the Prometheus samples of the Rollout object `body`, for each gauge in `ROLLOUT_GAUGES`."""
     object_labels = _object_labels(body)
     phase = phase_of(body)
     status = body.get("status") or {}
@@ -196,7 +196,7 @@ def phase_of(rollout: Object) -> str:
 
 
 def run_row(body: Object) -> Row:
-    """Return an AnalysisRun's samples for `RUN_GAUGES`."""
+    """Return the Prometheus samples of the AnalysisRun object `body`, for each gauge in `RUN_GAUGES`."""
     object_labels = _object_labels(body)
     status = body.get("status") or {}
     results = {result["name"]: result for result in status.get("metricResults") or ()}
@@ -247,7 +247,10 @@ def _phase_samples(object_labels: str, status: Mapping[str, Any]) -> Iterator[st
 
 
 def _metrics(body: Object) -> Iterator[tuple[str, str]]:
-    """Yield the name and type of each metric. Duplicate names are dropped, or Prometheus would reject the page."""
+    """Yield the name and provider type of each analysis metric in the spec of an AnalysisRun or analysis template.
+
+    Each name is yielded only once, because Prometheus rejects a scrape that contains duplicate samples.
+    """
     metrics = (body.get("spec") or {}).get("metrics") or ()
     for name, provider in {metric["name"]: metric.get("provider") or {} for metric in metrics}.items():
         yield name, next((TYPES[key] for key in provider if key in TYPES), "Unknown Provider")

@@ -57,10 +57,11 @@ class _Reported:
 
     @staticmethod
     def of(record: Record, *, all_reported: bool) -> _Reported:
-        """Return a summary of `record` that marks its contents as already reported in Kubernetes Events.
+        """Return a marker that says that Kubernetes Events were already emitted for the contents of `record`.
 
-        History entries that are newer than `record.saved_at` are left unreported, unless `all_reported` is True. Those
-        entries are user commands, such as an abort, which are only saved with the next decision.
+        By default the marker leaves out history entries that are newer than `record.saved_at`, so they still get their
+        Events. Those entries are user commands, such as an abort, that have not been saved yet. With `all_reported`,
+        the marker covers them too.
         """
         entries = [
             entry for entry in record.history if all_reported or (record.saved_at and entry.at <= record.saved_at)
@@ -299,7 +300,7 @@ def _format_shown(shown: Shown | None) -> str:
 
 
 def _format_revision(revision: RevisionId | None, observation: SnapshotTaken | None) -> str:
-    """Format a revision with its number, for example `revision 2 (abc)`."""
+    """Format a revision for an Event message as `revision <number> (<ID>)`, for example `revision 2 (06222923cb)`."""
     revisions = _revisions(observation) if observation else {}
     if revision is None or not observation or not isinstance(observation.snapshot.workloads, Observed):
         return f"revision {revision}"

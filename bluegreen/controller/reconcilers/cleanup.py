@@ -93,10 +93,10 @@ class CleanupReconciler:
         return [rollout for rollouts in lists for rollout in rollouts or ()]
 
     async def _list(self, kind: Kind) -> list[Object] | None:
-        """List the namespace's objects of a kind with an uncached read. Return None if the CRD is not installed.
+        """List the namespace's objects of a kind with an uncached read. Return None if its CRD is not installed.
 
-        An API server that has just started also reports CRDs as missing. If the cache has seen the kind, this raises
-        `BackendError` instead.
+        An API server that has just started can wrongly report a CRD as missing. So if the CRD is reported missing but
+        the informer cache has seen this kind, `BackendError` is raised and the cleanup is retried later.
         """
         try:
             return (await self._api.list(kind, self._key.namespace))[0]

@@ -73,7 +73,9 @@ class RouteCleanup(CleanupReconciler):
             return AGAIN_S
         await routes.release(to=successor)
         outcome = (
-            f"Rollout {successor} takes it over" if successor else "no Rollout uses it, so it routes to all revisions"
+            f"Rollout {successor} takes it over"
+            if successor
+            else "no Rollout uses it any more, so it now routes to all revisions"
         )
         log.info("VirtualService %s, previously managed by Rollout %s: %s", self._key, routes.owner, outcome)
         return None

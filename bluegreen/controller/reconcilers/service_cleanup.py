@@ -1,14 +1,14 @@
-"""Cleans up a Service that no Rollout refers to: removes the revision from its selector, and the annotation.
+"""Cleans up a Service that no Rollout refers to: removes its selector's revision label and its managed-by annotation.
 
 This happens when the Rollout was deleted, is being deleted, was renamed, or refers to another Service. If a different
-Rollout refers to the Service, it takes the Service over with the revision still in the selector. It switches the
+Rollout refers to the Service, that Rollout takes it over with the old revision still in the selector, and switches the
 Service once it has a revision of its own.
 
 Invariants
     1. The cache only triggers a check. Only an uncached list of all Rollouts can prove that none refers to the Service.
-    2. Without a revision, a Service selects all pods with its labels. So revisions that never had live traffic are
-       first scaled to 0, if their Rollout no longer manages them. If it still does, the cleanup waits for the Rollout.
-    3. The cleanup only waits as long as the revision in the Service's selector has ready pods.
+    2. A Service without the revision label selects the pods of all revisions. So revisions that never had live traffic
+       are first scaled to 0. If their Rollout still manages them, the cleanup waits for it to scale them down instead.
+    3. The cleanup stops waiting once the revision in the Service's selector has no ready pods left.
 """
 
 from __future__ import annotations
@@ -47,7 +47,10 @@ log = logging.getLogger("bluegreen")
 
 
 def owner_in(cached: CachedObject) -> str:
-    """Return the Rollout that a Service's annotation names, or an empty string. This avoids parsing the object."""
+    """Return the Rollout name in a cached Service's managed-by annotation, or an empty string if there is none.
+
+    It searches the Service's JSON text, which is faster than parsing it.
+    """
     return cached.text.partition(f'"{MANAGED_BY}":"')[2].partition('"')[0]
 
 
@@ -129,7 +132,7 @@ class ServiceCleanup(CleanupReconciler):
         outcome = (
             f"Rollout {successor} takes it over"
             if successor
-            else "no Rollout uses it, so it selects all pods with its labels"
+            else "no Rollout uses it any more, so its selector is no longer limited to one revision"
         )
         log.info("Service %s, previously managed by Rollout %s: %s", self._key, owner, outcome)
         return None
@@ -162,7 +165,7 @@ class ServiceCleanup(CleanupReconciler):
         return [pod for pod in pods if "deletionTimestamp" not in pod["metadata"]]
 
     async def _scale_down(self, owner: str, pods: Collection[Object]) -> bool:
-        """Scale to 0 the ReplicaSets that own `pods` and belong to the Rollout `owner`. Return True if any do."""
+        """Scale to 0 the ReplicaSets that own `pods` and belong to the Rollout `owner`. Return False if none exist."""
         revisions = {f"{owner}-{labels_of(pod)[HASH_LABEL]}" for pod in pods}
         owners = {owner["name"] for pod in pods for owner in pod["metadata"].get("ownerReferences") or ()}
         for name in sorted(revisions & owners):

@@ -2,11 +2,11 @@
 
 The processes' clocks need not agree. They only have to run at about the same speed. The rules:
 
-- A process that renews the Lease is the leader for the fraction `LEADS` of its duration, counted from just before the
-  renewal was sent.
+- After renewing the Lease, a process is the leader for 80% of the Lease duration (`LEADS`). That time is counted from
+  just before the renewal was sent.
 - Another process takes the Lease if it was released, or after seeing it unchanged for its full duration.
 - Every write carries the resourceVersion that was last seen, so only one of several candidates succeeds.
-- If an operator deletes or clears the Lease, the leader may not have noticed yet. No other process takes it at once.
+- If a person deletes or clears the Lease, other processes wait before taking it, as the leader may not have noticed.
 - While the Argo Rollouts controller renews its own Lease, no process becomes the leader. `argo.presence` detects an
   Argo controller whose Lease cannot be seen.
 

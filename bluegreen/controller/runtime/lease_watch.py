@@ -57,14 +57,15 @@ class ObservedLease:
         return self.lease is not None and not self.holder and not self._spec.get("renewTime")
 
     def lasts_s(self, min_duration_s: float) -> float:
-        """Return the Lease's `leaseDurationSeconds`, capped at `LONGEST_S` and raised to at least `min_duration_s`."""
+        """Return the Lease's duration in seconds: `max(min_duration_s, min(leaseDurationSeconds, LONGEST_S))`."""
         duration_s = self._spec.get("leaseDurationSeconds") or 0
         return max(min_duration_s, min(duration_s, LONGEST_S))
 
     def expired(self, min_duration_s: float) -> bool:
         """Return True if the Lease has not been renewed for its full duration, which is at least `min_duration_s`.
 
-        This must be confirmed by an uncached read that still returns the same resourceVersion.
+        Only the time up to the last uncached read that showed the Lease unchanged is counted. A silent watch is not
+        proof that it was not renewed.
         """
         return self.confirmed_s - self.since_s >= self.lasts_s(min_duration_s)
 
@@ -162,7 +163,10 @@ class LeaseWatcher:
             self.seen[namespace] = ObservedLease(version, now_s, confirmed_s or now_s, lease, renewed=self.synced)
 
     def _quiet_s(self) -> float:
-        """Return the seconds to wait for a watch event before listing the Leases again: until one would expire."""
+        """Return how many seconds the watch may be silent before the Leases are listed again.
+
+        That is the time until the first of the known Leases would expire.
+        """
         held = [lease for lease in self.seen.values() if not lease.expired(self._min_duration_s)]
         ends = [lease.since_s + lease.lasts_s(self._min_duration_s) - self._clock() for lease in held]
         return max(min(ends, default=LONGEST_S), RETRY_S)

@@ -69,7 +69,7 @@ class WorkQueue(Generic[K]):
         return sum(at <= now and key not in self._in_progress for key, at in self._due.items())
 
     def is_behind(self) -> bool:
-        """Return True if a key has been due for more than `BEHIND_S` without being taken."""
+        """Return True if the workers are not keeping up: a due key has waited for more than `BEHIND_S` seconds."""
         while self._heap and self._due.get(self._heap[0][2]) != self._heap[0][0]:
             heapq.heappop(self._heap)  # a stale entry: the key was taken, or rescheduled to an earlier time
         return bool(self._heap) and self._heap[0][0] < asyncio.get_running_loop().time() - BEHIND_S

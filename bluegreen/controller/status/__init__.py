@@ -130,7 +130,7 @@ def _invalid_spec_fields(declared: Object, message: str) -> dict[str, Any]:
 
 
 def _permanent_errors(snapshot: Snapshot | None) -> str:
-    """Return the observation errors that need an operator, such as a missing Service or `workloadRef` workload."""
+    """Return the snapshot's errors that a person must fix, such as a missing Service or `workloadRef` workload."""
     parts = (snapshot.workloads, *(part.seen for part in snapshot.layers)) if snapshot else ()
     return "; ".join(part.error for part in parts if isinstance(part, Unobserved) and part.permanent)
 
@@ -198,7 +198,7 @@ def _generation(declared: Object) -> str:
 
 
 def _scales_up(rollout: Rollout, record: Record) -> bool:
-    """Return True if the preview has passed its gates at `previewReplicaCount` and is being scaled up."""
+    """Return True if the new revision passed its gates with `previewReplicaCount` pods and now grows to full size."""
     if rollout.strategy.preview_replica_count is None or record.current == record.stable:
         return False
     if isinstance(record.phase, Promoting):

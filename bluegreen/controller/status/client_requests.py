@@ -36,7 +36,7 @@ _Command: TypeAlias = Callable[[Record, RevisionId, str, datetime], Record]
 
 @frozen
 class PauseCondition:
-    """A pause that a client ends by clearing `pauseConditions`. `gate` is the name of the gate that is waiting."""
+    """An entry in `status.pauseConditions`, which clients clear to resume. `gate` names the gate that is waiting."""
 
     reason: str
     since: datetime
@@ -56,9 +56,9 @@ class RequestFields:
 
     @staticmethod
     def of(record: Record) -> RequestFields:
-        """Compute the status values for pause, abort and full promotion from the record.
+        """Compute the values of the Rollout's status fields for pause, abort and full promotion from the record.
 
-        A pause that a client has already resumed, or an abort that it has already retried, is left out.
+        The result shows no pause if a client has already resumed it, and no abort if a client has asked for a retry.
         """
         return RequestFields(_pause(record), _aborted_at(record), _promotes_fully(record))
 

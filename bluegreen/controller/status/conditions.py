@@ -40,7 +40,7 @@ class Condition:
 
 
 def conditions_of(rollout: Rollout, record: Record, counts: ReplicaCounts, phase: PhaseStatus) -> tuple[Condition, ...]:
-    """Return the conditions that every valid rollout has."""
+    """Return the status conditions of every valid rollout: Available, Progressing, Paused, Healthy and Completed."""
     available = bool(counts.active or not rollout.replicas) and counts.available >= rollout.replicas
     completed = record.stable is not None and record.stable == record.current
     paused = phase.phase is ArgoPhase.PAUSED

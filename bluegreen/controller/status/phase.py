@@ -32,7 +32,10 @@ class ArgoPhase(StrEnum):
 
 @frozen
 class PhaseStatus:
-    """A phase in Argo's terms. `reason` is for the Progressing condition, and `detail` is the record's message."""
+    """The `phase` and `message` for a Rollout's status, as Argo's clients expect them.
+
+    `reason` is the reason of the Progressing condition. `detail` is bluegreen's own message, taken from the record.
+    """
 
     phase: ArgoPhase
     message: str

@@ -94,9 +94,10 @@ def needs_write(before: Record, after: Record) -> bool:
 
 
 def _durable_part(record: Record, still_retained: Collection[RevisionId]) -> Record:
-    """Return the record without the fields that can be recovered by observing the cluster, for comparing two records.
+    """Return only the parts of the record that must be persisted. If two records agree in them, no write is needed.
 
-    Entries for old revisions are dropped too, unless the revision is in `still_retained`.
+    Fields that can be recovered by observing the cluster are cleared. Entries for old revisions are dropped too, unless
+    the revision is in `still_retained`.
     """
     retained = tuple(_without_short_delay(entry) for entry in record.retained if entry.revision in still_retained)
     previous = record.previous if record.previous in still_retained else None

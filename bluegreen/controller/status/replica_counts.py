@@ -69,9 +69,9 @@ def _previous(status: Mapping[str, Any]) -> ReplicaCounts:
 
 
 def _primary_router(rollout: Rollout, snapshot: Snapshot) -> RouterState | None:
-    """Return the observed state of the router that the status reports on, or None if it could not be observed.
+    """Return the observed state of the one router that the Rollout's status describes, or None if it was not observed.
 
-    That is the router that switches Kubernetes Services, as Argo does. Without one, it is the first router.
+    The router that switches Kubernetes Services is chosen, to match Argo. If there is none, the first router is chosen.
     """
     services = [router.name for router in rollout.policy.routers if router.kind == "service"]
     states = {router.name: router.seen for router in snapshot.layers}

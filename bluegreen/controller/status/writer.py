@@ -19,7 +19,10 @@ class StatusWriter:
         self._patched: set[Kind] = set()
 
     async def write(self, api: Api, kind: Kind, current: Object, status: Object, version: str) -> Object:
-        """Replace the status and return the updated object. Raises `Conflict` if its version is not `version`."""
+        """Replace the status of the object `current`, and return the updated object.
+
+        Raises `Conflict` if the object's resourceVersion on the API server is no longer `version`.
+        """
         namespace = current["metadata"]["namespace"]
         name = current["metadata"]["name"]
         if kind not in self._patched:

@@ -65,7 +65,10 @@ class CachedDecision:
         return self.draft.decision
 
     def can_be_saved(self) -> bool:
-        """Return True if there is work to do and the decision may be saved without waiting for an uncached read."""
+        """Return True if this decision, made from the informer cache, has work to do and is safe to save as it is.
+
+        Otherwise either nothing needs to be done, or the decision must be made again from uncached reads.
+        """
         before = self.draft.look.stored.record
         after = self.decision.record
         actions = self.decision.actions
@@ -110,9 +113,10 @@ async def decide_from_cache(
     """Build a snapshot of the rollout from the informer cache, and decide what to do next.
 
     `cache` is an API client that reads from the informers in `caches`. `stored` holds the spec and the record. `since`
-    is when this process started to observe. `tasks` holds the rollout's running measurements. Set `trusted` if this
-    process has made an uncached read since the record was saved, which proves that the cache is no older than the
-    record.
+    is when this process started to observe the cluster. `tasks` holds the rollout's running measurements.
+
+    Set `trusted` if the cache is known to be at least as new as the record. That is the case once this process has made
+    an uncached read after the record was saved.
 
     Raises `BackendError` if an object is missing from the cache or is invalid.
     """

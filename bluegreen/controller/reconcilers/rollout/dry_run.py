@@ -52,7 +52,7 @@ class DryRun:
             self._log((f"reject the spec: {error}",))
             return None
         if decision is None:
-            self._log(("query external routers; a dry run does not, so it cannot predict the next action",))
+            self._log(("query external routers next; the dry run skips that, so it cannot predict the next action",))
             return None
         self._log(tuple(action_text(action) for action in decision.actions if not isinstance(action, Cancel)))
         now = self._shared.clock.now()
@@ -67,8 +67,8 @@ class DryRun:
     async def _decide(self) -> Decision | None:
         """Return the decision that the controller would act on next, using only the informer cache.
 
-        Decisions that only change the record are skipped, up to a limit. Returns None if one of the rollout's routers
-        cannot be observed from the cache.
+        If a decision only changes the record and has no actions, the following decision is computed from that record,
+        up to `DECISIONS_MAX` times. Returns None if one of the rollout's routers cannot be observed from the cache.
         """
         stored = await self._records.load()
         clock = self._shared.clock

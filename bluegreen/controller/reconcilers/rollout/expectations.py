@@ -40,10 +40,10 @@ class Expectations:
         return Expectations(version, tuple(hash((revision.version, revision.available)) for revision in revisions))
 
     def has_revision(self, informer: Informer, cached: CachedObject, rollout: str) -> bool:
-        """Return True if `cached` is a ReplicaSet of this rollout that the last reconcile has already seen as it is.
+        """Return True if `cached` is a ReplicaSet of this rollout that has not changed since the last reconcile.
 
-        Its concurrency token and its number of available replicas must be unchanged. The result is False if the
-        ReplicaSet is being deleted or has status conditions.
+        Only two values are compared: its concurrency token (which changes when it is edited) and its number of
+        available replicas. A ReplicaSet that is being deleted or has status conditions always counts as changed.
         """
         if informer.kind is not REPLICA_SET or not self.revisions or cached.label != rollout:
             return False

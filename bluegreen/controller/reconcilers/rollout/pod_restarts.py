@@ -39,7 +39,7 @@ BUDGET_DELAY: Final = timedelta(seconds=10)
 
 
 class PodRestarts:
-    """Restarts the pods of one Rollout object, and writes `status.restartedAt` through `store`."""
+    """Restarts the pods of one Rollout object when `spec.restartAt` asks for it, then sets `status.restartedAt`."""
 
     def __init__(self, api: Api, store: StatusStore, clock: Clock) -> None:
         self._api = api

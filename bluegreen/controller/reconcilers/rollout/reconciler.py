@@ -177,7 +177,7 @@ class Reconciler:
         return CacheResult.SAVABLE if decision.can_be_saved() else CacheResult.NEEDS_LIVE_READ, decision
 
     def _is_new_generation(self, body: Object) -> bool:
-        """Return True if `metadata.generation` differs from `observedGeneration` and has had no engine step yet."""
+        """Return True if the Rollout's spec has changed and the engine has not run a step for that generation yet."""
         generation = body["metadata"].get("generation")
         if generation == self._stepped_generation:
             return False
@@ -215,10 +215,10 @@ class Reconciler:
         return _soonest(wait_s, runs_s, await self._update_stale_status(body, version.spec, step))
 
     async def _update_stale_status(self, body: Object, spec: ResolvedSpec, step: Step) -> float | None:
-        """Update the Rollout's status if the latest record change was only kept in memory, and so did not update it.
+        """Bring the Rollout's status up to date after a record change that was kept in memory and not written.
 
-        If this step changed the record again, the update is left to a later reconcile. Returns the seconds until that
-        reconcile, or None if none is needed.
+        If `step` has changed the record once more, the status is left for a later reconcile. Returns the seconds until
+        another reconcile is needed, or None if the status is now up to date.
         """
         if not self._store.status_is_stale:
             return None
@@ -251,7 +251,7 @@ class Reconciler:
             self._shared.enqueue(self._key)
 
     async def _settle(self, cached: RolloutVersion, from_cache: CachedDecision) -> float | None:
-        """Update the status and related objects when no step is needed, and close the engine if it is idle."""
+        """Finish a reconcile that needs no engine step: update the status and related objects, close an idle engine."""
         body = cached.body
         rollout = cached.spec.rollout
         record = from_cache.decision.record

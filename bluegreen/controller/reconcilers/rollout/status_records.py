@@ -22,10 +22,10 @@ from bluegreen.ports import Records, Stored
 
 
 def effective_record(body: Object, rollout: Rollout, record: Record | None, now: datetime) -> Record | None:
-    """Return the record to decide on for the Rollout object `body`, or `record` itself if nothing changes it.
+    """Return `record`, updated with what others have changed in the Rollout object `body` since it was saved.
 
-    This applies a takeover from Argo's controller, the requests that clients have written into the status, and the
-    abort that follows a switch to the canary strategy.
+    Three things are applied: a takeover from Argo's controller, requests that clients wrote into the status (such as an
+    abort), and the abort that follows a switch to the canary strategy. If none applies, `record` itself is returned.
     """
     record = latest_record(body, rollout, record, now)
     if record is None:
@@ -41,9 +41,9 @@ def check_not_deleted(body: Object) -> None:
 
 @frozen
 class StatusRecords:
-    """Read-only `Records` of one Rollout object, for dry runs and for the command line.
+    """A read-only record store that loads from one Rollout object. Dry runs and the command line use it.
 
-    `read_spec` returns the spec that a version of the object declares.
+    `read_spec` is a function that parses the spec from the fetched Rollout object.
     """
 
     api: Api

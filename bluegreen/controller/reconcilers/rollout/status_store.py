@@ -85,7 +85,10 @@ class StatusStore:
         return bool(self.version) and is_newer(self.version, body["metadata"]["resourceVersion"])
 
     def free_memory(self) -> None:
-        """Drop everything that can be read from the object again. Thousands of rollouts may be idle at once."""
+        """Drop this store's copy of the Rollout object and its parsed record, which can both be read again.
+
+        This saves memory, because thousands of rollouts may be idle at once.
+        """
         self._parsed = ("", None)
         self._idle_summary = (self.version, self.record_json)
         self._object = {}
@@ -112,7 +115,7 @@ class StatusStore:
     def build_status(
         self, body: Object, spec: ResolvedSpec, record: Record, snapshot: Snapshot | None
     ) -> dict[str, Any]:
-        """Return the new status for `body`, including the problems, warnings and defaults of its spec."""
+        """Return the new status for the Rollout `body`, with the spec's errors, warnings and default policies."""
         now = self._now()
         status = status_of(body, spec.rollout, record, snapshot, now, wrong=spec.problems, warnings=spec.warnings)
         status["conditions"] = spec.defaults.update_conditions(status["conditions"], record, now)
