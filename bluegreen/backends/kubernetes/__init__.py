@@ -133,16 +133,16 @@ async def backend_for(
     owner: Object | None = None,
     drive: bool = True,
 ) -> AsyncGenerator[Backend]:
-    """Yield the backend for one rollout, on a connection that may be shared.
+    """Yield the backend for one rollout. `opened` is the cluster connection, which other rollouts may share.
 
-    Set `drive` if this process runs the rollout. Each read of the workloads then also updates their labels and
-    annotations (see `workloads.replicaset_metadata`). Without `drive`, reads change nothing, and include the addresses
-    of all replicas.
+    Set `drive` if this process runs the rollout. Each read of the ReplicaSets then also updates their labels and
+    annotations (see `workloads.replicaset_metadata`). Without `drive`, reads change nothing, and they include the
+    addresses of all replicas.
 
     By default, `hooks` runs only Jobs, `secrets` reads the cluster's Secrets, and `records` uses a ConfigMap. `gates`
-    are the gates defined in code. `owner` becomes the ReplicaSets' owner reference.
+    are custom gates written in Python. `owner` becomes the ReplicaSets' owner reference.
 
-    Raises `SpecError` with every problem in the policy's routers.
+    Raises `SpecError`, listing every problem, if the rollout's routers are misconfigured.
     """
     api = opened.api
     caches = opened.caches

@@ -29,10 +29,11 @@ _NULL: Final = "null"
 
 
 class ConfigMapRecords:
-    """Implements `Records` for one rollout, in a ConfigMap.
+    """Stores one rollout's record in a ConfigMap. Implements the `Records` interface.
 
-    The version is the ConfigMap's resourceVersion, which never repeats, even if the ConfigMap is recreated.
-    `gates` are the gates defined in code that the stored Rollout refers to.
+    Concurrent saves are detected by the ConfigMap's resourceVersion, which never repeats, even if the ConfigMap is
+    recreated. The ConfigMap also stores the Rollout. If that refers to custom gates written in Python, pass them as
+    `gates`.
     """
 
     def __init__(self, api: Api, caches: Informers, rollout: str, namespace: str, gates: Sequence[Gate] = ()) -> None:
@@ -54,7 +55,7 @@ class ConfigMapRecords:
             return Stored(version)
         texts = configmaps[0].get("data") or {}
         if not {"record", "rollout"} <= set(texts):
-            raise RecordDamaged(f"ConfigMap {self._namespace}/{self._name} lacks its record or its rollout")
+            raise RecordDamaged(f"ConfigMap {self._namespace}/{self._name} lacks the data key `record` or `rollout`")
         record = load_record(texts["record"]) if texts["record"] != _NULL else None
         rollout = load_rollout(texts["rollout"], self._gates) if texts["rollout"] != _NULL else None
         return Stored(version, record, rollout)

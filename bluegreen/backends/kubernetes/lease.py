@@ -1,6 +1,7 @@
 """A Lease that a process holds while it runs a rollout, so that only one process does so at a time.
 
-Safety does not depend on it: two engines at once do no harm. It only keeps them from measuring everything twice.
+The Lease only avoids duplicate work, such as taking every measurement twice. A release stays safe even if two processes
+run it at once.
 """
 
 from __future__ import annotations
@@ -106,7 +107,7 @@ class DriverLease:
             raise self._busy(await self.holder()) from None
 
     async def _renew(self, version: str) -> None:
-        """Renew the Lease until another process has it, then raise `DriverBusy`.
+        """Keep renewing the Lease. Raises `DriverBusy` if another process has taken it over.
 
         Other errors are ignored: while the API server is unreachable, no other process can take the Lease either.
         """

@@ -33,10 +33,11 @@ LABEL_MAX: Final = 63
 
 
 def in_series(rollout: Rollout, documents: Collection[Object]) -> list[Problem]:
-    """Return the reasons why the rollout's routers cannot switch the routing objects among `documents`.
+    """Return the reasons why the rollout's routers cannot switch the routing objects in the manifests `documents`.
 
-    For example, an HTTPRoute may point to a Service whose selector another router already switches. Each problem's path
-    starts with the object's kind and name.
+    Routing objects are HTTPRoutes, VirtualServices and the like. For example, an HTTPRoute cannot be switched if it
+    points to a Service whose selector another router already switches. Each problem's field path starts with the
+    object's kind and name.
     """
     problems = list[Problem]()
     objects = {(doc.get("kind"), doc["metadata"]["name"]): doc for doc in documents if doc.get("metadata")}

@@ -104,7 +104,7 @@ def manifest(rollouts: Collection[Rollout], namespace: str, account: str = "blue
 
 
 def rules_of(*rights: Rights) -> list[dict[str, Any]]:
-    """Merge permission tables into the rules of a Role, with one rule for each kind."""
+    """Merge mappings of kind to required verbs into the `rules` of an RBAC Role, with one rule for each kind."""
     verbs_by_kind: dict[Kind, dict[str, None]] = {}
     for table in rights:
         for kind, right in table.items():

@@ -16,7 +16,7 @@ _NAME: Final = re.compile(r"[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?")
 
 
 class KubernetesSecrets:
-    """Implements the `Secrets` port for the Secrets of one namespace."""
+    """Reads the Kubernetes Secrets of one namespace. Implements the `Secrets` interface."""
 
     def __init__(self, api: Api, namespace: str) -> None:
         self._api = api

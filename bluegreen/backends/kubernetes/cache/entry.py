@@ -118,7 +118,8 @@ def _rollout_of(obj: Object) -> str | None:
 def default_label(scope: str) -> str:
     """Return the key under which the cache indexes default RolloutPolicies. `scope` is `namespace` or `cluster`.
 
-    Other policies are indexed by the name of their Rollout. This key is not a valid name, so the two cannot collide.
+    A default policy applies to a whole namespace or cluster. Other policies are indexed by the name of their Rollout.
+    The returned key is not a valid Rollout name, so it cannot collide with one.
     """
     return f"_{scope}"
 

@@ -1,11 +1,12 @@
 """The informer cache: all objects of a kind in memory, kept current by one list and one watch (see `reflector`).
 
-There are two ways to listen. A handler (`heard`) is called with each changed object. `newer` waits until something
-is newer than a version that the caller has seen. Listeners read again when notified, so an extra notification is
-harmless. None is ever missed: after a failed watch everything is listed again, and missing objects count as deleted.
+There are two ways to learn of changes: pass a callback (`heard`) that is called with each changed object, or await
+`newer`, which returns once something has changed after a given resourceVersion. Listeners read again when notified, so
+an extra notification is harmless. None is ever missed: after a failed watch everything is listed again, and missing
+objects count as deleted.
 
-A *mark* is an index key that names what a listener depends on: one object, the objects with a label value, or a whole
-namespace. A change has the marks of both the new and the old state of the object.
+Listeners subscribe by keys that the code calls *marks*. A mark stands for one object, all objects with a label value,
+or a whole namespace. If a change alters an object's label, the listeners for the old and the new value are notified.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ class CacheMiss(BackendError):
 
 
 class CacheLags(CacheMiss):
-    """The cache is behind a version that this process has already seen. It usually catches up within milliseconds."""
+    """The cache holds older data than an API response has already shown. It usually catches up within milliseconds."""
 
 
 Handler: TypeAlias = "Callable[[Informer, CachedObject, Iterable[Mark]], None]"
@@ -96,20 +97,21 @@ class Informer:
             yield from by_name.values()
 
     def marks(self, namespace: str, selector: tuple[Term, ...]) -> list[Mark]:
-        """Return the subscription keys ("marks") under which changes to objects that match `selector` are announced."""
+        """Return the keys to subscribe to in order to be notified when an object that matches `selector` changes."""
         values = self._values(selector)
         if values is None:
             return [self._mark(namespace, "")]
         return [self._mark(namespace, f"={value}") for value in values]
 
     def mark(self, namespace: str, name: str) -> Mark:
-        """Return the subscription key ("mark") under which changes to the named object are announced."""
+        """Return the key to subscribe to in order to be notified when the named object changes."""
         return self._mark(namespace, f"/{name}")
 
     def has_strays(self, namespace: str, labels: Mapping[str, str]) -> bool:
-        """Return True if some cached object mentions all of `labels`, but lacks the label that the cache indexes by.
+        """Return True if a cached object may have all of `labels`, but lacks the label by which the cache is indexed.
 
-        This finds ReplicaSets that belong to no rollout yet. It is a quick text search, so it may give false positives.
+        For ReplicaSets, the index label names their rollout, so this finds those that belong to no rollout yet. It
+        searches each object's JSON text for `labels`, which is quick but may give false positives.
         """
         pairs = [f"{json.dumps(key)}:{json.dumps(value)}" for key, value in labels.items()]
         return any(all(pair in cached.text for pair in pairs) for cached in self._labelled.of(namespace, ""))
@@ -126,9 +128,10 @@ class Informer:
             self._unseen.add(key, version, (self.mark(*key), self._mark(key[0], ""), self._mark(key[0], f"={label}")))
 
     def lags(self, marks: Iterable[Mark]) -> bool:
-        """Return True if the cache is stale for any of `marks`, which are keys for an object, label or namespace.
+        """Return True if the cache is stale for any of `marks`.
 
-        Stale means that an API response had a newer version of such an object than the watch has delivered so far.
+        Each mark is a key that stands for one object, all objects with a label value, or a whole namespace. The cache
+        is stale if an API response had a newer version of such an object than the watch has delivered so far.
         """
         return self._unseen.any(marks)
 
@@ -213,7 +216,7 @@ class Informer:
             self._handler(self, one, marks)
 
     def passed(self, version: str) -> None:
-        """Record a bookmark: nothing else has changed up to this resourceVersion."""
+        """Record a watch `BOOKMARK` event, which confirms that the cache is up to date as of this resourceVersion."""
         self.version = version
 
     def failed(self, error: BackendError) -> None:
@@ -291,7 +294,7 @@ class Informers:
         return informer if informer and informer.known.is_set() and not informer.refusal else None
 
     async def newer(self, kind: Kind, namespace: str, version: str, *, name: str = "", labels: str = "") -> None:
-        """Call `Informer.newer` on the informer for this kind and namespace."""
+        """Wait until an object of this kind has changed after the resourceVersion `version`. See `Informer.newer`."""
         await self.of(kind, namespace).newer(version, namespace, name=name, labels=labels)
 
     def _on_answer(self, kind: Kind, obj: Object) -> None:

@@ -43,11 +43,14 @@ class ReflectorStore(Protocol[T]):
         ...
 
     def passed(self, version: str) -> None:
-        """Record a bookmark: nothing else has changed up to this resourceVersion."""
+        """Record a watch `BOOKMARK` event, which confirms that the store is up to date as of this resourceVersion."""
         ...
 
     def failed(self, error: BackendError) -> None:
-        """Record that the kind is forbidden or not installed. `listed` is called if it becomes available."""
+        """Record that the kind cannot be watched, because RBAC forbids it or its CRD is not installed.
+
+        If that is fixed later, the reflector calls `listed` with the objects.
+        """
         ...
 
 
@@ -85,10 +88,10 @@ async def reflect(api: Api, kind: Kind, namespace: str, store: ReflectorStore[T]
 
 
 def _report_failure(kind: Kind, error: Exception, store: ReflectorStore[T], *, again: bool) -> bool:
-    """Report a failed watch, and return whether the kind now counts as unavailable (forbidden or not installed).
+    """Handle a failed watch. Return True if the kind is unavailable, meaning forbidden or not installed.
 
-    `again` is True if it already did. An unavailable kind is logged only the first time, but is always passed to
-    `store.failed`. For any other error, `again` is returned unchanged.
+    `again` is the result of the previous call. It is used to log an unavailable kind only once, although `store.failed`
+    is called every time. An error that says nothing about availability, such as a timeout, returns `again`.
     """
     if not isinstance(error, BackendError):
         log.error("the watch on %s failed and will be restarted", kind.plural, exc_info=error)

@@ -1,8 +1,9 @@
 """Batches concurrent uncached list requests into one.
 
-To answer a list with a selector, the API server scans the whole namespace, and may delay it by up to 100 ms after
-another list. So while one list is in flight, other callers in the same namespace queue up, and the next request has
-all their label values in its selector. Every result comes from a request sent after the call, so it is never stale.
+Lists with a label selector are expensive: the API server scans the whole namespace, and may delay a list by up to 100
+ms after another. So while one list is in flight, other callers in the same namespace queue up. They then share one
+request, with a selector such as `app in (shop,cart)`. Every result comes from a request sent after the call, so it is
+never stale.
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ class _ListScope:
 
 @define
 class _Batch:
-    """List requests that can be merged: those in flight, the queued callers with their label values, and a timer."""
+    """The state of one group of mergeable list requests: the requests in flight, the queued callers, and a timer."""
 
     in_flight: int = 0
     waiting: dict[_Result, str] = field(factory=dict)
@@ -75,7 +76,7 @@ class SharedLists:
             self._ended(scope)
 
     async def close(self) -> None:
-        """Cancel the shared requests in flight. Their callers then send their own requests."""
+        """Cancel the batched list requests in flight. Each waiting caller then sends its own request."""
         while self._tasks:
             for task in self._tasks:
                 task.cancel()

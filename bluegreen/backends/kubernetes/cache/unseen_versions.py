@@ -8,9 +8,9 @@ from bluegreen.backends.kubernetes.cache.entry import is_newer
 
 
 class UnseenVersions:
-    """The latest resourceVersion that this process has read or written for each object, until the watch delivers it.
+    """Remembers for which objects an API response had a newer resourceVersion than the informer cache has.
 
-    Versions are compared only within one kind.
+    An entry is dropped when the watch delivers that version. Versions are compared only within one kind.
     """
 
     def __init__(self) -> None:
@@ -37,19 +37,21 @@ class UnseenVersions:
             self._drop(key)
 
     def listed(self, version: str, *, restored: bool = False) -> None:
-        """Stop waiting for resourceVersions up to `version`, because a full list has brought the cache up to there.
+        """Record that a full list has brought the cache up to the resourceVersion `version`.
 
-        Newer versions, from responses received during a slow list, are still awaited. `restored` means that the
-        cluster's resourceVersions went backwards, as after a restore from backup. Then none are awaited any longer.
+        Objects that API responses showed at or before `version` no longer count as stale in the cache. Those seen at a
+        later version, during a slow list, still do. `restored` means that the cluster's resourceVersions went
+        backwards, as after a restore from backup. In that case all tracked versions are forgotten.
         """
         for key, (unseen, _) in list(self._versions.items()):
             if restored or not (unseen.isdecimal() and is_newer(unseen, version)):
                 self._drop(key)
 
     def any(self, marks: Iterable[str]) -> bool:
-        """Return True if the cache is stale for any of `marks`, which are keys for an object, label or namespace.
+        """Return True if the cache is stale for any of `marks`.
 
-        Stale means that an API response had a newer version of such an object than the watch has delivered so far.
+        Each mark is a key that stands for one object, all objects with a label value, or a whole namespace. The cache
+        is stale if an API response had a newer version of such an object than the watch has delivered so far.
         """
         return bool(self._marks) and any(mark in self._marks for mark in marks)
 

@@ -117,9 +117,10 @@ def _new_configuration(server: str) -> Configuration:
 
 
 def _replace_session(client: ApiClient) -> None:
-    """Replace the client's aiohttp session, keeping its connector, for options that `Configuration` does not offer.
+    """Replace the client's aiohttp session, to set options that `kubernetes_asyncio.Configuration` does not offer.
 
-    This is the only use of `kubernetes_asyncio` internals. Tests check that each option takes effect.
+    The new session reuses the old one's connector. This is the only use of `kubernetes_asyncio` internals. Tests check
+    that each option takes effect.
     """
     rest_client: Any = client.rest_client
     connector = rest_client.pool_manager.connector
@@ -141,7 +142,10 @@ def _replace_session(client: ApiClient) -> None:
 
 
 class _AbortingResponse(ClientResponse):
-    """Aborts the connection if closed before the end of the body. A graceful TLS close would wait for the server."""
+    """An aiohttp response that aborts its connection if it is closed before the body has been read completely.
+
+    A graceful TLS shutdown would have to wait for the server.
+    """
 
     def close(self) -> None:
         if self.connection and self.connection.transport:

@@ -102,10 +102,10 @@ class Credentials:
 
 
 async def _user_fields(context: KubeContext) -> tuple[dict[str, Any], float | None]:
-    """Get credentials for the context, running its exec plugin if it has one.
+    """Get credentials for the kubeconfig context, running its exec plugin if it has one.
 
-    Return them as the fields of a kubeconfig user entry, together with the seconds until they must be renewed. If that
-    is None, they are renewed only when the server rejects them.
+    Return the credentials as the fields of a kubeconfig user entry, and the seconds until they must be renewed. None
+    instead of seconds means that they are renewed only when the server rejects them.
     """
     user = dict(context.user)
     if impersonation := sorted(key for key in user if key == "as" or key.startswith("as-")):
@@ -129,7 +129,10 @@ async def _user_fields(context: KubeContext) -> tuple[dict[str, Any], float | No
 
 @contextmanager
 def _translating_errors(context: KubeContext) -> Generator[None]:
-    """Convert errors from an unusable kubeconfig to bluegreen errors, without their text, which may hold secrets."""
+    """Convert exceptions from an unusable kubeconfig to bluegreen errors.
+
+    The original exception's message is left out, because it may contain secrets.
+    """
     try:
         yield
     except (ValueError, TypeError, LookupError, OSError) as error:  # SSLError is an OSError

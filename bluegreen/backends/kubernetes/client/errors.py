@@ -18,7 +18,8 @@ class Missing(NotFound):
 class NotInstalled(NotFound):
     """The cluster does not have this kind, or not in this API version.
 
-    The error is transient, because a server that has just started reports it for every custom resource.
+    The error counts as transient, because an API server that has just started briefly reports every custom resource as
+    not installed.
     """
 
 
@@ -35,7 +36,7 @@ class Unauthorized(BackendError):
 
 
 class Forbidden(PermanentBackendError):
-    """The account lacks an RBAC permission, which the remedy names."""
+    """The account lacks an RBAC permission. The error's suggested fix (`remedy`) names the permission."""
 
 
 class OverQuota(BackendError):

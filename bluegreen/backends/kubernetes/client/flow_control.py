@@ -55,7 +55,7 @@ def is_urgent() -> bool:
 
 @contextmanager
 def urgent(wanted: bool = True) -> Iterator[None]:
-    """Send requests made in this block, and in tasks that it starts, before others."""
+    """Give priority to API requests made in this block, and in tasks that it starts, unless `wanted` is False."""
     token = _urgent.set(wanted)
     try:
         yield

@@ -27,7 +27,7 @@ def loads(text: str | bytes) -> Any:
 
 
 def dumps(value: Any) -> str:
-    """Encode JSON like `json.dumps`, without optional spaces and escapes."""
+    """Encode compact JSON: like `json.dumps`, but with no spaces after separators and no unnecessary escapes."""
     if _FAST:
         try:
             return orjson.dumps(value).decode()

@@ -81,9 +81,9 @@ async def read_list(text: str | bytes, keep: Callable[[Object], _Kept]) -> tuple
 
 
 def _members_at_once(text: str | bytes) -> Iterator[tuple[str, Any]]:
-    """Yield the top-level fields of a JSON list response, with each element of `items` separately.
+    """Decode a Kubernetes list response. Yield `("metadata", metadata)`, then `("items", item)` for each item.
 
-    Unlike `_members`, this decodes the whole response at once, which is faster for a small list.
+    This decodes the whole response at once, which is faster for a small list than the incremental `_members`.
     """
     decoded = json_text.loads(text)
     if not isinstance(decoded, dict) or not isinstance(items := decoded.get("items") or [], list):
@@ -93,7 +93,10 @@ def _members_at_once(text: str | bytes) -> Iterator[tuple[str, Any]]:
 
 
 def _members(sent: str | bytes) -> Iterator[tuple[str, Any]]:
-    """Yield the members of a JSON object as they are decoded, with each element of `items` separately."""
+    """Decode a JSON object incrementally, and yield its top-level `(key, value)` pairs.
+
+    The `items` array is not yielded whole: each element is yielded as `("items", element)`.
+    """
     text = sent if isinstance(sent, str) else sent.decode()
     at = _skip("{", text, 0)
     while text[at : at + 1] != "}":

@@ -154,8 +154,8 @@ class JobWatcher:
 def log_tail(text: str) -> str:
     """Return the end of a log, with unprintable characters replaced.
 
-    A truncated log starts with "… " followed by a whole word. The cut may fall inside a secret, and this lets the code
-    that masks secrets recognize the part that is left.
+    If the lines are too long, the start is cut off at a word boundary and replaced with "… ". The cut may fall inside a
+    secret of several words. The "… " tells the code that masks secrets to look for the rest of such a secret.
     """
     plain = "".join(char if char.isprintable() or char in "\n\t" else "\ufffd" for char in text.replace("\r\n", "\n"))
     last = "\n".join(plain.strip().splitlines()[-LOG_LINES:])
@@ -179,7 +179,10 @@ def _end_condition(job: Object) -> Object:
 
 
 def _start_problem(pod: Object | None) -> tuple[str, float]:
-    """Return why a pod cannot start (empty if nothing blocks it), and how many seconds to wait for that to clear."""
+    """Return why a pod cannot start, and how many seconds to tolerate that problem before stopping the Job.
+
+    The reason is empty if nothing blocks the pod.
+    """
     if pod is None:
         return "no pod was created for it: run kubectl describe on the Job for the cause", ROOM_S
     for container in _container_statuses(pod):

@@ -108,7 +108,7 @@ class Jobs:
                 raise
             return None  # the caller polls again
         if name not in known:
-            raise BackendError("no step was started under this key")
+            raise BackendError("no Job was started for this hook run")
         when = datetime.fromisoformat(known[name])
         return Outcome(key, when, when, error=f"Job {name} {_GONE}", retry=False)
 
@@ -122,7 +122,7 @@ class Jobs:
     def _job(self, key: Key, hook: Mapping[str, JSON]) -> Object:
         if hook.get("kind") != "job":
             raise PermanentBackendError(
-                f"a hook of the kind {hook.get('kind')!r} cannot run as a Job", remedy="write job: {...}"
+                f"a hook of the kind {hook.get('kind')!r} cannot run as a Job", remedy="define the hook with job: {...}"
             )
         job = {name: value for name, value in hook.items() if name not in ("kind", "release")}
         check_job(job)
@@ -142,12 +142,13 @@ class Journal(Protocol):
     async def read(self) -> dict[str, str]:
         """Return the start time (ISO 8601) of each recorded Job, by Job name.
 
-        Raises `BackendError` if the journal is unusable, so that this is known before a Job is started.
+        Raises `BackendError` if the journal cannot be used. Call this before starting a Job, so that no Job is started
+        that cannot be recorded.
         """
         ...
 
     async def add(self, name: str, known: Mapping[str, str]) -> None:
-        """Record that the Job `name` has started. `known` is the result of `read`.
+        """Record that the Job `name` has started. `known` holds the journal's current entries, as returned by `read`.
 
         If the journal is full, its oldest entries are dropped.
         """
@@ -180,7 +181,7 @@ class JobJournal:
             return {}
 
     async def add(self, name: str, known: Mapping[str, str]) -> None:
-        """Record that the Job `name` has started. `known` is the result of `read`.
+        """Record that the Job `name` has started. `known` holds the journal's current entries, as returned by `read`.
 
         If the journal is full, its oldest entries are dropped.
         """

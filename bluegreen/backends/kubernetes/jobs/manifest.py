@@ -67,10 +67,11 @@ def check_job(job: Mapping[str, JSON]) -> None:
 
 
 def job_object(job: Mapping[str, JSON], name: str, about: Mapping[str, str], env: Mapping[str, str]) -> Object:
-    """Build the Kubernetes object for a valid Job.
+    """Build the Kubernetes Job object `name` from `job`, a validated Job definition from a manifest.
 
-    `about` becomes labels on the Job and its pods (`bluegreen.dev/rollout: shop`). `env` is put before each
-    container's own variables. `backoffLimit` defaults to 0, because Kubernetes would retry a failed Job six times.
+    Each entry of `about` becomes a label on the Job and its pods: `{"rollout": "shop"}` gives `bluegreen.dev/rollout:
+    shop`. `env` is put before each container's own variables. `backoffLimit` defaults to 0, because Kubernetes would
+    retry a failed Job six times.
     """
     labels = {
         "app.kubernetes.io/managed-by": "bluegreen",
@@ -100,7 +101,7 @@ def _with_labels(metadata: JSON, labels: Mapping[str, str]) -> dict[str, JSON]:
 
 
 def _with_env(container: Mapping[str, JSON], env: Mapping[str, str]) -> JSON:
-    """Return the container with `env` before its own variables, so that those can refer to it as `$(NAME)`."""
+    """Return the container with the variables in `env` added before its own, which can then use them as `$(NAME)`."""
     own = [variable for variable in container.get("env") or () if variable.get("name") not in env]
     return {**container, "env": [*({"name": name, "value": value} for name, value in env.items()), *own]}
 

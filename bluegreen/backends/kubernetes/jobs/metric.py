@@ -106,7 +106,10 @@ class NoCluster(_JobQueries):
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON:
         """Always raise `PermanentBackendError`, because a Job needs a cluster."""
-        raise PermanentBackendError("the job provider needs a Kubernetes cluster", remedy="use command: {argv: [...]}")
+        raise PermanentBackendError(
+            "the job provider needs a Kubernetes cluster",
+            remedy="use the command provider instead: command: {argv: [...]}",
+        )
 
 
 def _deadline_s(query: Mapping[str, JSON]) -> float:

@@ -224,9 +224,10 @@ class IngressWeightsRouter:
         await first_of(*newer, self._services.changed(self._caches, seen))
 
     async def _find(self, slot: Slot) -> tuple[Object, str]:
-        """Read the object that holds the active or preview route, and the resourceVersion, bypassing the cache.
+        """Read the gateway object that routes live or preview traffic (`slot`), bypassing the cache.
 
-        Raises `PermanentBackendError` if the object cannot be switched.
+        Return the object and the resourceVersion at which it was read. Raises `PermanentBackendError` if the router
+        cannot switch the object.
         """
         target = self._options.fields[slot]
         items, version = await self._api.list(target.kind, self._namespace, fields=f"metadata.name={target.name}")
@@ -256,6 +257,6 @@ def _version(resource: Object) -> str:
 
 
 def _rejection(resource: Object) -> str:
-    """Return the gateway's reason for rejecting the object, or an empty string. F5's controller reports one."""
+    """Return the reason for rejection in the object's status, or an empty string. F5's controller writes one there."""
     status = resource.get("status") or {}
     return f"{status.get('reason', '')}: {status.get('message', '')}" if status.get("state") == "Invalid" else ""

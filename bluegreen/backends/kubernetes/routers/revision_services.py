@@ -22,7 +22,10 @@ NO_REVISION: Final = RevisionId("no-revision")
 
 
 class RevisionServices:
-    """Manages the Services `ROOT-REVISION`. Each has the ports of the Service `root`, and selects one revision."""
+    """Manages one Service for each revision, with the same ports as the Service `root`.
+
+    For example, if `root` is `shop`, the Service `shop-abc123` selects the pods of revision `abc123`.
+    """
 
     def __init__(self, api: Api, namespace: str, root: str, rollout: str) -> None:
         self._api = api
@@ -102,10 +105,10 @@ def switched_services(rollout: Rollout) -> frozenset[str]:
 
 
 def combined_shown(targets: Iterable[Shown | None]) -> Shown:
-    """Reduce the destinations of several routes to one value: what the routes as a group point to.
+    """Return the one destination that a group of routes points to. `targets` are their distinct destinations.
 
-    The caller passes distinct values, and None is ignored. No destination gives `NOTHING`. Several give a `Foreign`
-    value that lists them, which means that traffic does not go to one known revision.
+    None values are ignored. If no destination remains, return `NOTHING`. If there are several, traffic does not go to
+    one known revision, so return a `Foreign` value that lists them.
     """
     several = [target for target in targets if target is not None]
     if len(several) < 2:

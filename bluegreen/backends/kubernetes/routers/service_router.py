@@ -44,8 +44,8 @@ class ServiceRouter:
 
     A missing or unusable active Service is an error. A missing or unusable preview Service does not block the release.
 
-    The router cannot see open connections, so it always reports them as drained. Requests to the old revision get
-    `drain.minSeconds` to finish.
+    The router cannot see open connections, so it always reports the old revision as drained. Requests in flight have
+    only the policy's `drain.minSeconds` delay to finish.
     """
 
     def __init__(self, api: Api, caches: Informers, layer: RouterContext) -> None:
@@ -92,7 +92,7 @@ class ServiceRouter:
             preview_task.cancel()
 
     async def prepare(self, targets: Collection[Target]) -> None:
-        """Do nothing, because a Service reaches any pod that its selector matches."""
+        """Do nothing. Other routers register revisions before a switch, but a Service needs no such step."""
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
         name = self._services[slot]

@@ -27,11 +27,12 @@ class UnusableService(PermanentBackendError):
 
 
 def selected_revision(service: Object, rollout: Rollout) -> Shown:
-    """Return the revision that the Service's selector selects. Raises `UnusableService`.
+    """Return the revision that the Service's selector selects.
 
-    The selector may not match the rollout's pods at all. If the manifest declares the correct selector, the result is
-    `Foreign` (traffic goes elsewhere), and the next switch repairs the selector. Otherwise this raises, because a
-    person has to supply the correct selector.
+    If the selector does not match the rollout's pods at all, the outcome depends on the manifest. If the manifest
+    declares the correct selector, return `Foreign` (traffic goes elsewhere), and the next switch repairs the selector.
+    Otherwise raise `UnusableService`, because a person has to fix it. That error is also raised for an ExternalName
+    Service, and for one that another Rollout manages.
     """
     name = f"Service {service['metadata']['namespace']}/{service['metadata']['name']}"
     _check_usable(service, rollout, name)
@@ -61,10 +62,11 @@ def declared_selector(rollout: Rollout, name: str) -> Mapping[str, str]:
 
 
 def released(service: Object) -> dict[str, Any]:
-    """Return a conditional merge patch that removes the revision and the Rollout annotation from a Service.
+    """Return a merge patch that detaches a Service from its rollout. It applies only if the Service is unchanged.
 
-    The Service then selects all pods with its other labels. If it has no others it would select nothing, so it keeps
-    the revision.
+    The patch removes the annotation that names the Rollout. If the selector has other labels besides the revision hash,
+    the patch also removes the hash, so that the Service selects all revisions. A hash that is the only label is kept,
+    because an empty selector would select nothing.
     """
     metadata = {"resourceVersion": service["metadata"]["resourceVersion"], "annotations": {MANAGED_BY: None}}
     alone = set(service["spec"].get("selector") or ()) == {HASH_LABEL}
@@ -74,7 +76,8 @@ def released(service: Object) -> dict[str, Any]:
 def _check_usable(service: Object, rollout: Rollout, name: str) -> None:
     if service["spec"].get("type") == "ExternalName":
         raise UnusableService(
-            f"{name} has no pods behind it, so it cannot be switched", remedy="change its type to ClusterIP"
+            f"{name} is of type ExternalName and has no pods behind it, so it cannot be switched",
+            remedy="change its type to ClusterIP",
         )
     owner = annotations_of(service).get(MANAGED_BY, rollout.name)
     if owner != rollout.name:
@@ -89,7 +92,7 @@ def _format_labels(labels: Mapping[str, Any]) -> str:
 
 
 def endpoint_problem(slices: Sequence[Object], pods: Collection[Object], *, wanted: bool = True) -> str:
-    """Return why new connections may not reach exactly these pods, or an empty string if they do.
+    """Return why a Service's EndpointSlices (`slices`) do not yet lead only to `pods`, or "" if they do.
 
     `wanted` is False if the rollout is scaled to zero. Having no endpoints is then fine.
 

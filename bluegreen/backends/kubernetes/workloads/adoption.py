@@ -48,11 +48,11 @@ async def adopt_replicasets(
 ) -> bool:
     """Adopt the unmanaged ReplicaSets whose pods the active Service selects. Return True if there were any.
 
-    If `owner` is given, the adopted ReplicaSets are deleted with it.
+    If `owner` is given, it becomes their owner reference, so they are deleted with it.
 
     Raises `PermanentBackendError` if the rollout has no revisions yet (`known` is empty) and a Deployment manages the
-    live pods. The Deployment would undo changes to its pods, and the first revision's pods would receive traffic beside
-    them, before any gate.
+    live pods. Those pods cannot be adopted, because the Deployment would undo the changes. Going on without them is
+    unsafe: the Service would also send live traffic to the first revision's pods, before any gate has passed.
     """
     selector, pinned = await _active_selector(api, rollout)
     if not selector:

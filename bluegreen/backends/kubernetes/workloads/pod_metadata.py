@@ -66,7 +66,7 @@ async def _wait_until(api: Api, replica_set: Object, holds: Callable[[Object], b
                 await asyncio.sleep(_POLL_S)
                 replica_set = await api.get(REPLICA_SET, namespace, name)
     except TimeoutError as error:
-        message = f"the ReplicaSet controller did not observe the labels of {namespace}/{name} and its pods in time"
+        message = f"ReplicaSet {namespace}/{name} did not report the new labels on its template and pods in time"
         raise BackendError(message) from error
     return replica_set
 
@@ -127,9 +127,10 @@ async def ephemeral_metadata(
 ) -> Mapping[RevisionId, Metadata]:
     """Return the labels and annotations from `activeMetadata` or `previewMetadata` that each revision should have.
 
-    The revision that the active Service selects gets `activeMetadata`. `declared`, the revision of the current pod
-    template, otherwise gets `previewMetadata`, even without a preview Service. The exception is a first deployment
-    (`first`): if the active Service selects no revision yet, `declared` gets `activeMetadata`.
+    The revision that the active Service selects gets `activeMetadata`. `declared` is the revision of the current pod
+    template. Unless it is active, it gets `previewMetadata`, even without a preview Service.
+
+    On a first deployment (`first`), the active Service may select no revision yet. `declared` then counts as active.
     """
     strategy = rollout.strategy
     if not (strategy.preview_metadata or strategy.active_metadata):

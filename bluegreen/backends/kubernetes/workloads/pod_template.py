@@ -115,9 +115,10 @@ def with_metadata(template: Mapping[str, JSON], added: Mapping[str, Mapping[str,
 def without_added_metadata(
     template: Mapping[str, JSON], ephemeral: Mapping[str, Mapping[str, str]] = NOTHING
 ) -> dict[str, JSON]:
-    """Return a ReplicaSet's template without the fields that controllers add.
+    """Return a ReplicaSet's pod template without the fields that controllers add.
 
-    These are the hash labels, the rules of `with_anti_affinity`, and the `ephemeral` labels and annotations.
+    These are the pod-template hash labels, the anti-affinity rules that separate revisions, and the labels and
+    annotations in `ephemeral`, which come from `activeMetadata` or `previewMetadata`.
     """
     metadata: dict[str, JSON] = {
         key: value for key, value in (template.get("metadata") or {}).items() if value is not None
@@ -162,7 +163,7 @@ def affinity_patch(template: Mapping[str, JSON]) -> dict[str, JSON]:
 
 
 def _without_anti_affinity(spec: Mapping[str, JSON]) -> Mapping[str, JSON]:
-    """Remove the rules of `with_anti_affinity`, and any field that is empty without them."""
+    """Remove the anti-affinity rules that keep revisions apart from a pod spec, and any field left empty."""
     affinity = spec.get("affinity") or {}
     rules = affinity.get("podAntiAffinity") or {}
     own = {kind: [rule for rule in terms or () if not _is_by_revision(rule)] for kind, terms in rules.items()}

@@ -76,8 +76,8 @@ async def create_replicaset(
 def replicaset_labels(rollout: str, revision: RevisionId) -> dict[str, str]:
     """Return the labels of a rollout's ReplicaSet.
 
-    These do not include the pods' labels. A Deployment whose selector matches those would adopt a ReplicaSet that has
-    no owner.
+    The pods' labels are left out on purpose. If the ReplicaSet had them and had no owner, a Deployment with a matching
+    selector would adopt it.
     """
     return {HASH_LABEL: revision, ROLLOUT_LABEL: rollout, MANAGED_BY: MANAGER}
 

@@ -1,4 +1,4 @@
-"""Implements a rollout's workloads, with one ReplicaSet `ROLLOUT-REVISION` for each revision."""
+"""Runs each revision of a rollout as a ReplicaSet named after both, such as `shop-abc123`."""
 
 from __future__ import annotations
 
@@ -67,12 +67,12 @@ class _Listing:
 class ReplicaSets:
     """Runs a rollout's revisions as ReplicaSets. Implements the `Workloads` interface.
 
-    `owner`, if given, becomes the ReplicaSets' owner reference. With `drives`, `observe` also adopts and updates
-    ReplicaSets (see `replicaset_metadata`); without it, `observe` is read-only. With `addressed`, pod addresses are
+    `owner`, if given, becomes the ReplicaSets' owner reference. If `drives` is True, `observe` also adopts and updates
+    ReplicaSets (see `replicaset_metadata`). Otherwise `observe` is read-only. If `addressed` is True, pod addresses are
     reported even if no router needs them.
 
-    The concurrency token reported for a revision changes only when its spec is written. The resourceVersion is not used
-    for that, because it changes with every pod.
+    Each revision has a concurrency token for conditional writes, which changes only when its spec is written. The
+    resourceVersion would not do, because it also changes with every status update.
     """
 
     def __init__(
@@ -125,7 +125,7 @@ class ReplicaSets:
         )
 
     def continue_from(self, other: ReplicaSets) -> None:
-        """Take over the ReplicaSets that `other` last read, so that the next write need not read them again."""
+        """Copy the last read of the ReplicaSets from the instance `other`, so that the next write needs no new read."""
         self._rollout = other._rollout
         self._observed = other._observed
 
@@ -233,7 +233,10 @@ class ReplicaSets:
         return (await self._api.list(POD, self._rollout.namespace, labels=labels))[0]
 
     async def _write(self, known: ReplicaSetRevision, change: Mapping[str, Any]) -> bool:
-        """Patch the workload. Return False if it has changed since it was read, even if only its status has."""
+        """Apply the merge patch `change` to the revision's workload, if that is unchanged since it was read as `known`.
+
+        Return False if it was deleted or changed in the meantime. A status update counts as a change.
+        """
         metadata = change.get("metadata", {})
         annotations = {**metadata.get("annotations", {}), **new_write()}
         if not known.referenced:
@@ -254,8 +257,8 @@ class ReplicaSets:
 def _state(replica_set: ReplicaSetRevision, pods: list[Object] | None, addressed: Rollout | None) -> RevisionState:
     """Build the `RevisionState` for a ReplicaSet.
 
-    `pods` is None if they were not listed, because all are available and no addresses are needed. Pod addresses are
-    included only if `addressed` is given, which is the rollout that determines their port.
+    `pods` is None if listing them was unnecessary, because all are available and no addresses are needed. To include
+    the pods' addresses, pass the rollout as `addressed`. It is used to find their port.
     """
     available = replica_set.count(AVAILABLE)
     own = pods_of(replica_set, pods or ())

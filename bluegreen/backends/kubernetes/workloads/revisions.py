@@ -50,7 +50,8 @@ class ReplicaSetRevision:
     def number(self) -> int:
         """The revision number shown to users, as in Argo.
 
-        It increases when the rollout returns to this pod template. `ordinal`, the creation order, does not.
+        A rollback to this pod template gives it a new, higher number. In contrast, `ordinal` always keeps the order in
+        which revisions were created.
         """
         annotation = annotations_of(self.body).get(ARGO_REVISION, "")
         return int(annotation) if annotation.isdecimal() else self.ordinal

@@ -1,14 +1,14 @@
-"""Handles the workload that `workloadRef` names, whose pod template the rollout releases.
+"""Handles the workload (usually a Deployment) that `workloadRef` names, whose pod template the rollout releases.
 
-The workload's own pods count as a revision that is older than all others. If it has the traffic, it keeps it until the
-first revision made from its template passes every gate. It is then scaled down by the same rules as any revision.
+The workload's own pods count as a revision that is older than all others. If they have the live traffic, they keep it
+until the first new revision passes every gate. They are then scaled down by the same rules as any revision.
 
-A Deployment is paused meanwhile. Otherwise it would replace its pods as soon as its template changed, bypassing the
-gates. Its pods are labelled individually, because a label in its template would replace them too.
+Until then, a Deployment is kept paused. Otherwise it would replace its pods as soon as its template changed, bypassing
+the gates. The revision label is put on each pod directly, because a label in the template would also replace them.
 
-With `scaleDown: never`, the workload is finally left alone with its pods running. Otherwise it is scaled down once it
-is not needed for a rollback. `progressively` behaves like `onsuccess`, because pods that may still get traffic are
-never removed.
+With `scaleDown: never`, bluegreen stops managing the workload instead of scaling it down, and its pods keep running.
+With the other values, the workload is scaled down once it is not needed for a rollback. `progressively` behaves like
+`onsuccess`, because pods that may still get traffic are never removed.
 """
 
 from __future__ import annotations
@@ -42,10 +42,11 @@ class ReferencedWorkload:
         self._last: Mapping[str, JSON] | None = None
 
     async def read(self, rollout: Rollout) -> tuple[Mapping[str, JSON], ReplicaSetRevision | None]:
-        """Return the declared template, and the revision that the referenced workload runs.
+        """Return the pod template to release, and a revision for the pods of the `workloadRef` workload (or None).
 
-        A template in the Rollout itself, which an undo leaves there, takes precedence. If the workload was deleted,
-        its last known template is used. Raises `PermanentBackendError` if there is no template at all.
+        The template normally comes from that workload. If the Rollout has its own template, as it does after an undo,
+        that one is used instead. If the workload was deleted, its last known template is used. Raises
+        `PermanentBackendError` if there is no template at all.
         """
         ref = rollout.workload_ref
         if ref is None:
@@ -61,7 +62,10 @@ class ReferencedWorkload:
         return template, _running_revision(rollout, ref, body) if body else None
 
     async def pause_and_label(self, workload: ReplicaSetRevision) -> bool:
-        """Label the workload's unlabelled pods, and pause it if it is a Deployment. Return True if it was paused."""
+        """Put the revision label on the workload's pods that lack it, and pause the workload if it is a Deployment.
+
+        Return True if this call paused it.
+        """
         namespace = workload.body["metadata"]["namespace"]
         selector = workload.body["spec"]["selector"].get("matchLabels") or {}
         labels = [*(f"{key}={value}" for key, value in sorted(selector.items())), f"!{HASH_LABEL}"]
@@ -78,7 +82,10 @@ class ReferencedWorkload:
 
 
 def scaled_down(rollout: Rollout, workload: ReplicaSetRevision, replicas: int) -> dict[str, Any]:
-    """Return the patch that scales the workload to at most `replicas`, or with `scaleDown: never` leaves it alone."""
+    """Return the patch that scales the `workloadRef` workload down to at most `replicas`.
+
+    With `scaleDown: never`, the patch does not change the number of replicas.
+    """
     never = rollout.workload_ref is not None and rollout.workload_ref.scale_down is ScaleDown.NEVER
     spec: dict[str, Any] = {} if never else {"replicas": min(workload.replicas, replicas)}
     if workload.kind is DEPLOYMENT and not replicas:

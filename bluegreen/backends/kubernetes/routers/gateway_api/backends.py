@@ -37,7 +37,8 @@ class Backends:
     def shown(self, name: str) -> Shown | None:
         """Return which revision the Service `name` selects, or None if this router does not manage that Service.
 
-        A name of the form `ROOT-REVISION` counts as that revision, even if no such Service exists.
+        Per-revision Services are named after the Service that selects all revisions. If that is `shop`, the name
+        `shop-abc123` gives the revision `abc123`, even if no such Service exists.
         """
         if name in self.services:
             return self.services[name]
@@ -57,9 +58,9 @@ class RevisionBackends(Protocol):
         ...
 
     async def ensure(self, revisions: Collection[RevisionId], named: Collection[str]) -> None:
-        """Make sure that each of `revisions` has a Service, and that no other revision has one.
+        """Make sure that each of `revisions` has a Service, and free or delete the Services of other revisions.
 
-        `named` lists the Services that the route's rules currently use. They are not changed.
+        `named` lists the Services that the route's rules currently use, so that traffic through them is not disturbed.
         """
         ...
 
@@ -108,9 +109,10 @@ class Pools:
         return Backends({name: _selected(service) for name, service in (await self._services()).items()})
 
     async def ensure(self, revisions: Collection[RevisionId], named: Collection[str]) -> None:
-        """Point an unused Service at each of `revisions` that has none. Make the other unused ones select no pods.
+        """Assign a free Service from the fixed set (`pools`) to each of `revisions` that has no Service yet.
 
-        `named` lists the Services that currently get requests. They are not changed.
+        Free Services that are left over get a selector that matches no pods. A Service in `named` currently gets
+        requests, so it is never treated as free.
         """
         services = await self._services()
         shown = {name: _selected(service) for name, service in services.items()}
@@ -122,7 +124,10 @@ class Pools:
         for revision in sorted(set(revisions) - set(taken)):
             if not idle:
                 pools = ", ".join(f"{name} ({selected})" for name, selected in shown.items())
-                raise BackendError(f"no Service in `pools` is free for revision {revision}: {pools}; wait, or add one")
+                raise BackendError(
+                    f"no Service in `pools` is free for revision {revision}: {pools}; "
+                    "wait until an old revision is scaled down, or add a Service to `pools`"
+                )
             await self._select(services[idle.pop(0)], revision)
         for name in idle:
             if isinstance(shown[name], str):

@@ -22,11 +22,12 @@ _PERCENT: Final = between(1, 100, "an integer from 1 to 100", integer=True)
 
 @frozen
 class GatewayApiOptions:
-    """The route and rules that a `gatewayApi` router switches, and how they reach a revision.
+    """The options of a `gatewayApi` router: which route and rules it switches, and through which Services.
 
-    Exactly one of `root_service` and `pools` is set. If `rules` is empty, every rule that routes to the rollout is
-    switched as live traffic. A `mirror_percent` of 0 disables mirroring. `settle_s` is how long gateways may keep their
-    old routing after they have accepted a change.
+    Exactly one of `root_service` (a Service to copy for each revision) and `pools` (a fixed set of Services to reuse)
+    is set. `rules` names the rules for live traffic. If it is empty, every rule that routes to the rollout is used. A
+    `mirror_percent` of 0 disables mirroring. `settle_s` is how many seconds gateways may keep their old routing after
+    they have accepted a change.
     """
 
     kind: Kind

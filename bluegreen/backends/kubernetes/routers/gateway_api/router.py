@@ -28,9 +28,9 @@ from bluegreen.errors import BackendError, Conflict, PermanentBackendError
 class GatewayApiRouter:
     """A router that switches an HTTPRoute or a GRPCRoute. The constructor raises `SpecError` for invalid options.
 
-    The router reports a switch as converged once every parent Gateway has accepted the route. Traffic moves somewhat
-    later. A configured probe detects when; without one, the release waits `settleSeconds`. The router cannot see
-    requests in flight.
+    The router reports a switch as complete once every parent Gateway has accepted the route, but traffic moves somewhat
+    later. If a probe is configured, the release uses it to detect that traffic has moved. Otherwise the release waits
+    `settleSeconds`. The router cannot see requests in flight.
     """
 
     def __init__(self, api: Api, caches: Informers, layer: RouterContext) -> None:
@@ -86,7 +86,7 @@ class GatewayApiRouter:
         if rules.version != if_version:
             raise Conflict(f"{self._where} changed since it was read")
         if empty and not rules.backends.service_of(revision):
-            raise BackendError(f"router {self.name} cannot clear the preview: it has no Service that selects no pods")
+            raise BackendError(f"router {self.name} cannot clear the preview: its empty placeholder Service is missing")
         if not empty and revision not in rules.prepared():
             raise BackendError(f"router {self.name} has no backend for revision {revision} yet")
         mirrors = bool(self._options.mirror_percent)
@@ -106,9 +106,9 @@ class GatewayApiRouter:
         )
 
     async def _set_backends(self, rules: SlotRules, revisions: Collection[RevisionId], *, more: bool) -> SlotRules:
-        """Remove revisions other than `revisions` from the route's `backendRefs`, and return the updated rules.
+        """Remove the `backendRefs` that get no requests and belong to none of `revisions`. Return the updated rules.
 
-        Backends that get requests are kept. With `more`, missing revisions are also added, with weight 0.
+        With `more`, also add a `backendRef` with weight 0 for each of `revisions` that has none.
         """
         if not (steps := rules.naming(revisions, more=more)):
             return rules
@@ -153,7 +153,10 @@ class GatewayApiRouter:
         return SlotRules.of(route, self._options, await self._backends.read())
 
     async def _service_profiles(self, route: Object) -> list[Object]:
-        """Return Linkerd's ServiceProfiles if the route is for traffic inside a mesh."""
+        """Return the namespace's Linkerd ServiceProfiles, or an empty list if this is not a service mesh route.
+
+        They are needed for validation, because Linkerd ignores a route if its Service has a ServiceProfile.
+        """
         if any(parent.get("kind") == "Service" for parent in route["spec"].get("parentRefs") or ()):
             with suppress(NotInstalled):
                 return (await self._api.list(SERVICE_PROFILE, self._rollout.namespace))[0]

@@ -54,7 +54,7 @@ def rules_of(route: Object) -> list[RouteRule]:
 
 
 def version_of(route: Object) -> str:
-    """Return a version that changes with the route's spec, but not with its status."""
+    """Return a concurrency token that changes with the route's spec, but not with its status."""
     return f"{route['metadata']['uid']}.{route['metadata']['generation']}"
 
 
@@ -96,9 +96,9 @@ class SlotRules:
         return version_of(self.route)
 
     def shown(self, slot: Slot) -> Shown:
-        """Return which revision the active or the preview rules (`slot`) point to.
+        """Return the revision that the route's live-traffic rules or its preview rules point to. `slot` picks which.
 
-        For the preview, the destination of mirrored live traffic counts too.
+        If live requests are mirrored, the mirror's destination is also treated as a preview destination.
         """
         if slot is Slot.ACTIVE:
             return combined_shown({self._shown(ref) for rule in self.active for ref in rule.live})
@@ -110,13 +110,16 @@ class SlotRules:
         return combined_shown(targets)
 
     def named(self, *, live: bool = False) -> frozenset[str]:
-        """Return the Services that any rule refers to. With `live`, only those that get requests or mirrored ones."""
+        """Return the names of the Services that the route's rules refer to, including mirror destinations.
+
+        With `live`, leave out backends with weight 0.
+        """
         refs = [ref for rule in rules_of(self.route) for ref in (rule.live if live else rule.backends)]
         refs += [mirror for rule in rules_of(self.route) for entry in rule.filters if (mirror := _mirrored(entry))]
         return frozenset(service_in(ref, self._namespace) for ref in refs) - {""}
 
     def prepared(self) -> frozenset[RevisionId]:
-        """Return the revisions that are ready for a switch: those listed in every active and preview rule."""
+        """Return the revisions ready for a switch: their Service is a backend of all active and preview rules."""
         rules = [{service_in(ref, self._namespace) for ref in rule.backends} for rule in (*self.active, *self.preview)]
         return frozenset(
             RevisionId(shown)
@@ -125,15 +128,19 @@ class SlotRules:
         )
 
     def is_settled(self, revisions: Collection[RevisionId]) -> bool:
-        """Return True if the Services and rules need no update: they cover all of `revisions`, and no others."""
+        """Return True if exactly these `revisions` have a Service and are listed in every active and preview rule.
+
+        In that case nothing has to be created or removed before a switch.
+        """
         reached = {target for target in self.backends.services.values() if isinstance(target, str)}
         empty = self.backends.service_of(NOTHING) or not (self.options.has_preview and self.options.root_service)
         return bool(empty) and reached == set(revisions) == self.prepared()
 
     def naming(self, revisions: Collection[RevisionId], *, more: bool) -> list[Object]:
-        """Return the JSON patch that removes other revisions from the managed rules, unless they receive requests.
+        """Return a JSON patch that removes the `backendRefs` that get no requests and belong to none of `revisions`.
 
-        With `more`, the patch also adds the missing `revisions`, with weight 0.
+        With `more`, the patch also adds a `backendRef` with weight 0 for each of `revisions` that has none. Only the
+        active and preview rules are changed.
         """
         services = {self.backends.service_of(revision) for revision in revisions} | set(self.options.pools)
         steps = list[Object]()
@@ -148,8 +155,8 @@ class SlotRules:
     def pointed(self, slot: Slot, revision: RevisionId | Nothing, *, can_mirror: bool = False) -> list[Object]:
         """Return the JSON patch that points the active or the preview rules (`slot`) at `revision`.
 
-        For `NOTHING`, they point at a Service that selects no pods. A mirror filter is added only with `can_mirror`,
-        because a gateway that cannot mirror may fail all of the requests.
+        If `revision` is `NOTHING`, the rules point at a placeholder Service without pods. A mirror filter is added only
+        with `can_mirror`, because a gateway that cannot mirror may fail all requests that match the rule.
         """
         shown: dict[Slot, Any] = {any_slot: self.shown(any_slot) for any_slot in Slot} | {slot: revision}
         steps = list(self._switch(self.active if slot is Slot.ACTIVE else self.preview, revision))
@@ -175,16 +182,20 @@ class SlotRules:
             yield _set(rule, "backendRefs", [target, *idle])
 
     def _is_idle(self, reference: Object, live: str) -> bool:
-        """Return True if this `backendRef` should stay in its rule with weight 0 when traffic moves to `live`.
+        """Return True if the `backendRef` `reference` should stay in its rule, with weight 0, after a switch.
 
-        This applies to the router's other Services: those of other revisions, and those in the `pools` option.
+        `live` is the name of the Service that gets the traffic. The router keeps its other Services in the rule: those
+        of other revisions, and those listed in the `pools` option.
         """
         name = service_in(reference, self._namespace)
         managed = isinstance(self.backends.services.get(name), str) or name in self.options.pools
         return managed and name != live
 
     def _mirroring(self, active: Shown, preview: Shown, can_mirror: bool) -> Iterator[Object]:
-        """Yield the patch that mirrors live requests to the preview, unless it is the active revision."""
+        """Yield the JSON patch that mirrors live requests to the preview revision.
+
+        Mirroring is removed instead if `preview` is the same revision as `active`, or if `can_mirror` is False.
+        """
         if not isinstance(preview, str | Nothing):
             return
         name = self.backends.service_of(RevisionId(preview) if isinstance(preview, str) else preview)
@@ -197,7 +208,7 @@ class SlotRules:
                 yield _set(rule, "filters", wanted)
 
     def _mirror_filter(self, rule: RouteRule) -> Object | None:
-        """Return the router's own mirror filter, identified by its backend."""
+        """Return the rule's `RequestMirror` filter that points to one of this router's Services, or None."""
         return next((entry for entry in rule.filters if self._is_managed(_mirrored(entry))), None)
 
     def _mirror(self, rule: RouteRule) -> Object | None:

@@ -18,9 +18,10 @@ from bluegreen.errors import Problem
 def problems(
     route: Object, rollout: Rollout, options: GatewayApiOptions, profiles: Collection[Object] = ()
 ) -> list[Problem]:
-    """Return the problems that keep this route from serving as one of the rollout's routers.
+    """Return the reasons why the `gatewayApi` router cannot switch this route for this rollout.
 
-    Paths are relative to the route. `profiles` are the Linkerd ServiceProfiles in its namespace.
+    Each problem's field path is relative to the route. `profiles` are the Linkerd ServiceProfiles in the route's
+    namespace, which can make Linkerd ignore the route.
     """
     rules = rules_of(route)
     names = [rule.name for rule in rules if rule.name]

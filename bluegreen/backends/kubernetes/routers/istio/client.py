@@ -40,7 +40,7 @@ class IstioClient:
         return (objects[0] if objects else None), version
 
     async def all(self, kind: Kind) -> list[Object]:
-        """Return all objects of a kind. Call `find` first, so that the API version is known."""
+        """Return all objects of a kind. Call `find` first: it detects which Istio API version the cluster serves."""
         return (await self.api.list(self.kind(kind), self.namespace))[0]
 
     async def get(self, kind: Kind, name: str) -> Object:

@@ -27,9 +27,9 @@ def service_of(host: str, namespace: str) -> str:
 class Root:
     """Describes how Istio routes address the revisions behind `service`, the Service that selects all of them.
 
-    If `subsets` is True, each revision is a DestinationRule subset named after it. Otherwise each revision has a
-    Service named `SERVICE-REVISION`. `revisions` lists those whose subset or Service exists. `foreign` lists the
-    subsets that bluegreen did not create.
+    If `subsets` is True, each revision is a DestinationRule subset named after it. Otherwise each revision has its own
+    Service, such as `shop-abc123` for the Service `shop` and the revision `abc123`. `revisions` lists the revisions
+    whose subset or Service exists. `foreign` lists the subsets that bluegreen did not create.
     """
 
     service: str
@@ -39,7 +39,10 @@ class Root:
     foreign: frozenset[str] = field(default=frozenset())
 
     def shown(self, destination: Object) -> Shown | None:
-        """Return what a destination routes to, or None if it is not this rollout's."""
+        """Return which of the rollout's pods a VirtualService destination reaches, usually as a revision ID.
+
+        Return None if the destination's host is not one of this rollout's Services.
+        """
         service = service_of(destination["host"], self.namespace)
         subset = destination.get("subset")
         if service == self.service:
@@ -70,7 +73,7 @@ def _named(name: str) -> Shown:
 
 
 def root_of(destination_rule: Object, namespace: str) -> Root:
-    """Read a DestinationRule into a `Root`: its Service, the subsets that are revisions, and its other subsets."""
+    """Summarize a DestinationRule: its Service, the subsets that select a revision, and all other subsets."""
     host = destination_rule["spec"]["host"]
     subsets = destination_rule["spec"].get("subsets") or ()
     return Root(
@@ -88,9 +91,9 @@ def _is_revision(subset: Object) -> bool:
 
 
 def hiding_rules(rule: Object, others: Iterable[Object], namespace: str) -> list[str]:
-    """Return the names of the DestinationRules that hide this rule's subsets.
+    """Return the names of the DestinationRules in `others` that keep the subsets of `rule` from reaching the proxies.
 
-    Istio merges the rules for a host only if they have the same `exportTo`. Otherwise proxies get only the newest.
+    Istio merges the rules for a host only if they have the same `exportTo`. Otherwise proxies get only the newest rule.
     """
     host = service_of(rule["spec"]["host"], namespace)
     return [

@@ -22,7 +22,7 @@ from bluegreen.core.spec import RevisionId
 
 
 class PointedRoutes:
-    """A snapshot of a VirtualService that a rollout has switched. `revisions` are the revisions that it routes to."""
+    """A VirtualService as it was read, for undoing a rollout's changes to it. `revisions` are those it routes to."""
 
     def __init__(self, client: IstioClient, virtual_service: Object, roots: Iterable[Root]) -> None:
         self._client = client
@@ -47,9 +47,10 @@ class PointedRoutes:
         return cls(client, virtual_service, roots)
 
     async def release(self, *, to: str = "") -> None:
-        """Give up the VirtualService: remove the annotation that names its Rollout, and route to all revisions.
+        """Stop managing the VirtualService: remove the annotation that names its Rollout.
 
-        If `to` names another rollout that takes the VirtualService over, the routes are left unchanged.
+        By default, the routes are also reset to reach the pods of all revisions. Pass `to`, the name of a rollout that
+        takes the VirtualService over, to keep the routes as they are.
         """
         steps = () if to else tuple(self.steps())
         await self._client.patch(VIRTUAL_SERVICE, self._virtual_service, *steps, notes={MANAGED_BY: None})
@@ -75,7 +76,7 @@ class PointedRoutes:
         return body
 
     def _root(self, destination: Object) -> Root | None:
-        """Return the `Root` (a Service and its revisions) that a route destination points into.
+        """Return the rollout's Service and revisions (a `Root`) that a VirtualService destination belongs to.
 
         Return None if the destination was not written by a rollout.
         """

@@ -31,8 +31,9 @@ class IstioRouter:
     """Implements `Router` with a VirtualService. The constructor raises `SpecError` if the options are invalid.
 
     The API server knows neither when proxies apply a change (usually within a quarter of a second) nor which requests
-    are in flight. So the router reports a switch as propagated and drained at once. Use a probe or the policy's delays
-    to wait for the proxies. `prepare` waits `settleSeconds` for the proxies to learn of a new revision.
+    are in flight. So right after a switch, the router reports it as propagated and the old revision as drained. To wait
+    for the proxies, configure a probe or a delay in the rollout's policy. Before a switch, `prepare` waits
+    `settleSeconds` for the proxies to learn of a new revision.
     """
 
     def __init__(self, api: Api, caches: Informers, layer: RouterContext) -> None:

@@ -114,9 +114,9 @@ class SlotRoutes:
         return cls(virtual_service, root, active, preview_routes(virtual_service, options), options.mirror_percentage)
 
     def shown(self, slot: Slot) -> Shown:
-        """Return which revision the active or the preview routes (`slot`) point to.
+        """Return the revision that the live-traffic routes or the preview routes point to. `slot` picks which.
 
-        For the preview, the destination of mirrored live traffic counts too.
+        If live requests are mirrored, the mirror's destination is also treated as a preview destination.
         """
         routes = self.active if slot is Slot.ACTIVE else self.preview
         targets = {self.root.shown(target) for route in routes for target in route.live}

@@ -17,10 +17,10 @@ from bluegreen.errors import Problem
 
 
 def problems(virtual_service: Object, rollout: Rollout, options: Options, root: Root | None = None) -> list[Problem]:
-    """Return the problems that keep this VirtualService from serving as one of the rollout's routers.
+    """Return the reasons why the `istio` router cannot switch this VirtualService for this rollout.
 
-    Paths are relative to the VirtualService. `root` describes its DestinationRule (see `root_of`). Without it, the
-    checks that need the DestinationRule are skipped.
+    Each problem's field path is relative to the VirtualService. `root` summarizes the DestinationRule (see `root_of`).
+    If `root` is None, the checks that need the DestinationRule are skipped.
     """
     if options.root_service:
         root = root or Root(options.root_service, rollout.namespace, subsets=False)
@@ -72,7 +72,10 @@ def _missing_route_problems(virtual_service: Object, options: Options) -> Iterat
 
 
 def _in_series_problems(route: Route, rollout: Rollout, root: Root | None) -> list[Problem]:
-    """Find a destination whose Service another router switches. Traffic would move twice, or reach no pods."""
+    """Report a route destination whose Service has its selector switched by another router.
+
+    With two routers switching the same traffic, it would move twice, or reach no pods.
+    """
     switched = switched_services(rollout)
     for destination in route.destinations:
         if (service := service_of(destination["host"], rollout.namespace)) in switched:
@@ -87,7 +90,7 @@ def _in_series_problems(route: Route, rollout: Rollout, root: Root | None) -> li
 
 
 def _mirror_problems(route: Route, root: Root) -> list[Problem]:
-    """Find a `mirror` to another destination, which mirroring to the preview would overwrite."""
+    """Report a route whose `mirror` field is already in use, because mirroring to the preview would overwrite it."""
     mirror = route.body.get("mirror")
     if mirror is None or root.shown(mirror) is not None:
         return []
