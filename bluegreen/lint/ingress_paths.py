@@ -180,9 +180,9 @@ def _virtual_service(obj: Part, context: Surroundings) -> Iterator[IngressPath]:
 
 
 def _preview_routes(obj: Part, context: Surroundings) -> set[str]:
-    """Return the names of the routes in `obj` that the RolloutPolicy's routers use for preview traffic.
+    """Return the names of the entries in the routing object `obj` that the RolloutPolicy uses for preview traffic.
 
-    `obj` is an Istio VirtualService or a Gateway API route. The Gateway API calls these entries rules.
+    The entries are the routes of an Istio VirtualService, or the rules of a Gateway API route such as an HTTPRoute.
     """
     routes = set[str]()
     (key, names) = _ROUTER_OPTIONS.get(obj.at("kind").text, ("", ""))

@@ -19,13 +19,17 @@ _NEG: Final = "cloud.google.com/neg"
 _BINDING_REMEDY: Final = "switch traffic at the load balancer: in the policy's routers, replace service with alb"
 _NLB_REMEDY: Final = f"set {_NLB}nlb-target-type: instance, so that traffic follows the Service through kube-proxy"
 _MANAGED_REMEDY: Final = (
-    "switch traffic at the load balancer: replace the service router with gatewayApi, and set its pools option"
+    "switch traffic at the load balancer: in the policy, replace the service router with the gatewayApi router, "
+    "and set its pools option (a fixed set of Services that revisions reuse)"
 )
 """The remedy for load balancers whose controller reverts changes made by others."""
 
 
 def ip_targets(context: Surroundings) -> Iterator[Hit]:
-    """Find load balancers that remove the old pods before the new ones are healthy when the Service is switched."""
+    """Find load balancers that send the active Service's traffic directly to pod IPs.
+
+    When the Service is switched, they remove the old pods before the new ones pass health checks, so requests fail.
+    """
     active = context.rollout.strategy.active_service
     if not any(router.kind == "service" for router in context.rollout.policy.routers):
         return
@@ -47,8 +51,8 @@ def ip_targets(context: Surroundings) -> Iterator[Hit]:
 def _ingress_targets(context: Surroundings, active: str, by_service: bool) -> Iterator[Part]:
     """Yield the ALB Ingresses that send the active Service's traffic directly to pod IPs (target type `ip`).
 
-    `by_service` is true if the Service itself is annotated with that target type. It then applies to Ingresses that set
-    none.
+    `by_service` is true if the Service itself is annotated with target type `ip`. ALB Ingresses that specify no target
+    type inherit the Service's, so they are then yielded too.
     """
     owners = {id(path.at.owner): Part(path.at.owner, (), path.at.owner) for path in paths_to(context, active)}
     for owner in owners.values():
@@ -85,7 +89,7 @@ def _nlb_targets(service: Part) -> Iterator[Part]:
 
 
 def _neg_targets(service: Part) -> Iterator[Part]:
-    """Yield the annotation that enables GKE network endpoint groups, for an Ingress or standalone."""
+    """Yield the Service's `cloud.google.com/neg` annotation if it makes GKE send traffic directly to pod IPs."""
     annotation = service.at("metadata", "annotations", _NEG)
     try:
         config = Part(json.loads(annotation.text or "null"))

@@ -17,7 +17,7 @@ from bluegreen.lint.surroundings import Surroundings
 class Hit:
     """One place where a lint rule found a problem.
 
-    It holds the field, and the values for the `{name}` placeholders in the rule's message and suggested fix.
+    `at` is the offending field. `values` fill the `{name}` placeholders in the rule's message and suggested fix.
     """
 
     at: Part

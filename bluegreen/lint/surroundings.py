@@ -97,7 +97,7 @@ class ObjectIndex:
 
 
 def _words(value: JSON) -> Iterator[str]:
-    """Yield the words of all strings in a JSON value. This finds Service names even inside host names."""
+    """Yield the words of all strings in a JSON value. Host names are split too, so Service names in them are found."""
     if isinstance(value, str):
         yield from _WORD.findall(value)
     elif isinstance(value, dict | Mapping):

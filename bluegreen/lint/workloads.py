@@ -39,8 +39,8 @@ def left_behind(context: Surroundings) -> Iterator[Hit]:
 def other_autoscaler(context: Surroundings) -> Iterator[Hit]:
     """Find autoscalers that were probably meant for the rollout but target something else.
 
-    A typical case is a `scaleTargetRef` that still says `kind: Deployment`. It is reported if it uses the name of the
-    rollout or of its `workloadRef`.
+    An autoscaler is reported if its `scaleTargetRef` has the name of the rollout or of the rollout's `workloadRef`, but
+    does not refer to a Rollout. Typically it still says `kind: Deployment` after a migration.
     """
     rollout = context.rollout
     replaced = rollout.workload_ref.name if rollout.workload_ref else ""
@@ -58,7 +58,9 @@ def other_autoscaler(context: Surroundings) -> Iterator[Hit]:
             and not (kind == "Deployment" and name in other_deployments)
         ):
             scaled = (
-                f"{kind} {name}" if kind != "Rollout" else f"a Rollout of {target.at('apiVersion').text or 'no group'}"
+                f"{kind} {name}"
+                if kind != "Rollout"
+                else f"a Rollout with apiVersion {target.at('apiVersion').text or 'unset'}"
             )
             owner = f"{autoscaler.at('kind').text} {name_of(autoscaler)}"
             yield Hit(target, {"object": owner, "target": scaled, "name": rollout.name})

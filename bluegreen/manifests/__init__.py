@@ -92,9 +92,9 @@ def read(
 ) -> Loaded:
     """Load all rollouts from the given paths, with warnings and notes. Paths are as in `load_path`.
 
-    `check` and `check_around` are optional validation functions from a backend. `check` gets each rollout.
-    `check_around` also gets its related objects, such as Ingresses. Both run only if the manifests have no other
-    errors. The problems that they return are reported with a file and line, like all others.
+    `check` and `check_around` are optional validation functions from a backend. `check` is called with each rollout.
+    `check_around` is called with each rollout and its related objects, such as Ingresses. Both run only if the
+    manifests have no other errors. The problems that they return are reported with a file and line, like all others.
 
     `namespace` is the default for objects that specify none. `elsewhere` lists the kinds that may be declared in other
     files: a missing object of such a kind is only a warning. If it includes `Rollout`, no rollout is required.

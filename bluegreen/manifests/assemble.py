@@ -188,7 +188,10 @@ def _declare(at: Field, kind: str, version: str, declared: DeclaredObjects) -> N
 
 
 def _check_other_kind(root: MapNode, source: Source, problems: ProblemList) -> bool:
-    """Return True if a document of an unknown kind or version can be skipped. Report a likely mistake as an error."""
+    """Return True if a document whose kind or apiVersion bluegreen does not read can safely be skipped.
+
+    If it looks like a mistake, such as a misspelled `Rollout`, report an error and return False.
+    """
     kind = scalar_at(root, "kind")
     version = scalar_at(root, "apiVersion")
     for key, word in (("apiVersion", version), ("kind", kind)):

@@ -1,4 +1,4 @@
-"""Compute a rollout's effective policy: its own values, then the namespace default, then the cluster default."""
+"""Merge the RolloutPolicies for a rollout. Its own overrides the namespace default, which overrides the cluster's."""
 
 from __future__ import annotations
 
@@ -43,9 +43,10 @@ class EffectivePolicy:
         return {source: policy.metrics for source, policy in self.declared.items()}
 
     def resolve(self, metrics: Mapping[str, Sequence[ResolvedMetric]]) -> RolloutPolicy:
-        """Merge the policies into one `RolloutPolicy` that records the origin of each value.
+        """Merge the rollout's own policy with the namespace and cluster defaults into one `RolloutPolicy`.
 
-        `metrics` holds the metrics of the rollout's analyses, with their settings already applied.
+        The result also records which policy each value came from. `metrics` holds the metrics of each of the rollout's
+        analyses, and is used only to record where their settings came from.
         """
         merged = dict[str, Any]()
         sources = dict[str, PolicySource]()

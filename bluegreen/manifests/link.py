@@ -165,7 +165,10 @@ def _analyses_of(
     *,
     incomplete: bool,
 ) -> Mapping[str, ResolvedAnalysis]:
-    """Resolve a rollout's analyses, keyed by field name. `settings` are the metric settings of its policies."""
+    """Build a rollout's pre- and post-promotion analyses from their templates, keyed by Rollout field name.
+
+    `settings` are the per-metric settings from the rollout's RolloutPolicies.
+    """
     analyses = {
         key: resolve_analysis(declared, collector(), rollout.at, settings) for key, declared in rollout.analyses.items()
     }
@@ -226,7 +229,7 @@ def _report(
 def _problem_field(
     declared: DeclaredRollout, services: Sequence[DeclaredService], policy: EffectivePolicy, path: Path
 ) -> Field:
-    """Return the manifest field that the path of a `Problem` refers to."""
+    """Return the field in the Rollout, a Service or a policy at which to report a validation error with this `path`."""
     if path[:2] == ("spec", "policy") and (policy_field := policy.place(path[2:])):
         return policy_field
     if path[:1] == ("Service",):

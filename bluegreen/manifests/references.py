@@ -40,8 +40,8 @@ def services_of(
 ) -> list[DeclaredService]:
     """Return the rollout's Services, after checking them against its pod template.
 
-    A missing Service is normally an error. `elsewhere` allows it to be defined in other files, which makes it a
-    warning. It is not reported at all if `incomplete` is true, which means that some input could not be read.
+    A missing Service is normally an error. If `elsewhere` is true, the Service may be in other files, so it is only a
+    warning. If `incomplete` is true, some input could not be read, so a missing Service is not reported at all.
     """
     services: list[DeclaredService] = []
     template = rollout.pod or _workload_pod(rollout, declared, report=elsewhere and not incomplete)

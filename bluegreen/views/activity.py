@@ -13,11 +13,13 @@ from bluegreen.views.hooks import hooks_in
 
 
 def activity_of(rollout: Rollout, record: Record, snapshot: Snapshot, now: datetime) -> str:
-    """Return a short status line if the release is only waiting for a hook or for the preview Service.
+    """Return a status line for a routine wait, such as `Running hook beforePreview/migrate`, or else "".
 
-    Text output shows this line in place of the phase and its message. Otherwise the result is an empty string. It is
-    also empty if an observation or an action failed, or if live traffic is on an unexpected revision, so that the
-    phase's message about the problem stays visible.
+    A wait is routine if the release is only waiting for a hook or for the preview Service. Text output then shows this
+    line in place of the phase and its message.
+
+    A wait is not routine if an observation or an action failed, or if live traffic is on an unexpected revision. The
+    phase's message about the problem then stays visible.
     """
     phase = record.phase
     routers = [layer.seen.value for layer in snapshot.layers if isinstance(layer.seen, Observed)]
@@ -44,7 +46,10 @@ def _hook_is_running(rollout: Rollout, record: Record, gate: str, now: datetime)
 
 
 def _waits_for_preview(rollout: Rollout, record: Record, workloads: WorkloadsState, routers: list[RouterState]) -> bool:
-    """Return True if the new revision is available, and its pre-promotion gates wait for the preview route."""
+    """Return True if the release is only waiting for preview traffic to be routed to the new revision.
+
+    The revision's replicas are then available, but its pre-promotion gates have not started yet.
+    """
     strategy = rollout.strategy
     if not strategy.preview_service or not rollout.replicas or record.waived() or record.current == record.stable:
         return False

@@ -75,7 +75,10 @@ def runs_in(record: Record) -> tuple[AnalysisRun, ...]:
 
 
 def with_final_phases(run: AnalysisRun) -> AnalysisRun:
-    """Return the analysis run for display. If it has ended, metrics that had not finished show the run's phase."""
+    """Return the analysis run for display, so that no metric of a finished run appears to be still running.
+
+    If the run has ended, each unfinished metric gets the run's final phase, such as Failed.
+    """
     if not run.phase.is_terminal:
         return run
     metrics = (metric if metric.phase.is_terminal else attrs.evolve(metric, phase=run.phase) for metric in run.metrics)
@@ -119,7 +122,7 @@ def measurement_counts(metric: MetricResult) -> str:
 
 
 def new_measurements(before: AnalysisRun | None, after: AnalysisRun | None) -> Iterator[str]:
-    """Yield a line of text for each measurement that is in `after` but not in `before`."""
+    """Yield a line of text for each new measurement. `before` and `after` are successive states of an analysis run."""
     known = {
         (metric.name, measurement.number)
         for metric in (before.metrics if before and after and before.id == after.id else ())

@@ -1,4 +1,7 @@
-"""Splits a rollout's history into release attempts. Also recognizes pauses, and revisions adopted while live."""
+"""Splits a rollout's history into release attempts.
+
+Also has helpers that tell why a rollout is paused, and whether bluegreen took over a revision that was already live.
+"""
 
 from __future__ import annotations
 
@@ -19,9 +22,9 @@ _ROLLBACKS: Final = ("RolledBack", "FastRolledBack")
 class Attempt:
     """One attempt to release a revision.
 
-    `result` is Argo Rollouts' term for how it ended, such as `Promoted`, or empty while it is in progress. An attempt
-    that turns into a rollback gets its result (`RolledBack` or `FastRolledBack`) at once. `ended` is the history entry
-    that ended the attempt, or None.
+    `result` is Argo Rollouts' term for the attempt's result, such as `Promoted`, or empty if there is none yet. For a
+    rollback, it is `RolledBack` or `FastRolledBack` as soon as the rollback starts. `ended` is the history entry that
+    ended the attempt, or None.
     """
 
     began: datetime

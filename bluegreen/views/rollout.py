@@ -61,7 +61,7 @@ class LayerView:
     in_flight: tuple[str, ...] | None = None
 
     def busy(self, revision: str) -> bool:
-        """Return True if clients may still be connected to this revision, which has lost its live traffic."""
+        """Return True if this router may still have connections to `revision`, which no longer gets live traffic."""
         return not self.drained and (self.in_flight is None or revision in self.in_flight)
 
 
@@ -94,14 +94,15 @@ class RevisionView:
 
 @frozen
 class RolloutView:
-    """The state of one rollout at one moment.
+    """The state of one rollout at one point in time, for display.
 
     - `until` is the latest time at which the phase ends automatically, if known.
     - `gate` is the gate that the release is waiting for. `gates` are all gates evaluated so far in this attempt.
-    - `declared` differs from `current` until the release of the declared revision starts.
+    - `declared` is the revision in the manifest. It becomes the `current` revision when its release starts.
     - `waived` is the reason why this attempt skips its gates and hooks.
-    - `driver` identifies the supervisor: a process ID on this machine, otherwise a name.
-    - `policy` holds the policy values by field name.
+    - `driver` identifies the process that runs the rollout, such as `bluegreen run`. It is a process ID if that process
+      is on this machine, otherwise a name.
+    - `policy` holds the RolloutPolicy values by field name.
     """
 
     name: str
@@ -141,7 +142,7 @@ class RolloutView:
     def describe(self, target: str) -> str:
         """Describe where a router sends traffic, such as `revision 2 (3f2a91c0de)` or `no revision`.
 
-        `target` is a revision ID, or a string that stands for any other destination.
+        `target` is the router's destination: a revision ID, or a marker for no revision or for something unmanaged.
         """
         if (number := self.revision_numbers.get(target)) is not None:
             return f"revision {number} ({target})"
@@ -179,10 +180,10 @@ class RolloutView:
 
     @property
     def waits_for_operator(self) -> bool:
-        """True if the release is paused, or at a post-promotion gate, and no timer will continue it.
+        """True if the release is waiting, and no timer will end the wait.
 
-        That usually means that a user has to act. However, it is also True while the gate's analysis or hook is still
-        running.
+        The release is then paused or at a post-promotion gate. It may be waiting for a user to act, or for a gate's
+        analysis or hook to finish.
         """
         waits = self.phase == Paused.__name__ or (self.phase == Promoting.__name__ and bool(self.reason))
         return waits and self.until is None
@@ -229,7 +230,11 @@ def view_of(
 
 
 def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot) -> tuple[str, str]:
-    """Return the phase's name and message. A recorded Healthy phase is shown only if the snapshot confirms it."""
+    """Return the name and message of the phase to display.
+
+    This is normally the phase in the record. If the record says Healthy, but the snapshot shows too few available
+    replicas or a failed observation, the phase is shown as Progressing or Unknown instead.
+    """
     if record is None:
         return "Unknown", "nothing is recorded yet"
     phase = record.phase

@@ -56,8 +56,8 @@ class Arguments:
     `revision` says whether the `{{revision}}` placeholder is allowed. It is false for an analysis that runs without a
     Rollout.
 
-    `open` is None unless a template is being validated on its own. It then names the arguments that have no value yet,
-    because a Rollout is expected to supply them.
+    `open` is used when a template is validated without a Rollout. It names the arguments that have no value yet,
+    because a Rollout is expected to supply them. In all other cases it is None.
     """
 
     values: Mapping[str, str] = field(factory=dict[str, str])
@@ -155,10 +155,11 @@ def _split_path(path: str) -> list[str]:
 
 
 def arg_value(arg: DeclaredArg, rollout: Field | None) -> str | Arg:
-    """Return an analysis argument's value, or an `Arg` reference if it is looked up only when a metric is measured.
+    """Return the value of an analysis argument.
 
-    A `fieldRef` is read from `rollout`. If it points under `spec.template`, the lookup is postponed, because the image
-    may change before the measurement. Raises `Unreadable` after reporting an error.
+    Some values, such as secrets, are looked up only when a metric is measured. For those, return an `Arg` that says
+    where to find the value. This includes a `fieldRef` into `spec.template`, because the image may change before the
+    measurement. Any other `fieldRef` is read from `rollout` now. Raises `Unreadable` after reporting an error.
     """
     if arg.deferred is not None:
         return arg.deferred

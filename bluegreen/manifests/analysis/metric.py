@@ -73,7 +73,7 @@ class ResolvedMetric:
 
 
 def known_fields(at: Field) -> Field:
-    """Report the unknown fields of a metric, suggest the correct names, and return `at` unchanged.
+    """Report each unknown field name in the metric `at`, with a suggested correction. Return `at` unchanged.
 
     Unknown fields are errors, because ignoring a misspelled condition could make every measurement pass. Only the field
     names are checked here. The values are read later, after arguments are substituted. Raises `Unreadable` if the
@@ -133,11 +133,13 @@ def metric(at: Field, template: str, substitution: Substitution, settings: Setti
 
 
 def _skip_consistency_check(at: Field, substitution: Substitution, declared: Mapping[str, Any]) -> bool:
-    """Return True if the metric's `count` and limits should not be validated against each other.
+    """Return True to skip the check that a metric's `count` and limits, such as `failureLimit`, fit together.
 
-    That is the case if one of these fields depends on an argument that has no value yet. It is also the case if a
-    template that is validated on its own has an `interval` but no `count`. Such a metric runs forever, as in a canary's
-    background analysis, and gets a warning here.
+    The check is skipped in two cases:
+
+    - One of these fields uses an argument that has no value yet.
+    - The template is being validated without a Rollout, and the metric has an `interval` but no `count`. Such a metric
+      runs forever, as in a canary's background analysis. This function reports a warning for it.
     """
     if not substitution.open.isdisjoint(_RELATED_FIELDS):
         return True
@@ -149,7 +151,11 @@ def _skip_consistency_check(at: Field, substitution: Substitution, declared: Map
 
 
 def _check_consistency(at: Field, metric: Metric, overrides: Mapping[str, MetricSetting]) -> bool:
-    """Validate a metric and return True if it is valid. Errors point at the metric or policy field to fix."""
+    """Check that a metric's fields are valid and fit together. Return True if they do.
+
+    `overrides` holds the fields that a RolloutPolicy sets for this metric. An error in one of those is reported in the
+    policy, and any other error in the metric.
+    """
     problems = metric_problems(metric)
     for problem in problems:
         key = str(problem.path[0])

@@ -1,4 +1,4 @@
-"""Settings that select metrics by name: a RolloutPolicy's `metrics`, `dryRun` and `measurementRetention`."""
+"""Settings that apply to metrics by name: an analysis's `dryRun` and `measurementRetention`, a policy's `metrics`."""
 
 from __future__ import annotations
 
@@ -123,7 +123,7 @@ def metric_settings(at: Field) -> dict[str, MetricSettings]:
 def default_metric_settings(at: Field) -> dict[str, MetricSettings]:
     """Read the `metrics` field of a RolloutPolicy that sets the defaults for a namespace or the cluster.
 
-    Such a policy may only set the rules for missing data, such as `minSamples`. Other metric settings are errors.
+    Such a policy may only set how metrics handle missing data, such as `minSamples`. Other metric settings are errors.
     """
     elsewhere = dict.fromkeys(SETTINGS, "the policy of the rollout that uses the metric")
     settings = _settings(at, NO_DATA_RULES, elsewhere)

@@ -1,4 +1,4 @@
-"""Resolve an analysis: collect its templates, substitute arguments, validate the metrics and apply the rules."""
+"""Build an analysis from its templates: substitute arguments, validate the metrics, and apply rules like `dryRun`."""
 
 from __future__ import annotations
 
@@ -107,9 +107,9 @@ def resolve_templates(
 def resolve_by_itself(template: DeclaredTemplate, collector: TemplateCollector) -> ResolvedAnalysis:
     """Build an analysis from one AnalysisTemplate's own metrics, to find its errors without a rollout.
 
-    An argument without a value is not an error, because a rollout may supply it. A rollout may also combine this
-    template with others. Those may declare more arguments, or contain the metrics that this template's `dryRun` and
-    `measurementRetention` rules name.
+    Errors that a rollout could resolve are not reported. An argument may have no value, because a rollout may supply
+    one. An argument may be undeclared, and a `dryRun` or `measurementRetention` rule may match no metric, because a
+    rollout may combine this template with others that have the missing argument or metric.
 
     `collector` looks up the referenced templates and remembers them, so pass a new one for each call.
     """
@@ -193,7 +193,7 @@ def _report_undeclared(arg: DeclaredArg, known: Mapping[str, DeclaredArg]) -> No
 
 
 def _defaults(known: Mapping[str, DeclaredArg], given: Iterable[str], rollout: Field | None) -> dict[str, str | Arg]:
-    """Return the templates' default values for the arguments that are not in `given`."""
+    """Return the default values of the template arguments in `known`, except for the names in `given`."""
     values = dict[str, str | Arg]()
     for name, arg in known.items():
         if name not in given and arg.given:
@@ -218,8 +218,8 @@ def _resolve(
 ) -> ResolvedAnalysis:
     """Build one analysis from the metrics of all `parts`, in order.
 
-    A part is the name and spec of a template, or of the Rollout's own analysis field. The `dryRun` and
-    `measurementRetention` rules of any part apply to the metrics of all parts.
+    Each part is a `(name, spec)` pair for one source of metrics: a template, or the Rollout's own analysis field, such
+    as `prePromotionAnalysis`. The `dryRun` and `measurementRetention` rules of any part apply to all the metrics.
     """
     metric_fields = [(name, at) for name, part in parts for at in part.metrics]
     if len(metric_fields) > METRICS_MAX:

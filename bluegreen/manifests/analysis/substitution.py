@@ -36,7 +36,10 @@ class SubstitutedText:
     guessed: frozenset[str] = frozenset()
 
     def origin(self, index: int) -> int:
-        """Map an offset in `text` to the original string. A substituted value maps to the start of its placeholder."""
+        """Convert an offset in the substituted string to the offset in the original string, for error positions.
+
+        An offset inside an inserted value gives the start of the placeholder that the value replaced.
+        """
         begin, original, substituted = max(part for part in self.parts if part[0] <= max(index, 0))
         return original if substituted else original + index - begin
 
@@ -59,9 +62,12 @@ class Substitution:
     def metric(self, at: Field) -> Field:
         """Return the metric with its arguments substituted. An unknown placeholder is reported and left unchanged.
 
-        An argument may have no value yet when a template is validated without a Rollout. In a success or failure
-        condition, dummy values are then tried until the condition compiles. In the metric's `name`, the placeholder is
-        kept. In `provider` it is kept too. Any other field that uses the argument is treated as absent.
+        When a template is validated without a Rollout, an argument may have no value yet. What happens then depends on
+        the field that uses the argument:
+
+        - A success or failure condition gets dummy values. Several are tried, until the condition compiles.
+        - `name` and `provider` keep the placeholder.
+        - Any other field is treated as absent.
         """
         return evolve(at, value={key: self._field(at.child(key)) for key in at.value})
 
@@ -87,7 +93,7 @@ class Substitution:
             for key in at.value:
                 if "{{" in key:
                     at.child(key).error(
-                        "a field name cannot contain a placeholder", "write the name literally", key=True
+                        "a field name cannot contain a placeholder", "write the name without {{...}}", key=True
                     )
             return {key: self._substitute(at.child(key), allow_deferred=allow_deferred) for key in at.value}
         return (
@@ -157,7 +163,7 @@ class Substitution:
             message = (
                 f"{{{{{shortened(name)}}}}} is resolved at measurement time, so it can only be used under `provider`"
             )
-            at.error(message, "use a literal, or give the argument a fixed value", index=index)
+            at.error(message, "replace the placeholder with a value, or set the argument with value: ...", index=index)
         raise Unreadable
 
 

@@ -133,8 +133,8 @@ def templates_by_name(templates: Sequence[DeclaredTemplate]) -> TemplatesByName:
 class TemplateCollector:
     """Collects the templates that an analysis refers to, once each, in order of reference.
 
-    `complete` becomes false if a referenced template cannot be found. A missing template is normally an error. With
-    `quiet` it is not reported. With `elsewhere` it is a warning, because it may be declared in other manifests.
+    `complete` becomes false if a referenced template cannot be found. That is normally reported as an error. If `quiet`
+    is set, it is not reported. If `elsewhere` is set, the template may be in other files, so it is only a warning.
     """
 
     known: TemplatesByName

@@ -84,10 +84,10 @@ def _warn_conditions(entry: ResolvedMetric) -> None:
 
 
 def _fields_naming_host(host: re.Pattern[str], entry: ResolvedMetric, declared: DeclaredAnalysis) -> Iterator[Field]:
-    """Yield the manifest fields that make a metric's query mention the host name that `host` matches.
+    """Yield the manifest fields at which to warn that a metric queries the wrong Service.
 
-    This is the query field if the host is written there, or else the Rollout argument that supplies it. A warning about
-    querying the wrong Service points at these fields.
+    `host` matches that Service's host name. If the name is written in the metric's query, the query field is yielded.
+    If the name comes from an argument that the Rollout passes, that argument is yielded.
     """
     for at in _string_fields(entry.at.child("provider")):
         if not host.search(str(at.value)):

@@ -160,12 +160,15 @@ def _secret(at: Field) -> SecretKeyRef:
 
 
 def _reject_placeholders(at: Field) -> None:
-    """Report every placeholder in a hook. Hooks have no arguments, and get secrets through `valueFrom`."""
+    """Report each placeholder such as `{{args.NAME}}` in a hook as an error.
+
+    Unlike analyses, hooks have no arguments. They get secrets through `valueFrom`.
+    """
     message = "placeholders are not supported in hooks"
     if isinstance(at.value, str) and (match := _PLACEHOLDER.search(at.value)):
-        at.error(message, "use a literal, or valueFrom for a secret", index=match.start())
+        at.error(message, "write the value itself, or use valueFrom for a secret", index=match.start())
     for key in at.value if at.is_mapping else ():
         if _PLACEHOLDER.search(key):
-            at.child(key).error(message, "write the name literally", key=True)
+            at.child(key).error(message, "write the name without {{...}}", key=True)
     for child in at.children():
         _reject_placeholders(child)

@@ -216,7 +216,7 @@ _FOR: Mapping[str, Reader] = {"rolloutRef": _rollout_ref, "defaultFor": choice(D
 
 
 def check_listen(declared: DeclaredPolicy, services: Sequence[str]) -> None:
-    """Report each key of `local.listen` that is not one of the rollout's Services."""
+    """Report each key of the policy's `local.listen` (listen addresses by Service name) that is not in `services`."""
     local: LocalSpec = declared.fields.get("local", LocalSpec())
     for entry in declared.at.child("local").child("listen").children():
         key = str(entry.path[-1])

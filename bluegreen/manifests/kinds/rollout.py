@@ -35,8 +35,9 @@ WORKLOADS = ("Deployment", "ReplicaSet", "PodTemplate")
 class DeclaredRollout:
     """A Rollout as read from a manifest, before it is linked to other objects.
 
-    `values` holds the simple fields, keyed by `Rollout` attribute name. `analyses` holds the unresolved analyses, keyed
-    by field name. `pod` is None after an error, and `policy` is None without a `spec.policy`.
+    `values` holds the fields that need no further processing, keyed by `Rollout` attribute name. `analyses` holds the
+    pre- and post-promotion analyses by field name, before their templates are looked up. `pod` is the pod template, or
+    None if it could not be read. `policy` is None if the Rollout has no `spec.policy`.
     """
 
     at: Field

@@ -52,8 +52,8 @@ def service(at: Field) -> DeclaredService:
 def check_service(declared: DeclaredService, pod: PodTemplate, role: Mapping[str, str]) -> None:
     """Check that a Service's selector and target ports match the pod template.
 
-    `role` holds the labels from the Rollout's `activeMetadata` or `previewMetadata`. Pods get them only after this
-    Service routes to them, so selecting on them gives a warning.
+    `role` holds the labels from the Rollout's `activeMetadata` or `previewMetadata`. A selector that uses one of these
+    labels gets a warning, because pods receive the labels only after the Service has been switched to those pods.
     """
     name = declared.service.name
     spec = declared.at.child("spec")

@@ -79,7 +79,8 @@ class Field:
     def error(self, message: str, remedy: str = "", *, key: bool = False, index: int | None = None) -> None:
         """Report an error in this field. Only the first error of each field is kept.
 
-        The error points at the value, at its character `index`, or at the field's name if `key` is true.
+        The error points at the field's value. Pass `index` to point at one character of a string value, or `key=True`
+        to point at the field's name.
         """
         if self.path in self.document.reported:
             return
@@ -91,7 +92,7 @@ class Field:
     def warn(self, message: str, remedy: str = "", *, key: bool = False, rule: str = "") -> None:
         """Report a warning about a value that is valid but may be a mistake.
 
-        `rule` is the name of the lint rule. The warning is dropped if a `bluegreen.dev/allow` annotation allows it.
+        `rule` is the name of the lint rule. A `bluegreen.dev/allow` annotation can suppress the warning by that name.
         """
         if not rule or not self.problems.allowances.allow(rule, self.document.value):
             mark = self.document.mark(self.path, key=key)

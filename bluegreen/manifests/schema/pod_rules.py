@@ -44,7 +44,7 @@ def rows(at: Field, key: str) -> list[Field]:
 
 
 def _until_full(items: Iterable[Field]) -> Iterator[Field]:
-    """Yield fields until the error limit is reached, because locating further errors would waste time."""
+    """Yield `items`, but stop once the maximum number of errors has been reported, since no more would be shown."""
     return takewhile(lambda item: not item.problems.full, items)
 
 

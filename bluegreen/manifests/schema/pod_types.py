@@ -97,7 +97,10 @@ def check_type(at: Field, kind: str, ancestors: tuple[_Object, ...] = ()) -> Non
 
 
 def _null_as_empty(at: Field, kind: str) -> Field:
-    """Treat a null list item as an empty object, if `kind` is an object type."""
+    """Return the null list item `at` as an empty mapping if `kind` is an object type, such as `Container`.
+
+    For any other type, return `at` unchanged.
+    """
     return evolve(at, value={}) if kind in pod_types().fields else at
 
 

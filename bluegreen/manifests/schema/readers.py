@@ -85,7 +85,7 @@ def name(at: Field) -> str:
 
 
 def host_name(at: Field) -> str:
-    """Read a Service or namespace name. It is used in host names, so each part is limited to 63 characters."""
+    """Read a Service or namespace name. As in a host name, each dot-separated part is limited to 63 characters."""
     value = name(at)
     _check_length(at, max(value.split("."), key=len), _HOST_PART_MAX)
     return value

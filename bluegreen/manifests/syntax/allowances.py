@@ -1,4 +1,4 @@
-"""Track which warnings the manifests suppress, and which suppressions were used."""
+"""Track the `bluegreen.dev/allow` annotations that suppress lint warnings, and which of their entries were used."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class Allowances:
     def of(self, obj: Mapping[str, JSON]) -> list[Allowance]:
         """Return the entries of an object's `bluegreen.dev/allow` annotation, each of which suppresses a lint rule.
 
-        The entries are cached, so an entry that was marked as used stays marked.
+        Repeated calls return the same entry objects, so they remember whether they have suppressed a warning.
         """
         if id(obj) not in self._known:
             self._known[id(obj)] = obj, list(allowances_of(Part(obj)))

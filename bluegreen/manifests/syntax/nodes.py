@@ -238,9 +238,10 @@ def explain_error(error: yaml.YAMLError, source: Source) -> tuple[Mark, str, str
 
 
 def explain_braces(line: str) -> tuple[str, str] | None:
-    """Return the message and remedy for a line whose `{{ }}` breaks the YAML syntax.
+    """Return the error message and suggested fix for a line whose `{{ }}` breaks the YAML syntax.
 
-    Returns None if the line has no `{{`, or only quoted analysis placeholders.
+    The cause is an unquoted placeholder such as `{{args.NAME}}`, or an unrendered template such as a Helm chart.
+    Returns None if the line has neither.
     """
     if bare := _BARE.search(line):
         return "a string that starts with {{ must be quoted", f'write "{bare[1]}"'
@@ -248,7 +249,11 @@ def explain_braces(line: str) -> tuple[str, str] | None:
 
 
 def _find_paste_artifact(mark: Mark, source: Source) -> tuple[Mark, str, str] | None:
-    """Look for a copy-and-paste artifact in the line of the error, the previous line and the first line."""
+    """Look for a copy-and-paste mistake that explains the YAML syntax error at `mark`, such as a Markdown code fence.
+
+    The line of the error, the line before it and the first line of the file are searched. Return the position, the
+    error message and the suggested fix, or None.
+    """
     for number in dict.fromkeys((*range(max(mark.line - 1, 0), min(mark.line + 1, len(source.lines))), 0)):
         line = source.lines[number]
         if line.lstrip().startswith(("```", "~~~")):

@@ -194,7 +194,11 @@ def shortened(text: str, max_length: int = 40) -> str:
 
 
 def _without_secret_at(line: str, masked: str, column: int, message: str) -> str:
-    """Mask a secret that YAML read as an alias (`*name`) or a tag (`!name`), since the message then quotes the name."""
+    """Return the error `message` with any secret that it quotes masked.
+
+    YAML reads an unquoted password that starts with `*` or `!` as an alias or a tag, and the resulting error quotes it.
+    `masked` is `line` with its secrets masked, and shows whether the text at `column` is a secret.
+    """
     name = re.match(r"[*!]+([^\s,}\]]+)", line[column:])
     if name is None or masked[column : column + name.end()].strip("*"):
         return message

@@ -79,7 +79,8 @@ def scalar_value(word: str) -> JSON:
 def file_mode(word: str) -> int | None:
     """Parse an unquoted octal file mode, such as `0755` or `0o755`. Return None if the scalar is not one.
 
-    Kubernetes' YAML library reads both as 493. In other fields, a leading zero is more likely a mistake.
+    Kubernetes reads both forms as decimal 493. They are accepted only for file modes, because a leading zero in any
+    other field is more likely a mistake.
     """
     return int(word.lower().removeprefix("0o"), 8) if len(word) <= 10 and _OCTAL.fullmatch(word) else None
 

@@ -57,7 +57,10 @@ class Document:
         return mark if key or not isinstance(node, ScalarNode) or not node.word else node.mark
 
     def within(self, path: Path, index: int) -> Mark:
-        """Return the position of character `index` of the string at `path`. Fall back to the string's position."""
+        """Return the file position of character `index` in the string value at `path`.
+
+        If that character cannot be located, return the position of the whole string.
+        """
         node = self._locate(path)[1]
         mark = text_position(self.source, node, index) if isinstance(node, ScalarNode) else None
         return mark or self.mark(path)
@@ -252,7 +255,10 @@ def text_position(source: Source, node: ScalarNode, index: int) -> Mark | None:
 
 
 def _visible_characters(source: Source, node: ScalarNode) -> Iterator[tuple[str, int, int, int]]:
-    """Yield each non-whitespace source character from the node onward, with its line, column and source width."""
+    """Yield `(character, line, column, width)` for each non-whitespace character from `node` to the end of the file.
+
+    An escape sequence is yielded as the character that it stands for. `width` is its length in the file.
+    """
     line = node.mark.line
     column = node.mark.column + (node.style in ("'", '"'))
     if node.style in ("|", ">"):
