@@ -20,12 +20,18 @@ class LastObserved(Generic[T]):
         self._waited = True
 
     def observe(self, value: T) -> None:
-        """Store a value that was just read, but only if it is the first read since `wait` was called."""
+        """Store the state just read from the adapter, if this is the first read since `wait` was called.
+
+        That first read is taken to be the engine's. Later ones may come from other code, and are ignored.
+        """
         if self._waited:
             self.value = value
             self._waited = False
 
     def wait(self) -> T:
-        """Return the stored value, for `changed()` to compare against. The next `observe` call will replace it."""
+        """Return the state that the engine last read, so that the adapter's `changed()` can wait for it to change.
+
+        This method does not block. The next `observe` call will replace the stored state.
+        """
         self._waited = True
         return self.value

@@ -118,7 +118,7 @@ class _SlotProbe:
         """True if the slot routes to a revision that probes have not confirmed yet."""
 
     def reset(self, target: RevisionId | None) -> None:
-        """Discard the responses so far, and start counting for the revision `target`."""
+        """Reset the count of successful probes, and from now on expect responses from the revision `target`."""
         self._target = target
         self._answers = []
         self._confirmed = False
@@ -142,7 +142,10 @@ class _SlotProbe:
         return failure or f"confirming the switch: revision {target} has answered {len(self._answers)} probes"
 
     async def _probe_once(self, target: RevisionId) -> str:
-        """Send a probe, unless one was just sent. Return the reason if it fails, and otherwise an empty string."""
+        """Send one HTTP probe to check that the revision `target` answers, unless a probe was sent very recently.
+
+        Return an error message if the probe fails or that revision did not answer, and otherwise an empty string.
+        """
         loop = asyncio.get_running_loop()
         if loop.time() - self._probed_at < AGAIN_S / 2:
             return ""

@@ -131,7 +131,10 @@ class CloudWatch:
 
 
 async def _fetch(client: Any, parsed: _CloudWatchQuery) -> list[dict[str, JSON]]:
-    """Return every series in full. Raises `BackendError` if AWS omits any data, since partial data can mislead."""
+    """Run a CloudWatch query, following pagination, and return all of its series.
+
+    Raises `BackendError` if AWS omits any data, because partial data can mislead.
+    """
     now = datetime.now(UTC)
     results = list[dict[str, JSON]]()
     token = ""

@@ -206,7 +206,7 @@ def _kill(process: asyncio.subprocess.Process) -> None:
 def _without_cut_word(text: str) -> str:
     """Remove the partial line at the start of truncated output, or the partial word if there is no line break.
 
-    The fragment could be the end of a secret, which masking would not recognise.
+    Truncation may have cut through a secret. The remaining part would not be recognised and masked, so it could leak.
     """
     boundary = re.search(r"\n", text) or re.search(r"\s", text)
     return text[boundary.end() :].lstrip() if boundary else ""

@@ -47,7 +47,8 @@ class Context:
 def services_of(rollout: Rollout) -> dict[str, str]:
     """Return the base URL at which each of the rollout's Services is reachable on the local machine.
 
-    The address comes from the policy's `local.listen`. If that has no entry, the Service's first port is used.
+    The address comes from the `local.listen` setting in the rollout's policy. A Service that is not listed there gets
+    127.0.0.1 and the Service's first port.
     """
     defaults = {service.name: f"127.0.0.1:{service.ports[0].port}" for service in rollout.services if service.ports}
     return {name: f"http://{address}" for name, address in {**defaults, **rollout.policy.local.listen}.items()}

@@ -235,7 +235,10 @@ def _request_v2(parsed: _DatadogQuery, address: URL, until: int) -> HttpRequest:
 
 
 def _parse_v1(reply: Reply) -> float | NoData:
-    """Return the newest non-null value of the only series. The last points of a series are often still null."""
+    """Return the newest non-null value of the single series in a Datadog API v1 response.
+
+    Nulls are skipped because Datadog often has no value yet for the latest points.
+    """
     document = reply.json()
     with parsing(reply, "Datadog"):
         if document["status"] != "ok":
@@ -245,13 +248,13 @@ def _parse_v1(reply: Reply) -> float | NoData:
         ]
     non_empty = [values for values in points if values]
     if len(non_empty) > 1:
-        message = f"the query returns {len(non_empty)} series, but API v1 would evaluate only one"
+        message = f"the query returns {len(non_empty)} series, but only one is supported with API v1"
         raise PermanentBackendError(message, remedy="aggregate them, or set apiVersion: v2 to get a list")
     return non_empty[0][-1] if non_empty else NoData()
 
 
 def _parse_v2(reply: Reply) -> float | NoData | Reading:
-    """Return the result as a number. For a grouped query, return all numbers with the tags of their groups."""
+    """Return the number in a Datadog API v2 response. For a `by {tag}` query, return each group's number and tags."""
     document = reply.json()
     with parsing(reply, "Datadog"):
         if errors := document.get("errors") or document["data"].get("errors"):

@@ -153,7 +153,11 @@ class Kong:
         return dict(zip(self._services, services, strict=True)), dict(zip(revisions, addresses, strict=True))
 
     async def _set_targets(self, target: Target, before: Sequence[str] | None) -> None:
-        """Make the revision's upstream contain exactly its replicas. New targets are added before old ones go."""
+        """Update the Kong upstream of one revision to contain exactly the replica addresses in `target`.
+
+        `before` has the upstream's current addresses, or is None if the upstream must be created. New addresses are
+        added before old ones are removed.
+        """
         upstream = f"/upstreams/{self._upstream(target.revision)}"
         if before is None:
             await self._request("PUT", upstream, {"tags": [self._owner_tag]})
@@ -198,7 +202,10 @@ class Kong:
             offset = f"&offset={quote(page['offset'])}"
 
     async def _request(self, method: str, path: str, body: object = None, *, missing: bool = False) -> Any:
-        """Send a request and return its JSON response. For a DELETE, or with `missing`, HTTP 404 returns None."""
+        """Send a request to Kong's Admin API and return its JSON response.
+
+        HTTP 404 returns None instead of raising if the method is DELETE or `missing` is True.
+        """
         headers = dict[str, str]()
         token = ""
         if self._token is not None:

@@ -40,8 +40,9 @@ log = logging.getLogger("bluegreen")
 class Nginx(FileRouter):
     """A router for one nginx instance.
 
-    Options: `file` is the file that nginx includes, `pid` is nginx's PID file, and `status` is the URL at which nginx
-    returns `$NAME_status`.
+    Options: `file` is the configuration file that the router writes and nginx includes. `pid` is nginx's PID file.
+    `status` is a URL at which nginx reports the routes that it has loaded. For a file `shop.conf`, that URL must return
+    the variable `$shop_status`, which the file defines.
     """
 
     def __init__(self, layer: RouterContext) -> None:
@@ -147,7 +148,7 @@ def _cuts_connections(version: str, configuration: str) -> str:
     """Return advice if a reload of this nginx closes keep-alive connections, or an empty string if it does not."""
     number = re.search(r"/(\d+)\.(\d+)\.(\d+)", version)
     if number and tuple(map(int, number.groups())) < _KEEPALIVE_VERSION:
-        return f"this is nginx {'.'.join(number.groups())}; upgrade to 1.27.4 or later to avoid that"
+        return f"this is nginx {'.'.join(number.groups())}; upgrade to 1.27.4 or later to keep connections open"
     if not re.search(r"^\s*keepalive_min_timeout\s+[1-9]", configuration, re.MULTILINE):
         return "add keepalive_min_timeout 10s; to the http block of nginx's configuration"
     return ""

@@ -30,7 +30,11 @@ _HEADING: Final = "# A rollout writes this file. Keep your own routers and servi
 
 
 class Traefik(FileRouter):
-    """A router for one Traefik. Options: `file` is in a directory that it watches, and `api` is the URL of its API."""
+    """A router for one Traefik instance.
+
+    Options: `file` is the configuration file that the router writes, in a directory that Traefik watches. `api` is the
+    URL of Traefik's API.
+    """
 
     def __init__(self, layer: RouterContext) -> None:
         options = OptionReader(layer.options)
@@ -50,7 +54,10 @@ class Traefik(FileRouter):
         return _HEADING + yaml.safe_dump({"http": {"services": {**slots, **pools}}}, sort_keys=False)
 
     def parse(self, text: str) -> FileRoutes:
-        """Parse the Traefik file. A file with other content is rejected, because the next write would delete that."""
+        """Parse the routes from the Traefik configuration file that this router writes.
+
+        A file that also has other configuration is rejected, because the router's next write would delete that part.
+        """
         try:
             document = yaml.safe_load(text)
         except yaml.YAMLError:
@@ -93,7 +100,7 @@ class Traefik(FileRouter):
 
 
 def _only_service(service: Mapping[str, Any]) -> tuple[str, int]:
-    """Return the name and weight of the only member of the active or preview weighted service."""
+    """Return the name and weight of the single service that a Traefik weighted service forwards to."""
     (only,) = service["weighted"]["services"]
     return str(only["name"]), int(only.get("weight", 1))
 

@@ -103,7 +103,7 @@ class Webhook:
                 raise Conflict(f"{self._place} accepted the change, but then reported a different revision")
 
     async def _wait_until(self, is_applied: Callable[[RouterState], bool]) -> RouterState:
-        """Poll the server until it has applied an accepted change, and return that state."""
+        """Poll the webhook server until `is_applied` returns True for its routing state, and return that state."""
         try:
             async with asyncio.timeout(APPLY_TIMEOUT_S):
                 while True:
@@ -145,7 +145,10 @@ def _signed_headers(secret: str, body: bytes) -> dict[str, str]:
 
 
 def _status_error(response: ServerResponse, secret: str) -> BackendError:
-    """Return the error for a failed response. It includes the server's `error` field, unless that has the secret."""
+    """Return the error for a failed response from the webhook server.
+
+    The message quotes the response's `error` field, unless that field contains the signing key `secret`.
+    """
     message = f"{response.place} returned HTTP {response.status}"
     try:
         detail = _one_line(response.json_or_none()["error"])
@@ -190,9 +193,10 @@ def _parse_state(document: Any) -> RouterState:
 
 
 def _parse_slot(document: Mapping[str, Any], slot: str, prepared: Collection[Target] | None) -> Shown:
-    """Return the revision that the server's response names for the active or the preview route (`slot`).
+    """Return the revision that the webhook server's response names for the active or the preview route (`slot`).
 
-    A name that is not in `prepared`, the revisions that the server has backends for, is returned as `Foreign`.
+    `prepared` lists the revisions that the server has backends for. Any other name is returned as `Foreign`, which
+    marks a destination that this rollout does not manage.
     """
     value = document.get(slot, 0)
     if value is None:

@@ -61,7 +61,7 @@ class Fields(OptionReader):
         return not self._filled and any(has_placeholder(self._values.get(key)) for key in keys)
 
     def text(self, key: str, default: str = "", *, wanted: bool = False) -> str:
-        """Read a printable, single-line string. With `wanted`, the field is required and must not be empty."""
+        """Read the field `key` as a printable, single-line string. With `wanted`, it must be set and not empty."""
         value = self.json(key, wanted=wanted)
         if value is None or self._is_unresolved(value, key):
             return default
@@ -138,7 +138,10 @@ class Fields(OptionReader):
         return int(number)
 
     def limit_s(self, key: str, default: float) -> float:
-        """Read a timeout as Argo writes it: a number of seconds without a unit. 0 counts as absent."""
+        """Read the field `key` as a timeout in seconds, written without a unit as in Argo.
+
+        Return `default` if the field is absent or 0.
+        """
         value = self.json(key)
         if value is None or self._is_unresolved(value, key) or number_of(value) == 0:
             return default

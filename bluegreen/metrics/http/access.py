@@ -112,7 +112,10 @@ def _headers(fields: Fields) -> Iterator[tuple[str, str]]:
 
 
 def _authentication(fields: Fields) -> tuple[str, OAuth2 | None]:
-    """Read the `authentication` field. Return the Basic `Authorization` value, if any, and the OAuth2 settings."""
+    """Read a query's `authentication` field, and return two values, each only if it is configured.
+
+    The first is the `Authorization` header for HTTP Basic authentication. The second is the OAuth2 settings.
+    """
     methods = fields.mapping("authentication")
     if methods is None:
         return "", None

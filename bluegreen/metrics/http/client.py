@@ -1,4 +1,4 @@
-"""HTTP requests for metric queries. Adds OAuth2, redirects, one retry and secret masking to the shared client."""
+"""The HTTP client for metric queries, with OAuth2, redirects, a retry on dropped connections and secret masking."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Error messages for failed metric queries, with the host, the status and the server's own message.
 
-No message contains a header or any other part of a URL. A server's message is truncated between words. A secret in it
-is therefore either dropped or left complete, so that the engine can recognise and mask it.
+No message contains a header, or more of a URL than its host and port. A long message from a server is truncated only
+between words. That avoids leaving half of a secret, which the engine could not recognise and mask.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ def request_error(place: str, failure: HttpFailure) -> BackendError:
 
 
 def excerpt(body: str) -> str:
-    """Return the error message in a response body as one short line. Without such a message, use the whole body."""
+    """Return a one-line summary of an error response's body: its error message if it has one, or else its text."""
     line = " ".join(re.sub(r"<[^>]*>", " ", _error_in(body)).split())
     line = "".join(char if char.isprintable() else "?" for char in line)
     if len(line) <= EXCERPT_MAX:

@@ -20,7 +20,8 @@ PLACEHOLDER_TIMEOUT_S: Final = 600.0
 class HttpProvider:
     """Base class for a metric provider that queries an HTTP server. Subclasses implement `read_query` and `measure`.
 
-    It supplies an HTTP client, `secrets`, and a `check` method that validates queries with `read_query`.
+    The base class supplies an HTTP client, a reader for Secrets (`secrets`), and a `check` method that validates
+    queries with `read_query`.
     """
 
     TIMEOUT_FIELD: ClassVar = "timeout"

@@ -94,14 +94,20 @@ def _parse_reply(reply: Reply, divisors: Mapping[str, int]) -> NoData | Reading:
 
 
 def _error(result: Mapping[str, Any], reply: Reply) -> BackendError:
-    """Return the error in a 2xx response. InfluxDB reports it that way if it occurs after the response has started."""
+    """Return the exception for a query error that InfluxDB reported in the body of a 2xx response.
+
+    InfluxDB does that if the query fails after the HTTP status has been sent.
+    """
     if not isinstance(result["error"], str):
         raise TypeError("expected the error to be a string")
     return BackendError(f"{reply.place} could not run the query: {reply.excerpt(result['error'])}")
 
 
 def _cells(statement: Mapping[str, Any], place: str, divisors: Mapping[str, int]) -> Iterator[tuple[JSON, JSON]]:
-    """Yield each value in a statement's rows with its labels: the measurement, its tags and the column."""
+    """Yield each value in the result of one InfluxQL statement, with its labels.
+
+    The labels are the InfluxDB measurement name, the tags of the series, and the column name.
+    """
     for series in statement.get("series", ()):
         if series.get("partial") or statement.get("partial"):
             raise PermanentBackendError(f"{place} returned only the first rows", remedy="aggregate, or limit the query")

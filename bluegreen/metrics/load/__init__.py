@@ -48,9 +48,11 @@ class Load:
         self._context = context
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON:
-        """Send the load and return its statistics. This takes the query's duration, plus at most two timeouts.
+        """Run the load test and return its statistics.
 
-        Raises `PermanentBackendError` for an invalid query, or a target that does not belong to the rollout. Raises
+        This takes the query's `duration`, plus at most twice its request `timeout`.
+
+        Raises `PermanentBackendError` for an invalid query, or a Service that does not belong to the rollout. Raises
         `BackendError` for a revision without replicas.
         """
         plan = parse_query("load", query, plan_of)

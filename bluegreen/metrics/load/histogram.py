@@ -31,7 +31,10 @@ class Histogram:
         return self._max_us / 1000 if self.count else None
 
     def quantile_ms(self, share: float) -> float | None:
-        """Return the latency at the quantile `share` (0 to 1), rounded up by at most 0.1%, or None if there is none."""
+        """Return the latency in milliseconds at the quantile `share` (0 to 1), or None if the histogram is empty.
+
+        The result is rounded up by at most 0.1%.
+        """
         rank = max(math.ceil(round(share * self.count, 6)), 1)
         for value in sorted(self._counts):
             rank -= self._counts[value]

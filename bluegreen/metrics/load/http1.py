@@ -56,7 +56,10 @@ class HttpResponse:
             self.reusable = False  # the server sent data beyond the end of the response
 
     def closed(self) -> None:
-        """Handle the connection being closed. This completes a response with no Content-Length or chunked encoding."""
+        """Tell the parser that the connection has closed.
+
+        A response with neither Content-Length nor chunked encoding ends this way, so it is now complete.
+        """
         self.reusable = False
         self.done = self.done or self._step == self._rest
 
@@ -124,7 +127,10 @@ class HttpResponse:
         return False
 
     def _until(self, end: bytes) -> bytes | None:
-        """Consume the buffer through the next `end` and return what precedes it, or None if it has not arrived yet."""
+        """Remove and return the buffered bytes before the delimiter `end`, and discard the delimiter.
+
+        Return None if the delimiter has not been received yet.
+        """
         at = self._buffer.find(end)
         if at < 0:
             if len(self._buffer) > HEAD_MAX:
@@ -162,7 +168,10 @@ class TargetedRequest(NamedTuple):
 
 
 class HttpConnection(asyncio.Protocol):
-    """A connection to the host and port `place`, for one request at a time. `usable` is True if it can take another."""
+    """A connection to one server, whose host and port are `place`. It handles one request at a time.
+
+    `usable` is True if another request can be sent on it.
+    """
 
     def __init__(self, place: tuple[str, int]) -> None:
         self.place = place

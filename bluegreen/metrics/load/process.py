@@ -18,7 +18,7 @@ _SENDER: Final = str(Path(__file__).with_name("sender.py"))
 
 
 class _Sender(asyncio.SubprocessProtocol):
-    """Collects the sender process's output. `exited` is set once it has exited and its pipes are closed."""
+    """Collects the output of the load test's child process. `exited` is set once it has exited and closed its pipes."""
 
     def __init__(self) -> None:
         self.output = bytearray()

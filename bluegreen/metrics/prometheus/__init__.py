@@ -150,7 +150,10 @@ def _parse_reply(reply: Reply) -> NoData | Reading:
 
 
 def _check_complete(document: Mapping[str, Any], reply: Reply) -> None:
-    """Raise `BackendError` if some data sources did not respond, because the missing data may show a problem."""
+    """Raise `BackendError` if a Prometheus response is partial, for example because a Thanos store was down.
+
+    Partial data is not evaluated, because the missing part could be what shows that the revision is unhealthy.
+    """
     if document.get("isPartial"):
         raise BackendError(f"{reply.place} returned a partial response: some of its stores are down")
     warnings = document.get("warnings") or []
@@ -159,7 +162,9 @@ def _check_complete(document: Mapping[str, Any], reply: Reply) -> None:
         if not _QUERY_WARNING.match(warning):
             raise BackendError(f"{reply.place} returned a partial response: {reply.excerpt(warning)}")
     if warnings:  # their text is not logged, because it may quote a secret from the query
-        log.warning("%s returned query warnings (%d): run the query there to read them", reply.place, len(warnings))
+        log.warning(
+            "%s returned query warnings (%d): to read them, run the query on that server", reply.place, len(warnings)
+        )
 
 
 def _parse_result(kind: Any, result: Any, reply: Reply) -> NoData | Reading:

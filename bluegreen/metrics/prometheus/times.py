@@ -70,7 +70,7 @@ def duration(said: JSON) -> float:
 
 def _time_text(value: JSON) -> str:
     if not isinstance(value, str) or len(value) > _LENGTH_MAX:
-        raise ValueError("expected a short string")
+        raise ValueError(f"expected a time or duration as a string of at most {_LENGTH_MAX} characters")
     return value.strip()
 
 
@@ -85,7 +85,10 @@ def _tokens(text: str) -> Iterator[re.Match[str]]:
 
 
 def _sum(tokens: Iterator[re.Match[str]], now: float, *, nested: bool = False) -> _Quantity:
-    """Evaluate a sum of terms up to the end of the tokens or, if `nested`, up to a closing parenthesis."""
+    """Evaluate a time expression of added and subtracted terms, such as `now() - 1h + 5m`.
+
+    It reads `tokens` to the end or, if `nested` is True, to the closing parenthesis.
+    """
     total = _term(next(tokens, None), tokens, now)
     for token in tokens:
         if token["sign"] == ")" and nested:
@@ -95,7 +98,7 @@ def _sum(tokens: Iterator[re.Match[str]], now: float, *, nested: bool = False) -
         other = _term(next(tokens, None), tokens, now)
         minus = token["sign"] == "-"
         if other.is_moment and (minus or total.is_moment):
-            raise ValueError("points in time cannot be added")
+            raise ValueError("only a duration can be added to or subtracted from a point in time")
         seconds = total.seconds - other.seconds if minus else total.seconds + other.seconds
         total = _Quantity(seconds, total.is_moment or other.is_moment)
     if nested:

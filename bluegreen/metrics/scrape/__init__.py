@@ -59,10 +59,11 @@ class _Scraped:
 
 
 class Scrape:
-    """A metric provider that scrapes all replicas of a revision twice and computes one number for each series.
+    """A metric provider that scrapes all replicas of a revision twice, and computes rates, gauges and quantiles.
 
-    The result maps each series name to its value. The value is null if no sample matches, or if a histogram observed
-    nothing. If all values are null, the result is no data. A counter that decreased is treated as reset.
+    The query's `series` field names the values to compute, each with a metric selector. The result maps those names to
+    numbers. A value is null if its selector matches no scraped sample, or if its histogram had no new observations. If
+    all values are null, the result is no data. A counter that decreased is treated as reset.
 
     A replica that goes away between the scrapes is ignored. A replica that still exists but cannot be scraped is an
     error, because it may be the replica that has the problem.

@@ -1,4 +1,4 @@
-"""Parses selectors such as `http_requests_total{code=~"5.."}`, and computes each series from two scrapes."""
+"""Parses selectors such as `http_requests_total{code=~"5.."}`, and computes rates, gauges and quantiles for them."""
 
 from __future__ import annotations
 
@@ -46,7 +46,10 @@ class Selector:
     matchers: tuple[Matcher, ...] = ()
 
     def matches(self, names: tuple[str, ...], labels: Mapping[str, str]) -> bool:
-        """Return True if a sample with one of these names and with these labels is selected."""
+        """Return True if a scraped sample has this selector's metric name, and its `labels` meet all conditions.
+
+        `names` holds the sample's names. A counter has two: with and without `_total`.
+        """
         return self.name in names and all(matcher.matches(labels) for matcher in self.matchers)
 
 
@@ -93,32 +96,43 @@ class Rate:
     of: Selector
 
     def value(self, pairs: Sequence[Pair]) -> float | None:
-        """Return the rate, or None if no sample matches."""
+        """Return the counter's increase per second, summed over all replicas.
+
+        `pairs` holds two consecutive scrapes of each replica. Return None if no scraped sample matches the metric
+        selector `self.of`.
+        """
         increases = [(increase, pair) for pair in pairs for _, increase in _increases(pair, self.of)]
         return sum(increase / pair.seconds for increase, pair in increases) if increases else None
 
 
 @frozen
 class Gauge:
-    """The value of a gauge at the second scrape, summed over its series and replicas."""
+    """The sum of a gauge over all of its series and all replicas, taken from each replica's latest scrape."""
 
     of: Selector
 
     def value(self, pairs: Sequence[Pair]) -> float | None:
-        """Return the sum, or None if no sample matches."""
+        """Return the gauge's latest value, summed over all replicas.
+
+        `pairs` holds two consecutive scrapes of each replica, and only the later one is used. Return None if no sample
+        in those scrapes matches the metric selector `self.of`.
+        """
         values = [sample.value for pair in pairs for sample in _matching(pair.after, self.of)]
         return sum(values) if values else None
 
 
 @frozen
 class Quantile:
-    """A quantile of a histogram's observations between the two scrapes, over all of its series and replicas."""
+    """A quantile of what a histogram observed between two scrapes, combined over all of its series and replicas."""
 
     quantile: float
     of: Selector
 
     def value(self, pairs: Sequence[Pair]) -> float | None:
-        """Return the quantile, or None if no sample matches or nothing was observed between the scrapes.
+        """Return the quantile of the values that the histogram observed between two scrapes, over all replicas.
+
+        `pairs` holds the two scrapes of each replica. Return None if no scraped sample matches the metric selector
+        `self.of`, or if the histogram had no new observations.
 
         Raises `PermanentBackendError` for a native histogram, for which the text format has a count but no buckets.
         """

@@ -31,7 +31,9 @@ class Web(HttpProvider):
     TIMEOUT_FIELD: ClassVar = "timeoutSeconds"
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON | NoData | Reading:
-        """Send one request. Return `NoData` if the path matches nothing or null, because the service did respond.
+        """Send one request, and return the value that the query's `jsonPath` selects from the response.
+
+        If `jsonPath` matches nothing or null, return `NoData`. That is not an error, because the service did respond.
 
         Raises `BackendError` or `PermanentBackendError` if the request fails or its status is not 2xx.
         """

@@ -71,7 +71,7 @@ def _translate(path: str, standard_error: str) -> tuple[JSONPath, ...]:
     translated = list[JSONPath]()
     queries = [*_queries(path if "{" in path else f"{{{path}}}")]
     if len(queries) > _QUERIES_MAX or sum(".." in query for query in queries) > 1:
-        raise ValueError("the path expands to too many queries, or has more than one ..")
+        raise ValueError("the JSONPath has too many alternatives, or uses recursive descent (..) more than once")
     try:
         for query in queries:
             translated.append(_query(query))
@@ -96,7 +96,7 @@ def _query(plain: str) -> JSONPath:
     _, _, filters = plain.partition("?")
     if plain.count("..") > 1 or ".." in filters or "$" in filters:
         # These take quadratic time, which means minutes for a response of the maximum size.
-        raise ValueError("only one .. is allowed, and a filter must not contain .. or $")
+        raise ValueError("a JSONPath may use recursive descent (..) only once, and a filter must not contain .. or $")
     environment = JSONPathEnvironment(strict=True)
     for name in ("match", "search"):
         del environment.function_extensions[name]
@@ -109,7 +109,9 @@ def _queries(template: str) -> Iterator[str]:
     """Yield the RFC 9535 queries for each `{...}` expression in a kubectl-style JSONPath template, in order."""
     before, *_ = template.partition("{")
     if before.strip():
-        raise ValueError("the path must start with {, because text before it would become the result")
+        raise ValueError(
+            "the path must start with {: in a JSONPath template, text before the first { is literal output"
+        )
     ranges = [["$"]]
     for pair in _BRACES.finditer(template):
         expression = pair[1].strip()
@@ -144,7 +146,7 @@ def _paths(bases: Sequence[str], expression: str) -> list[str]:
             paths = [f"{path}{deep}{segment}" for segment in _segments(step) for path in paths]
             deep = ""
             if len(paths) > _QUERIES_MAX:
-                raise ValueError("the path expands to too many queries")
+                raise ValueError("the JSONPath has too many alternatives in unions such as [0,1]")
     return paths
 
 
@@ -177,7 +179,10 @@ def _condition(expression: str) -> str:
 
 
 def _side(expression: str) -> str:
-    """Translate one operand of a filter: a literal, or a path relative to the current item."""
+    """Translate one operand of a kubectl-style JSONPath filter into RFC 9535 syntax.
+
+    In `[?(@.code == 200)]`, the operands are the relative path `@.code` and the literal `200`.
+    """
     expression = expression.strip()
     if _LITERAL.fullmatch(expression):
         return expression

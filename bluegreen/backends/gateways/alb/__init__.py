@@ -42,8 +42,9 @@ _RESPOND_503: Final = {
 class Alb:
     """A router for one ALB listener.
 
-    Options: `listener` is the listener's ARN. `hosts` and `paths` select the rollout's requests. `priorities` and
-    `targetGroups` are reserved for the router. `previewHosts` or `previewHeader` selects preview requests.
+    Options: `listener` is the listener's ARN. `hosts` and `paths` select the rollout's requests. `priorities` is the
+    first of a range of rule priorities that only this router may use. `targetGroups` lists the target groups that it
+    may fill with replicas. `previewHosts` or `previewHeader` selects preview requests.
     """
 
     def __init__(self, layer: RouterContext) -> None:
@@ -123,9 +124,10 @@ class Alb:
         await self._listener.write(rules, position, conditions, _forward_to_group((await self._groups.arns())[name]))
 
     def _shown(self, rules: ListenerRules, slot: Slot, groups: Collection[TargetGroup]) -> Shown:
-        """Return which revision the active or the preview rule (`slot`) forwards to.
+        """Return which revision the router's active or preview listener rule (`slot`) forwards to.
 
-        Before the router has created its active rule, the result describes the user's rule that gets the requests.
+        If the router has not created its active rule yet, live traffic still follows one of the user's own rules. The
+        result is then a `Foreign` value that names that rule, or `NOTHING` if that rule does not forward.
         """
         rule = rules.at(_POSITIONS[slot])
         if rule is None:
@@ -147,8 +149,10 @@ class Alb:
         fallback, partial = behind(rules, self._options.active)
         if partial:
             raise PermanentBackendError(
-                f"{_describe(partial[0])} matches some of the rollout's requests, which the router's rule would take",
-                remedy=f"set `priorities` between {partial[-1].priority} and the rule that routes to the service",
+                f"{_describe(partial[0])} matches some of the rollout's requests, but the router's own rule would be "
+                "evaluated first and would take those requests away from it",
+                remedy=f"set the `priorities` option to a number between {partial[-1].priority} and the priority of "
+                "the rule that now routes to your service",
             )
         if fallback and len(fallback.actions) > 1:
             raise PermanentBackendError(
@@ -158,7 +162,11 @@ class Alb:
 
 
 def _refuse_used(groups: Collection[TargetGroup], replicas: Collection[str]) -> None:
-    """Before first use, reject a target group that has targets but none of this rollout's replicas."""
+    """Raise `PermanentBackendError` if a target group seems to belong to another application.
+
+    That is assumed if the group has registered targets, and none of them is in `replicas`, this rollout's addresses.
+    The check runs before the router first uses the groups.
+    """
     if used := next((group for group in groups if group.registered and not group.registered & set(replicas)), None):
         raise PermanentBackendError(
             f"the target group {used.name} has targets that do not belong to this rollout: {min(used.registered)}",
@@ -167,17 +175,19 @@ def _refuse_used(groups: Collection[TargetGroup], replicas: Collection[str]) -> 
 
 
 def _forward_to_group(arn: str) -> dict[str, Any]:
-    """Return a rule action that forwards to one target group.
+    """Return a listener rule action that forwards to the target group `arn`.
 
-    The weight has no effect on traffic. It is random so that this write can be told apart from a manual edit.
+    With only one group, the group's weight has no effect on traffic. The router picks a random weight, so that its own
+    write can be told apart from a manual edit that selects the same group.
     """
     return _forward([{"TargetGroupArn": arn, "Weight": random.randrange(2, 1000)}], {"Enabled": False})
 
 
 def _forward_to_all(groups: Collection[TargetGroup]) -> dict[str, Any]:
-    """Return an action that names all groups, because AWS health-checks only the groups that some rule names.
+    """Return a listener rule action that forwards to all of `groups`, so that AWS health-checks them.
 
-    Stickiness is enabled, because AWS would otherwise reject a group that has target stickiness.
+    AWS health-checks only the target groups that some rule uses. The action enables group-level stickiness, because AWS
+    requires that if any of the groups has sticky sessions of its own.
     """
     named = [{"TargetGroupArn": group.arn, "Weight": 1} for group in groups]
     return _forward(named, {"Enabled": True, "DurationSeconds": 1})
@@ -189,7 +199,10 @@ def _forward(groups: list[dict[str, Any]], stickiness: Mapping[str, Any]) -> dic
 
 
 def _group(rule: ListenerRule | None, groups: Collection[TargetGroup]) -> TargetGroup | None:
-    """Return the group that gets all of a rule's requests, or None if there is none or sticky sessions are enabled."""
+    """Return the target group, from `groups`, to which `rule` forwards all of its requests.
+
+    Return None if there is no such group, or if the rule has group-level stickiness enabled.
+    """
     config = (rule.forward or {}).get("ForwardConfig", {}) if rule else {}
     live = [entry["TargetGroupArn"] for entry in config.get("TargetGroups", ()) if entry.get("Weight", 1)]
     sticky = config.get("TargetGroupStickinessConfig", {}).get("Enabled")
@@ -209,7 +222,10 @@ def _version(rules: ListenerRules, slot: Slot) -> str:
 
 
 def _health_notes(prepared: Mapping[RevisionId, TargetGroup]) -> Iterator[str]:
-    """Yield a note for each registered replica that gets no requests yet, with the reason from AWS."""
+    """Yield a status message for each replica that is in a target group but gets no requests yet.
+
+    `prepared` maps each revision to its target group. The message includes the reason that AWS gives.
+    """
     for revision, group in sorted(prepared.items()):
         for address in sorted(group.registered - set(group.up)):
             state, reason = group.states[address]

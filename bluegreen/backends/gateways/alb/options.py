@@ -28,7 +28,8 @@ _PATH: Final = r"/[^\s]{0,127}"
 class AlbOptions:
     """The validated options of the `alb` router.
 
-    `preview` is None if the router has no preview rule. If `keys` is None, the default AWS credential chain is used.
+    `preview` holds the conditions of the listener rule for preview requests, or None if there is no preview. `keys`
+    refers to the AWS access keys. If it is None, the default AWS credential chain is used.
     """
 
     listener: str
@@ -60,7 +61,7 @@ def read(values: Mapping[str, JSON]) -> AlbOptions:
         1,
         HIGHEST - PRIORITIES + 1,
         f"the first of {PRIORITIES} consecutive listener priorities that no other rule uses",
-        "use a number below that of the rule that routes to the service now, for example priorities: 1000",
+        "use a number lower than the priority of your service's existing listener rule, for example priorities: 1000",
         integer=True,
     )
     priority = options.required("priorities", first_priority)
@@ -90,7 +91,10 @@ def _values(options: OptionReader, key: str, pattern: str, remedy: str) -> tuple
 
 
 def _preview(options: OptionReader, hosts: tuple[str, ...], paths: tuple[str, ...]) -> Conditions | None:
-    """Return the conditions of the preview rule, which matches its own hosts or a header. None means no preview."""
+    """Return the conditions of the listener rule for preview requests, or None if no preview is configured.
+
+    Preview requests are selected by the option `previewHosts` or `previewHeader`.
+    """
     preview_hosts = _values(options, "previewHosts", _HOST, "for example, previewHosts: [preview.shop.example]")
     header: Conditions = ()
     if section := _section(options, "previewHeader"):

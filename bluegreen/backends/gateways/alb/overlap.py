@@ -44,7 +44,10 @@ def overlap(rule: ListenerRule, conditions: Conditions) -> Overlap:
 
 
 def ahead(rules: ListenerRules, conditions: Conditions) -> ListenerRule | None:
-    """Return a rule that comes before the rollout's rules and takes all of their requests, if there is one."""
+    """Return a listener rule that would keep all traffic from reaching the router's rules, or None.
+
+    Such a rule is evaluated before the router's rules, and matches every request that `conditions` select.
+    """
     before = (rule for rule in rules.all if rule.priority < rules.first)
     return next((rule for rule in before if overlap(rule, conditions) is Overlap.ALL), None)
 

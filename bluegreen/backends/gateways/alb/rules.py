@@ -48,7 +48,11 @@ class Position(IntEnum):
 
 @frozen
 class ListenerRule:
-    """One listener rule. The default rule sorts last. `tags` are read only for rules at the router's priorities."""
+    """One rule of an ALB listener.
+
+    The listener's default rule is given a `priority` above all others, so that it sorts last. `tags` is filled in only
+    for rules in the priority range that is reserved for the router.
+    """
 
     arn: str
     priority: int
@@ -71,32 +75,45 @@ class ListenerRule:
 
 @frozen
 class ListenerRules:
-    """All rules of a listener in priority order, as they were read. `first` is the router's first priority."""
+    """A snapshot of all rules of an ALB listener, in priority order.
+
+    `first` is the start of the range of priorities that is reserved for the router.
+    """
 
     all: tuple[ListenerRule, ...]
     first: int
     owner: str
 
     def at(self, position: Position) -> ListenerRule | None:
-        """Return the rule at the priority reserved for `position`, even if this router did not create it."""
+        """Return the rule at the priority of the router's active, preview or bookkeeping rule (`position`), or None.
+
+        The rule is returned even if someone else created it.
+        """
         return next((rule for rule in self.all if rule.priority == self.first + position), None)
 
     def owned(self, position: Position) -> ListenerRule | None:
-        """Return the rule at the priority reserved for `position`, if this router created it."""
+        """Return the router's active, preview or bookkeeping rule, as chosen by `position`.
+
+        Return None if that rule's priority is unused, or if someone else created the rule there.
+        """
         rule = self.at(position)
         return rule if rule is not None and rule.tags.get(OWNER) == self.owner else None
 
     def hidden(self, position: Position) -> list[ListenerRule]:
-        """Return the leftover rules from interrupted attempts to replace the rule at `position`.
+        """Return leftover copies of the router's active, preview or bookkeeping rule, as chosen by `position`.
 
-        They get no requests, because the current rule comes before them.
+        An interrupted write can leave such a copy behind. It gets no requests, because the current rule is evaluated
+        first.
         """
         behind = range(self.first + len(Position), self.first + PRIORITIES)
         owned = (rule for rule in self.all if rule.priority in behind and rule.tags.get(OWNER) == self.owner)
         return [rule for rule in owned if rule.tags.get(POSITION) == position.name]
 
     def free(self) -> list[int]:
-        """Return the unused priorities in the router's range that come after its rules, in random order."""
+        """Return the unused listener priorities at which the router can create a temporary rule, in random order.
+
+        They are in the router's reserved range, after the priorities of its permanent rules.
+        """
         used = {rule.priority for rule in self.all}
         unused = [
             priority for priority in range(self.first + len(Position), self.first + PRIORITIES) if priority not in used
@@ -146,7 +163,7 @@ class Listener:
         if MANAGED in [tag["Key"] for description in response["TagDescriptions"] for tag in description["Tags"]]:
             raise PermanentBackendError(
                 "the AWS Load Balancer Controller manages this load balancer, and deletes rules that it did not create",
-                remedy="use the gatewayApi router with pools, or a load balancer that no controller manages",
+                remedy="use the gatewayApi router's `pools` option, or a load balancer that no controller manages",
             )
         self._checked = True
 
@@ -176,8 +193,10 @@ class Listener:
         before = seen.at(position)
         if before is not None and seen.owned(position) is None:
             raise PermanentBackendError(
-                f"the listener's rule with priority {before.priority} does not belong to {self._owner}",
-                remedy=f"move that rule, or change `priorities`: the router needs {PRIORITIES} consecutive ones",
+                f"priority collision: the ALB listener rule at priority {before.priority} does not belong to "
+                f"{self._owner}",
+                remedy="move that rule to another priority, or set the router's `priorities` option to the first of "
+                f"{PRIORITIES} consecutive unused priorities",
             )
         named = {OWNER: self._owner, POSITION: position.name, **(tags or {})}
         rule = {
@@ -196,12 +215,18 @@ class Listener:
             await self._delete(obsolete.arn)
 
     async def _hide(self, rule: Mapping[str, Any], free: Sequence[int]) -> tuple[str, int]:
-        """Create the rule at a free priority after the router's rules, and return its ARN and that priority."""
+        """Create a replacement listener rule at one of the unused priorities `free`. Return its ARN and priority.
+
+        The new rule gets no requests yet, because the rule that it will replace is evaluated first.
+        """
         for priority in free[:_TRIES]:
             with suppress(Conflict):
                 return await self._create(rule, priority), priority
         start = self._first + len(Position)
-        message = f"the router's range of {PRIORITIES} listener priorities has no free one at or above {start}"
+        message = (
+            f"cannot update the ALB listener: found no unused rule priority from {start} "
+            f"to the end of the {PRIORITIES} priorities reserved for the router"
+        )
         raise BackendError(message)
 
     async def _create(self, rule: Mapping[str, Any], priority: int) -> str:
@@ -218,6 +243,9 @@ class Listener:
             raise
 
     async def _delete(self, arn: str) -> None:
-        """Delete a rule, ignoring errors. A leftover rule is shadowed, and the next write deletes it."""
+        """Delete a listener rule that is no longer needed, ignoring errors.
+
+        A failure is harmless: the current rule is evaluated before the leftover one, and the next write deletes it.
+        """
         with suppress(BackendError):
             await self._elb.call("delete_rule", RuleArn=arn)

@@ -65,7 +65,7 @@ class TargetGroups:
 
     @property
     def moving(self) -> bool:
-        """True if any target was unhealthy or draining at the last observation."""
+        """True if any target was unhealthy or draining when the groups were last read, so its state may soon change."""
         return any(group.draining or set(group.up) != group.registered for group in self._seen)
 
     async def observe(self) -> tuple[TargetGroup, ...]:

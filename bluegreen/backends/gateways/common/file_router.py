@@ -1,6 +1,9 @@
 """The base class for routers whose proxy is configured by a file: nginx, Envoy and Traefik.
 
-    the proxy's own routes -> `NAME_active` or `NAME_preview`, defined in the file -> `NAME-REVISION` -> its replicas
+For a file called `shop.conf`, a request takes this path. `shop_active` and `shop_preview` are defined in the file, and
+so is one upstream (a group of replicas) for each revision, such as `shop-9d8f7c`:
+
+    the proxy's own routes -> `shop_active` or `shop_preview` -> the upstream of one revision -> its replicas
 
 Each write replaces the whole file atomically. The writer holds a lock file in the same directory. Before it switches
 traffic, it checks that the file has not changed since it was read, so manual edits are detected too. The router queries
@@ -46,8 +49,8 @@ crashed, or failed to trigger a reload."""
 class FileRoutes:
     """The routing that a proxy's configuration file describes.
 
-    `pools` maps the name of each upstream (a group of replicas) to its addresses. `slots` names the upstream for live
-    traffic and for the preview. `stamp` is a random number that changes with every write.
+    `pools` maps the name of each upstream (a group of replicas) to its addresses. `slots` maps the active route and the
+    preview route to the upstream that each one uses. `stamp` is a random number that changes with every write.
     """
 
     slots: Mapping[Slot, str] = field(factory=dict[Slot, str])
@@ -67,7 +70,8 @@ class FileRoutes:
 class LoadedRoutes:
     """The routing that a proxy reports as loaded.
 
-    `mark` is a fingerprint to compare with the file's. `busy` lists the upstreams with open requests, if known.
+    `mark` is a fingerprint of the loaded configuration. It equals `FileRoutes.mark` once the proxy has loaded the
+    current file. `busy` lists the upstreams with open requests, if the proxy reports them.
     """
 
     mark: tuple[str, ...]
@@ -236,7 +240,7 @@ class FileRouter(ABC):
 
     @asynccontextmanager
     async def _locked(self) -> AsyncGenerator[None]:
-        """Hold the lock that keeps other engines from writing the file."""
+        """Hold a file lock, so that no other bluegreen process writes the proxy's configuration file meanwhile."""
         with self._translating_file_errors():
             lock = self._file.with_name(f".{self._file.name}.lock").open("w")
         with lock:

@@ -38,7 +38,7 @@ class JsonApi:
     async def request(
         self, method: str, path: str, body: object = None, *, headers: Mapping[str, str], timeout_s: float | None = None
     ) -> ServerResponse:
-        """Send a request and return the response, whatever its status. Raises `BackendError` if there is none."""
+        """Send a request and return the response, whatever its status. Raises `BackendError` if no response arrives."""
         url = URL(self._base + path, encoded=True)
         place = self.place
         try:

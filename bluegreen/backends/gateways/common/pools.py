@@ -16,12 +16,13 @@ def assign(
 ) -> dict[str, RevisionId]:
     """Assign revisions to pools (backend groups, such as ALB target groups), and return each pool's revision.
 
-    `desired` has the replica addresses of each revision that needs a pool. `routed` has the revisions that get traffic.
-    Both keep the pool that they have in `before`, the previous assignment. `members` has the addresses now in each
-    pool.
+    `before` is the previous assignment, and `members` has the addresses now in each pool. `desired` has the replica
+    addresses of each revision that needs a pool. `routed` has the revisions that get traffic. A revision in `desired`
+    or `routed` keeps its previous pool.
 
-    A desired revision without a pool gets a free pool that already contains its replicas, which happens if the stored
-    assignment was lost. Otherwise it gets the free pool with the fewest members, or none if no pool is free.
+    Any other revision in `desired` gets a free pool. A pool that already contains its replicas is preferred, which
+    recovers an assignment that was lost. The next choice is the pool with the fewest members. If no pool is free, the
+    revision is left out of the result.
     """
     assigned = {
         name: revision

@@ -136,7 +136,11 @@ class GoogleCloud:
 
 
 def _refuse_used(members: dict[str, frozenset[str]], replicas: Collection[str]) -> None:
-    """Before first use, reject a backend service that has endpoints but none of this rollout's replicas."""
+    """Raise `PermanentBackendError` if a backend service seems to belong to another application.
+
+    `members` has each service's endpoint addresses. A service is rejected if it has endpoints, and none of them is in
+    `replicas`, this rollout's addresses. The check runs before the router first uses the services.
+    """
     if used := next((name for name, addresses in members.items() if addresses and not addresses & set(replicas)), None):
         raise PermanentBackendError(
             f"the backend service {used} has endpoints that do not belong to this rollout: {min(members[used])}",

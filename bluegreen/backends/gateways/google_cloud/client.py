@@ -57,7 +57,10 @@ class ComputeClient:
         return await self._request("POST", path, body or {})
 
     async def change(self, method: str, path: str, body: object) -> None:
-        """Start an operation and wait until it is done. Raises `Conflict` if the fingerprint is outdated."""
+        """Send a request that changes a Compute Engine resource, and wait until Google has applied the change.
+
+        Raises `Conflict` if the `fingerprint` in `body`, Google's concurrency token, is outdated.
+        """
         submission = asyncio.create_task(self._request(method, f"{path}?requestId={uuid.uuid4()}", body))
         self._unfinished[submission] = path
         done = await self._finish(submission, path)

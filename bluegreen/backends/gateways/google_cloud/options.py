@@ -49,7 +49,7 @@ def read(values: Mapping[str, JSON]) -> GoogleCloudOptions:
     url_map = options.required("urlMap", matching(_MAP, "the path of the load balancer's URL map", remedy))
     if re.search(r"/(k8s[0-9]?-|gkegw[0-9]-)[^/]*$", url_map):
         message = "the name of this URL map shows that GKE manages it, and GKE reverts changes made by others"
-        options.wrong(message, "use the gatewayApi router with pools", "urlMap")
+        options.wrong(message, "use the gatewayApi router with its `pools` option instead", "urlMap")
     remedy = "use the name of the URL map's path matcher for the rollout's hosts"
     active = options.required("pathMatcher", matching(_NAME, "the name of the path matcher for live traffic", remedy))
     preview = options.optional("previewPathMatcher", matching(_NAME, "the name of a path matcher", remedy), "")

@@ -48,7 +48,7 @@ class BackendServices:
 
     @property
     def moving(self) -> bool:
-        """True if any endpoint was unhealthy at the last observation."""
+        """True if any endpoint was unhealthy when the services were last read, so its state may soon change."""
         return any(not all(service.addresses.values()) for service in self._seen)
 
     async def observe(self) -> tuple[BackendService, ...]:
@@ -60,7 +60,10 @@ class BackendServices:
         return self._seen
 
     async def check(self) -> None:
-        """Find each service's endpoint group. Raises `PermanentBackendError` if a service cannot be switched."""
+        """Validate each backend service, and remember its network endpoint group.
+
+        Raises `PermanentBackendError` if a service has session affinity, or does not have exactly one such group.
+        """
         for name in self._names:
             service = await self._compute.get(f"{self._scope}/backendServices/{name}")
             if (affinity := service.get("sessionAffinity", "NONE")) != "NONE":
@@ -81,7 +84,10 @@ class BackendServices:
         return dict(zip(self._names, addresses, strict=True))
 
     async def fill(self, name: str, before: Collection[str], addresses: Collection[str]) -> None:
-        """Make a service contain exactly these addresses. New ones are attached first, and removed ones drain."""
+        """Change the endpoints of the backend service `name` from the addresses `before` to `addresses`.
+
+        New endpoints are attached first. Removed ones are then detached, and Google drains their connections.
+        """
         group = _path(self._groups[name])
         new = sorted(set(addresses) - set(before))
         gone = sorted(set(before) - set(addresses))

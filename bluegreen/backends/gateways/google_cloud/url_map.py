@@ -29,7 +29,7 @@ _ABORTED: Final = {"abort": {"httpStatus": 503, "percentage": 100.0}}
 
 @frozen
 class UrlMap:
-    """A URL map as it was read."""
+    """A snapshot of a Google Cloud URL map, the resource that holds a load balancer's routing rules."""
 
     fingerprint: str
     matchers: Sequence[Matcher]
@@ -78,7 +78,11 @@ def with_stored_revisions(matcher: Matcher, services: Mapping[str, RevisionId]) 
 
 
 def shown(matcher: Matcher, services: Mapping[str, RevisionId]) -> Shown:
-    """Return what the path matcher's default route points to. That route gets all requests that match no rule."""
+    """Return the revision to which a URL map's path matcher sends requests by default.
+
+    `services` maps each backend service to its revision. The result is `NOTHING` if the default route rejects all
+    requests. It is `Foreign` if the route does not lead to exactly one of those services.
+    """
     action = matcher.get("defaultRouteAction", {})
     if action.get("faultInjectionPolicy", {}).get("abort", {}).get("percentage") == 100:
         return NOTHING
@@ -89,7 +93,10 @@ def shown(matcher: Matcher, services: Mapping[str, RevisionId]) -> Shown:
 
 
 def with_all_services(matcher: Matcher, urls: Sequence[str]) -> Matcher:
-    """Add the missing services to the route with weight 0. Google health-checks only services that a route names."""
+    """Return the path matcher with the backend services `urls` added to its default route, at weight 0.
+
+    Google health-checks only the services that a route names. Services already in the route keep their weight.
+    """
     weights = _weights(matcher)
     known = {_name(url) for url in weights}
     missing = {url: 0 for url in urls if _name(url) not in known}
@@ -97,7 +104,10 @@ def with_all_services(matcher: Matcher, urls: Sequence[str]) -> Matcher:
 
 
 def pointed(matcher: Matcher, urls: Sequence[str], to: str | Nothing) -> Matcher:
-    """Return a copy of the path matcher that routes only to the service `to`, or returns HTTP 503 for `NOTHING`."""
+    """Return a copy of the path matcher whose default route sends all requests to the backend service `to`.
+
+    `urls` lists all of the router's backend services. If `to` is `NOTHING`, the route returns HTTP 503 instead.
+    """
     if isinstance(to, Nothing):
         new = _routed(matcher, _weights(matcher) or dict.fromkeys(urls, 1))
         new["defaultRouteAction"]["faultInjectionPolicy"] = _ABORTED

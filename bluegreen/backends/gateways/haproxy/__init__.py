@@ -97,7 +97,11 @@ class HAProxy:
             await self._map.write(haproxy, entry, entry.routes.pointed(slot, revision))
 
     async def _entry(self, haproxy: RuntimeConnection) -> MapEntry:
-        """Read the map entry, ignoring revisions whose backend is not listed in the `backends` option."""
+        """Read the current routing from HAProxy's map.
+
+        The map records which HAProxy backend holds each revision. Backends that are not listed in the router's
+        `backends` option are dropped from that assignment.
+        """
         entry = await self._map.read(haproxy)
         known = {revision: name for revision, name in entry.routes.pools.items() if name in self._backends}
         return evolve(entry, routes=evolve(entry.routes, pools=known))

@@ -34,9 +34,11 @@ _REVISION: Final = re.compile(r"[A-Za-z0-9_.-]+")
 
 @frozen
 class MapRoutes:
-    """The parsed map entry, `ACTIVE/PREVIEW/NONCE/REVISION=BACKEND,...`. `active` and `preview` are backend names.
+    """The routing stored in HAProxy's map, parsed from the value `ACTIVE/PREVIEW/NONCE/REVISION=BACKEND,...`.
 
-    `nonce` is different in every entry that the router writes. A manually written entry may omit trailing parts.
+    ACTIVE and PREVIEW name the HAProxy backends for live and preview traffic. NONCE is a random string that changes
+    with every write by the router. The last part lists each revision's backend. A manually written value may omit
+    trailing parts.
     """
 
     active: str = DEFAULT
@@ -82,9 +84,10 @@ class MapRoutes:
 
 @frozen
 class MapEntry:
-    """The map entry as it was read.
+    """A snapshot of the HAProxy map entry that holds the rollout's routing.
 
-    `version` is a concurrency token. It changes when the HAProxy process, the map's generation or the value changes.
+    `version` is a concurrency token. It changes when HAProxy's process is replaced, when a new version of the map is
+    committed, or when the entry's value changes.
     """
 
     routes: MapRoutes
@@ -123,7 +126,11 @@ class RoutingMap:
         return MapEntry(routes, hashlib.sha256(text.encode()).hexdigest()[:20], generation)
 
     async def write(self, haproxy: RuntimeConnection, seen: MapEntry, routes: MapRoutes) -> None:
-        """Activate new routes. Raises `Conflict` if the map has changed since `seen` was read on this connection."""
+        """Store `routes` in HAProxy's map, where they take effect immediately.
+
+        `seen` is the map entry that the caller read earlier on the same connection. Raises `Conflict` if another writer
+        has replaced it since.
+        """
         if invalid := next((revision for revision in routes.pools if not _REVISION.fullmatch(revision)), None):
             remedy = "use only letters, digits and the characters - _ ."
             raise PermanentBackendError(f"revision {invalid!r} is not a valid name for HAProxy", remedy=remedy)
@@ -140,7 +147,7 @@ class RoutingMap:
             raise Conflict(f"HAProxy's map {self.name} changed since it was read")
 
     async def _generations(self, haproxy: RuntimeConnection) -> tuple[int, int]:
-        """Return two generation numbers of the HAProxy map: the one in use, and the newest one prepared."""
+        """Return two version numbers of the HAProxy map: the one in use, and the newest that `prepare map` created."""
         for line in (await haproxy.run("show map")).splitlines():
             match = re.search(r"curr_ver=(\d+) next_ver=(\d+)", line)
             if match and f"({self._id})" in line:
@@ -151,13 +158,16 @@ class RoutingMap:
         )
 
     async def _values(self, haproxy: RuntimeConnection, generation: int) -> list[str]:
-        """Return all values stored under the routing key in this generation of the map. HAProxy uses the first."""
+        """Return the values of the rollout's routing entry in one version (`generation`) of the HAProxy map.
+
+        There are several if concurrent writers each added one. HAProxy uses the first.
+        """
         lines = [line.split(" ", 2) for line in (await haproxy.run(f"show map @{generation} {self._id}")).splitlines()]
         if any(not line[0].startswith("0x") for line in lines):
             raise BackendError(f"HAProxy cannot show its map {self.name}: {' '.join(lines[0])}")
         if others := {line[1] for line in lines} - {KEY}:
             raise PermanentBackendError(
-                f"HAProxy's map {self.name} has another entry, {min(others)!r}, which a write would delete",
+                f"HAProxy's map {self.name} has another entry, {min(others)!r}, which a traffic switch would delete",
                 remedy=f"give the rollout its own map, with {KEY} as the only entry",
             )
         return [line[2] if len(line) > 2 else "" for line in lines]
