@@ -7,7 +7,7 @@
     - The rules are the same whether the command is the supervisor or follows another supervisor.
     - On a timeout, the exit code is 3 if the release has already failed, and 5 otherwise.
 
-`ending_of` implements these rules. It needs the decision for the observation, which is the supervisor's next step.
+`ending_of` implements these rules, from an observation of the rollout and the step that the engine would take next.
 """
 
 from __future__ import annotations
@@ -197,8 +197,8 @@ def _abort_hook_pending(decision: Decision) -> bool:
 def _scale_down_ending(code: Exit, rollout: Rollout, decision: Decision, snapshot: Snapshot, now: datetime) -> Ending:
     """Decide whether a command that waits for old revisions to be scaled down can exit now.
 
-    It exits with `code` once they are scaled down. It also does so if only open connections keep them running and the
-    policy sets no maximum drain time, because that wait might never end.
+    The command exits with `code` once they are scaled down. It also exits with `code` if only open connections keep
+    them running and the policy sets no maximum drain time, because that wait might never end.
     """
     assert isinstance(snapshot.workloads, Observed)  # Checked by `ending_of`.
     state = snapshot.workloads.value
@@ -212,7 +212,9 @@ def _scale_down_ending(code: Exit, rollout: Rollout, decision: Decision, snapsho
     if retained and not stopping and all(_held_open(rollout, record, old, snapshot, now) for old in retained):
         return Ending(code, f"connections to {names} are still open")
     running = f"{names} {'is' if len(revisions) == 1 else 'are'} still running" if names else ""
-    return Ending(None, f"{running} during the scale-down delay; bluegreen get shows its end" if retained else running)
+    return Ending(
+        None, f"{running} during the scale-down delay; bluegreen get shows when the delay ends" if retained else running
+    )
 
 
 def _held_open(rollout: Rollout, record: Record, old: Retained, snapshot: Snapshot, now: datetime) -> bool:

@@ -65,7 +65,9 @@ CommandFunction = Callable[..., Coroutine[Any, Any, Exit | None]]
 
 
 def command(function: CommandFunction) -> Callable[..., None]:
-    """Turn a coroutine function into a click callback. It takes `(common, screen, ...)` and returns an exit code.
+    """Decorate the async function that implements a CLI command, so that click can call it.
+
+    The function receives the `CommonOptions`, the `Screen` and the command's own options, and returns an exit code.
 
     A `BluegreenError` is printed as an error message. Any other exception is a bug, so one line is printed and the
     traceback is written to a file.

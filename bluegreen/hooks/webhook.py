@@ -65,9 +65,9 @@ class _Call:
 class WebhookHooks:
     """Runs webhook hooks. After a crash, a request is repeated with the same `Idempotency-Key` header.
 
-    The header's value is first sent without quotes, although the IETF draft requires them. A server that enforces the
-    draft rejects the request before it does any work, and only then is the value sent in quotes. The form must not
-    change otherwise: most servers compare the value as text, and would run the hook a second time.
+    The IETF draft for this header requires its value to be in quotes, but the value is first sent without them. It is
+    resent in quotes only if the server rejects the unquoted value, which it does before doing any work. In any other
+    case, adding quotes is unsafe: most servers would see a new key, and would run the hook a second time.
     """
 
     def __init__(self) -> None:

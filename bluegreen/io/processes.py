@@ -188,7 +188,7 @@ def alive(process: Process) -> bool:
 
 
 def session(process: Process) -> list[int]:
-    """Return the pids of the running processes in this process's session, including orphans if it has exited."""
+    """Return the pids of all running processes in the Unix session that `process` leads, even if it has exited."""
     leader = stat(process.pid)
     if not process.pid or (leader and leader.started != process.started):
         return []  # the pid has been reused, so no process of the original session can remain

@@ -44,7 +44,7 @@ def proxy_for(url: URL) -> URL | None:
 
 
 def route_to(url: URL) -> str:
-    """Return a URL's `HOST:PORT` for error messages, followed by that of its proxy if it has one."""
+    """Describe a URL's server for error messages: `HOST:PORT`, or `HOST:PORT (via the proxy HOST:PORT)`."""
     proxy = proxy_for(url)
     return f"{url.host}:{url.port}" + (f" (via the proxy {proxy.host}:{proxy.port})" if proxy else "")
 

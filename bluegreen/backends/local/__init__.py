@@ -172,8 +172,8 @@ async def delete(
     Each replica gets its grace period. Running command hooks, which are recorded in the `hooks` folder, are stopped
     too. Deleting a rollout that does not exist is not an error, and an interrupted deletion is completed.
 
-    If a supervisor is running the rollout, wait up to `patience_s` seconds for it to release the lock, and then raise
-    `DriverBusy`. `bluegreen serve` and `bluegreen run` release the lock within one second.
+    If a supervisor (`bluegreen run` or `serve`) is running the rollout, it releases the rollout's lock within one
+    second. Raises `DriverBusy` if the lock is still held after `patience_s` seconds.
     """
     from bluegreen.backends.local.replicas.replicas import Supervisor
 

@@ -50,7 +50,7 @@ def check(rollout: Rollout, *, lowest_port: int | None = None) -> tuple[list[Pro
 
 
 def plan(rollout: Rollout, *, lowest_port: int | None = None) -> tuple[LocalPlan | None, Findings]:
-    """Return the plan for running the rollout locally, and all findings. The plan is None if there are errors."""
+    """Return the settings for running the rollout locally, or None if it has errors, and the errors and warnings."""
     findings = Findings()
     if rollout.workload_ref is not None:
         message = f"the local backend cannot read a pod template from a {rollout.workload_ref.kind}"
@@ -114,7 +114,7 @@ def _service(rollout: Rollout, name: str) -> Service | None:
 def _main_port(rollout: Rollout, findings: Findings) -> int | None:
     """Return the container port that the rollout's Services target.
 
-    Local replicas share one machine, so each listens on a port of its own instead of this one.
+    Local replicas share one machine, so they cannot all listen on the container port. Each gets a unique port instead.
     """
     containers = (rollout.template.get("spec") or {}).get("containers") or [{}]
     container: Mapping[str, JSON] = containers[0] if isinstance(containers[0], Mapping) else {}
@@ -136,7 +136,8 @@ def _main_port(rollout: Rollout, findings: Findings) -> int | None:
             findings.refuse((*path, 0, "targetPort"), message)
         elif main is not None and target != main:
             message = (
-                f"this Service targets port {target} and the active Service {main}, but a local replica has one port"
+                f"this Service targets port {target} and the active Service targets port {main}, "
+                "but a local replica has only one port"
             )
             findings.refuse((*path, 0, "targetPort"), message, "use the same targetPort in both Services")
         main = main if main is not None else target

@@ -58,7 +58,7 @@ class LocalRecords:
         return version
 
     async def changed(self) -> None:
-        """Wait until the record is saved again after its last load. A write is noticed within 0.1 seconds."""
+        """Wait until the stored record is newer than the one last loaded. A write is noticed within 0.1 seconds."""
         seen = self._seen.wait()
         while self._version() == seen:
             await self._watch.changed()

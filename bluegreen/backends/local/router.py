@@ -55,7 +55,7 @@ class LocalRouter:
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
         if not self._drives:
-            raise BackendError("only the rollout's supervisor can change its proxy")
+            raise BackendError("only the rollout's supervisor (`bluegreen run` or `serve`) can switch its traffic")
         await self._proxy.point(slot, None if isinstance(revision, Nothing) else revision, if_version=if_version)
 
     async def changed(self) -> None:

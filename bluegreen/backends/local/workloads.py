@@ -27,7 +27,7 @@ MAX_START_ATTEMPTS: Final = 3
 
 
 class LaunchSettings(TypedDict):
-    """The settings for starting a revision's replicas that are not part of its pod template."""
+    """The command, container port and folder that a revision's replicas need in addition to the pod template."""
 
     command: tuple[str, ...]
     port: int | None
@@ -89,7 +89,7 @@ class LocalWorkloads:
         logs.remove(self._place, revision)
 
     async def changed(self) -> None:
-        """Wait for a write to the database, or until a ready replica has been ready long enough to be available."""
+        """Wait until the database is written to, or a replica becomes available by staying ready `minReadySeconds`."""
         ages = [age_s(replica.ready_since) for replica in self.store.replicas() if replica.ready_since is not None]
         next_s = min((self._min_ready_s - age for age in ages if age < self._min_ready_s), default=None)
         with suppress(TimeoutError):
@@ -124,9 +124,10 @@ class LocalWorkloads:
 
 
 def _crash_report(replica: ReplicaRow) -> str:
-    """Describe a replica's last crash: the cause, then its last output indented, then advice on a line of its own.
+    """Describe a replica's last crash: the cause, its last output (indented), and a pointer to `bluegreen logs`.
 
-    The engine appends the rollout's state to this text, so the text must not end with a line of the replica's output.
+    The engine appends more text to the last line. If that line were the replica's output, the added text would look
+    like output too, so the pointer comes last.
     """
     cause, _, output = replica.output.partition("\n")
     lines = [f"replica {replica.number} {cause}"]
@@ -136,7 +137,7 @@ def _crash_report(replica: ReplicaRow) -> str:
 
 
 def _launch_settings(rollout: Rollout, local_plan: LocalPlan) -> LaunchSettings:
-    """Return the rollout's settings for starting replicas that are not part of its pod template."""
+    """Return the command, container port and folder that replicas need in addition to the pod template."""
     local = rollout.policy.local
     folder = as_bytes(os.path.abspath(local.folder)).decode("utf-8", "surrogateescape")  # independent of the locale
     return {"command": local.command, "port": local_plan.port, "folder": folder}

@@ -1,4 +1,4 @@
-"""The in-memory backend: exact, scriptable and fast. Use it for tests, benchmarks and trying out bluegreen."""
+"""The in-memory backend, which simulates replicas and routers. Use it for tests, benchmarks and trying bluegreen."""
 
 from __future__ import annotations
 

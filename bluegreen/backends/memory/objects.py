@@ -78,8 +78,9 @@ class MemoryRevision:
 class MemoryLayer:
     """A simulated router. A change propagates to its data plane `converge_after_s` seconds after the write.
 
-    `probed`, `preview_followed` and `settle_s` have the same meaning as in `RouterState`. After a switch, clients stay
-    connected to the previous revision for `drains_after_s` seconds. `connected` holds that end time for each revision.
+    After a switch, clients stay connected to the previous revision for `drains_after_s` seconds. `connected` maps each
+    such revision to the time at which its connections close. The router reports the values of `probed`,
+    `preview_followed` and `settle_s` to the engine; see `RouterState` for these fields.
     """
 
     name: str

@@ -23,8 +23,11 @@ class World:
     """The simulated state that the in-memory adapters act on. Several engines may share one instance.
 
     `ready_after_s` is the number of seconds a new replica takes to become ready. `set_ready_after` overrides it for one
-    image. If `before` is set, it is awaited before every adapter call, and may delay the call or raise. It receives the
-    call's name, such as `"layer edge point"`, `"workloads observe"` or `"records save"`. Instances share no state.
+    image. Instances share no state.
+
+    To inject faults, set `before` to an async function. It is awaited before every adapter call, and may delay the call
+    or raise. It receives the call's name, such as `"records save"`, or `"layer edge point"` for a traffic switch on the
+    router named `edge`.
     """
 
     def __init__(
@@ -81,8 +84,8 @@ class World:
     async def changed(self, what: str, since: int) -> None:
         """Wait until `what` changes. `what` is `"workloads"`, `"records"` or a router's name.
 
-        `since` is the value of its change counter that the caller last saw. Timed events, such as a replica becoming
-        ready, also count as changes.
+        `self.changes[what]` counts its changes, and `since` is the count that the caller last saw. Timed events, such
+        as a replica becoming ready, also count as changes.
         """
         if self.changes[what] != since:
             return
@@ -211,11 +214,14 @@ class World:
         self.touch("workloads")
 
     def point_elsewhere(self, layer: str, shown: Shown, *, slot: Slot = Slot.ACTIVE) -> None:
-        """Simulate another process switching the active or preview route of the router named `layer` to `shown`."""
+        """Simulate another process switching the active or preview route (`slot`) of the router named `layer`.
+
+        `shown` is the new destination, such as a revision ID.
+        """
         self.show(layer, slot, shown)
 
     def show(self, layer: str, slot: Slot, shown: Shown) -> None:
-        """Switch the active or preview route (`slot`) of the router named `layer` to the destination `shown`.
+        """Switch the active or preview route (`slot`) of the router named `layer` to `shown`, such as a revision ID.
 
         This changes the router's concurrency token. A change to the active route takes the router's `converge_after_s`
         seconds to propagate.
@@ -250,7 +256,10 @@ class World:
         self.touch("workloads")
 
     def blind(self, what: str, error: str = "connection refused") -> None:
-        """Make all calls to `what` (`"workloads"`, `"records"` or `"layer NAME"`) fail until `see` is called."""
+        """Simulate an outage: make all calls to the component `what` fail, until `see(what)` ends the outage.
+
+        `what` is `"workloads"`, `"records"`, or `"layer NAME"` for the router with that name.
+        """
         self._blind[what] = error
         self.touch(what.removeprefix("layer "))
 
@@ -260,7 +269,10 @@ class World:
         self.touch(what.removeprefix("layer "))
 
     def refuse(self, call: str, times: int = 1) -> None:
-        """Make the next `times` calls with this name fail, such as `"layer edge point"` or `"records save"`."""
+        """Inject a fault: make the adapter call named `call` fail the next `times` times.
+
+        Examples of names are `"records save"`, and `"layer edge point"` for a traffic switch on the router `edge`.
+        """
         self._refused[call] = self._refused.get(call, 0) + times
 
     # Methods for assertions in tests.

@@ -127,7 +127,10 @@ def _check_needs_no_release(declared: Analysis) -> None:
             raise CommandError(f"argument {arg.name} takes its value from a release: pass --arg {arg.name}=VALUE")
     for metric in declared.metrics:
         if metric.both:
-            raise CommandError(f"metric {metric.name} measures two revisions, so it can run only during a release")
+            raise CommandError(
+                f"metric {metric.name} measures both the stable and the new revision, "
+                "so it can run only during a release"
+            )
 
 
 def _parse_arguments(pairs: tuple[str, ...]) -> dict[str, str]:

@@ -23,8 +23,9 @@ ALL_HOOKS = "*"
 async def print_hook_logs(handle: RolloutHandle, name: str) -> None:
     """Print the result and the last output lines of the current attempt's hooks that match `name`.
 
-    `name` is `migrate`, `beforePreview/migrate` or `ALL_HOOKS`. The output goes to standard output, and everything else
-    goes to standard error. Raises `CommandError` if no matching hook has started in the current attempt.
+    `name` is a hook's name (`migrate`), optionally with the point at which it runs (`beforePreview/migrate`), or
+    `ALL_HOOKS`. The hooks' output goes to standard output, and everything else goes to standard error. Raises
+    `CommandError` if no matching hook has started in the current attempt.
     """
     stored = await handle.stored()
     hooks = hooks_in(stored.record)

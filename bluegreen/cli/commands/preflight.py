@@ -48,7 +48,8 @@ def _store_for(rollout: Rollout, common: CommonOptions) -> RolloutStore:
 def is_local(rollout: Rollout) -> bool:
     """Return True if the rollout is written for the local backend.
 
-    That is the case if its policy has `local`, if it has a command hook, or if a container has a command but no image.
+    That is the case if its RolloutPolicy has a `local` section, if it has a hook that runs a local command, or if a
+    container has a command but no image.
     """
     policy = rollout.policy
     spec = rollout.template.get("spec") or {}
@@ -100,9 +101,10 @@ def read_for_lint(common: CommonOptions, files: Sequence[str]) -> Loaded:
 def _local_backend_notes(
     common: CommonOptions, rollouts: Sequence[Rollout], files: Sequence[str]
 ) -> list[ManifestProblem]:
-    """Return a note that lists the rollouts that lint checked for Kubernetes and the local backend cannot run.
+    """Return a lint note about rollouts that were checked for Kubernetes but would not run on the local backend.
 
-    `bluegreen run` uses the local backend by default, so it would reject them. There is no note if --backend was given.
+    The note is needed because `bluegreen run` uses the local backend by default, and would reject these rollouts. There
+    is no note if --backend was given.
     """
     if common.backend_given:
         return []

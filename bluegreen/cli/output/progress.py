@@ -76,7 +76,10 @@ def _phase_changes(before: RolloutView | None, after: RolloutView) -> Iterator[s
 
 
 def _gate_changes(before: RolloutView | None, after: RolloutView) -> Iterator[str]:
-    """Yield a progress line for each measurement and gate result that is new in `after`, unless `before` is None."""
+    """Yield a progress line for each measurement and gate result that is in the view `after` but not in `before`.
+
+    Yield nothing if there is no earlier view of the rollout (`before` is None).
+    """
     if before is None:
         return
     known = {gate.name: gate for gate in before.gates} if before.attempt == after.attempt else {}

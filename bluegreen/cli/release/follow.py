@@ -223,7 +223,7 @@ class CommandSession:
         return watch
 
     async def _begin(self, rollout: Rollout, backend: Backend) -> ProgressObserver:
-        """Save the user's command, such as promote, if that is still to do. Return a new `ProgressObserver`."""
+        """Save the user's command, such as promote, unless it is saved already. Return a new progress printer."""
         if self.save is not None:
             self.goal = await self.save(Engine(rollout, backend))
             self.save = None

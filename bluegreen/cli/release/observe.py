@@ -36,8 +36,9 @@ class RolloutState:
     def view(self, ending: Ending = NOT_DONE) -> RolloutView:
         """Return the rollout's state for display.
 
-        It normally shows the stored record. If the command is about to exit (`ending` has an exit code), it shows the
-        record after the next decision, which that exit code is based on.
+        Normally this is based on the stored record. If the CLI command is about to exit (`ending` has an exit code), it
+        is based on the record that the engine would save next. The exit code is derived from that record too, so the
+        two agree.
         """
         decided = self.decision is not None and ending.code is not None
         record = self.decision.record if self.decision and decided else self.observation.stored.record
@@ -50,10 +51,10 @@ class RolloutState:
         return ending_of(goal, self.observation.rollout, self.decision, self.observation.snapshot, self.at)
 
     def _is_saved(self, decided: Record) -> bool:
-        """Return True if the stored record already has the same phase, revisions, attempt and request as `decided`.
+        """Return True if the supervisor has already saved `decided`, the record that this process expects it to save.
 
-        `decided` is the record that this process expects the supervisor to save. Exiting before it is saved would let
-        the user's next command see an older state.
+        Only the phase, the revisions, the attempt and the pending user request are compared. A CLI command waits for
+        this before it exits, so that the user's next command does not see an older state.
         """
         stored = self.observation.stored.record
 

@@ -1,6 +1,7 @@
-"""Rollouts in a cluster, without a CRD or a controller. The record is a ConfigMap in the pods' namespace.
+"""Lets the CLI run rollouts in a Kubernetes cluster by itself, with no CRD or controller installed.
 
-If the cluster has a Rollout object with the same name, its controller runs the release and commands only follow it.
+The record is stored in a ConfigMap in the pods' namespace. A rollout may instead exist in the cluster as a Rollout
+object. In that case a controller runs the release, and the CLI only shows its progress.
 """
 
 from __future__ import annotations

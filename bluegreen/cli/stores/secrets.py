@@ -26,7 +26,10 @@ async def check_rollout_secrets(rollout: Rollout, directory: Path | None) -> Non
 
 
 async def check_secrets(refs: Iterable[SecretKeyRef | None], directory: Path | None, owner: str) -> None:
-    """Raise `PermanentBackendError` if a secret cannot be read, which includes a `directory` of None."""
+    """Raise `PermanentBackendError` if a secret in `refs` cannot be read from `directory`, or `directory` is None.
+
+    Nothing is raised if `refs` has no secret. `owner` names what needs the secrets, for the error message.
+    """
     for ref in filter(None, refs):
         if (secrets := secrets_in(directory)) is None:
             message = f"{owner} needs the secret {ref.name}/{ref.key}, but no secrets directory is set"

@@ -47,7 +47,10 @@ class CommandHooks:
         self._children: dict[Key, Process] = {}
 
     async def start(self, key: Key, hook: Mapping[str, JSON]) -> None:
-        """Start the hook's `argv` as a detached process. Its `env` is added to PATH, HOME, LANG and BLUEGREEN_*."""
+        """Start the hook's command (`argv`) as a detached process, for the hook run that `key` identifies.
+
+        The program's environment consists of PATH, HOME, LANG, the BLUEGREEN_* variables and the hook's own `env`.
+        """
         argv = _argv(hook)
         cwd = _cwd(hook)
         env = _environment(hook)

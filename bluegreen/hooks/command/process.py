@@ -58,8 +58,9 @@ def _send(pids: list[int], number: signal.Signals) -> None:
 def last_lines(path: Path, lines: int, characters: int) -> str:
     """Return the tail of a program's output, safe to print in a terminal, or "" if there is no output.
 
-    Unprintable characters are replaced with U+FFFD. Truncated output starts with "… " followed by a whole word. Secret
-    redaction (`engine.secrets`) relies on this: it can recognize the remaining words of a secret, but not half a word.
+    Unprintable characters are replaced with U+FFFD. If the output has to be cut, it starts with "… " and is never cut
+    in the middle of a word. The code that masks secrets later (`engine.secrets`) recognizes only whole words of a
+    secret, so half a word would leak.
     """
     written = _read_tail(path)
     text = written.decode(errors="replace").replace("\r\n", "\n").replace("\r", "\n")

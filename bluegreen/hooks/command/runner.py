@@ -1,8 +1,7 @@
 """Runs one command hook, in a process that outlives its parent. This script may import only the standard library.
 
-    python -I -S runner.py    with the job, as JSON, in the environment variable BLUEGREEN_JOB
-
-The job's folder holds all of its state:
+It is run as `python -I -S runner.py`. The environment variable BLUEGREEN_JOB holds JSON that describes the program to
+run, and names a folder for this run. That folder holds all of the run's state:
 
     begun         the start marker, with the runner's pid and start time; only its creator may run the program
     ended         the exit code, or the reason why there is none
@@ -35,7 +34,11 @@ _DRAIN_S: Final = 1.0
 
 
 def process_start(pid: int) -> tuple[str, str, int] | None:
-    """Return a process's start (boot ID and clock ticks), state and session ID, or None if it does not exist."""
+    """Return `(start, state, session ID)` for a process, or None if it does not exist.
+
+    `start` is the boot ID and the start time in clock ticks, which tell apart processes that reuse a pid. `state` is
+    the state letter from /proc, such as Z for a zombie.
+    """
     try:
         fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
         boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
@@ -110,7 +113,7 @@ def _bytes(text: str) -> bytes:
 
 
 def run(job: dict[str, Any]) -> dict[str, Any]:
-    """Run the job's program until it exits. Return its exit code, or the error that prevented it from starting."""
+    """Run the hook's program, as described by `job`, until it exits. Return its exit code or its startup error."""
     folder = Path(job["folder"])
     argv = job["argv"]
     try:

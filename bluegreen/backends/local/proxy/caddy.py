@@ -32,7 +32,8 @@ def binary() -> Path:
 class Caddy:
     """A Caddy process whose folder holds its configuration (`caddy.json`), its admin socket and its log.
 
-    Only the supervisor may call `start` and `save_config`. Any process of the same user may call the other methods.
+    Only the rollout's supervisor (the `bluegreen run` or `serve` process) may call `start` and `save_config`. Any
+    process of the same user may call the other methods.
     """
 
     def __init__(self, folder: Path) -> None:

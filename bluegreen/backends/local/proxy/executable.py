@@ -42,11 +42,13 @@ _PROXY_CONFIGS: Final = ("proxy/caddy.json", "front/caddy.json")
 
 
 class _Unusable(Exception):
-    """A candidate cannot run the proxy. The message names the candidate and the reason."""
+    """Raised when a Caddy executable is missing, broken or too old. The message names it and gives the reason."""
 
 
 def choose(folder: Path | None = None) -> Path:
-    """Return the Caddy executable for the rollout in `folder`, or for a new rollout. Nothing is written.
+    """Return the Caddy executable for the rollout whose state is in `folder`. The choice is not saved.
+
+    If `folder` is None, return the executable that a new rollout would use.
 
     This call blocks while it runs `caddy version`. Raises `PermanentBackendError` if BLUEGREEN_CADDY is set and
     unusable, or if there is no usable Caddy.
@@ -59,10 +61,11 @@ def choose(folder: Path | None = None) -> Path:
 
 
 def choose_and_store(folder: Path) -> Path:
-    """Return the Caddy executable for the rollout in `folder`, and store the choice. Only the supervisor calls this.
+    """Choose the Caddy executable for the rollout whose state is in `folder`, save the choice there, and return it.
 
-    Unlike `choose`, this skips an unusable BLUEGREEN_CADDY with a warning. The executable may disappear while the
-    supervisor runs, and the proxy must still be restarted. Raises `PermanentBackendError` if there is no usable Caddy.
+    Only the process that supervises the rollout calls this. If the environment variable BLUEGREEN_CADDY names an
+    unusable executable, a warning is logged and another Caddy is chosen, so that a crashed proxy can still be
+    restarted. Raises `PermanentBackendError` if there is no usable Caddy.
     """
     try:
         chosen = _from_variable() or _without_variable(folder)

@@ -58,7 +58,7 @@ class Proxy:
         """Read the active or preview route (`slot`) from its file. Return it with its concurrency token.
 
         The token works like a resourceVersion: pass it as `if_version` to change the route. If the file was edited by
-        hand, the route is `Foreign` and the token is the file's whole text.
+        hand, a `Foreign` marker is returned instead of a route, and the token is the file's whole text.
         """
         try:
             text = self._file(slot).read_text(errors="replace")

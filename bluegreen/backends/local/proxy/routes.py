@@ -63,7 +63,7 @@ class SlotRoute:
 
 
 def read_route(text: str) -> SlotRoute | Foreign:
-    """Parse the text of a route file. Return a `Foreign` marker if it was edited by hand or by another program."""
+    """Parse a file that tells the proxy where to send traffic. Return `Foreign` if bluegreen did not write it."""
     match = _FILE.fullmatch(text)
     if match:
         name = match[2]
@@ -113,8 +113,8 @@ def _server_routes(slot: Slot) -> list[JSON]:
 def _route_matcher(count: int) -> JSON:
     """Return a Caddy regexp matcher for a route file that lists exactly `count` replica addresses.
 
-    It captures the revision and each address. The file states its count near the start, so other files are rejected
-    quickly.
+    A route file tells Caddy where to send traffic, in the form `TOKEN COUNT REVISION ADDRESS...`. The regexp captures
+    the revision and each address. COUNT comes early, so a file with a different count fails to match quickly.
     """
     return {"name": "to", "pattern": rf"^[^ ]+ {count}" + " ([^ ]+)" * (count + 1) + "$"}
 

@@ -75,7 +75,11 @@ class ReplicaSupervisor:
                     await self._start(row, port)
 
     async def stop(self, row: ReplicaRow, *, drain: bool) -> None:
-        """Stop the replica and delete its row: drain requests, run preStop, send SIGTERM, then SIGKILL if needed."""
+        """Stop the replica and delete its database row.
+
+        If `drain` is True, first wait for its in-flight requests. Then run preStop, and send SIGTERM and, if needed,
+        SIGKILL.
+        """
         running = await self._find(row)
         if running is not None:
             loop = asyncio.get_running_loop()
@@ -115,8 +119,8 @@ class ReplicaSupervisor:
     async def _start(self, row: ReplicaRow, port: ExitStack) -> None:
         """Reserve a free TCP port and start the replica's process on it.
 
-        The reservation is added to the exit stack `port`. Until that is closed, no other bluegreen process assigns the
-        same port.
+        The reservation keeps other bluegreen processes from assigning the same port. The parameter `port` is not a
+        number but an exit stack: closing it releases the reservation.
         """
         port.close()
         number, reserved = reserve_port(self._place, self._store)

@@ -79,10 +79,10 @@ class LocalPod:
 def read_pod(
     template: Mapping[str, JSON], *, command: tuple[str, ...] = (), port: int | None = None
 ) -> tuple[LocalPod | None, Findings]:
-    """Parse a pod template, and return the pod and all findings. The pod is None if there are errors. Never raises.
+    """Parse a pod template. Return the pod, or None if it has errors, and the errors and warnings. Never raises.
 
-    `command` is used if the container has no command. `port` is the container port that the Services target, which
-    each replica replaces with a port of its own. If `port` is None, a probe may name any port.
+    `command` is used if the container has no command. `port` is the container port that the Services target, and the
+    only port that a probe may name. If `port` is None, a probe may name any port.
     """
     findings = Findings()
     spec = template.get("spec")
@@ -211,7 +211,7 @@ class _ContainerReader:
     def check_target(self, value: Mapping[str, JSON], path: FieldPath) -> None:
         """Check that a probe or lifecycle hook targets the replica's own address and port."""
         if value.get("host"):
-            message = "the local backend always connects to the replica's own address"
+            message = "host cannot be set: the local backend always connects to the replica's own address"
             self.findings.refuse((*path, "host"), message, USE_A_CLUSTER)
         number = container_port(self.container, value.get("port"))
         if number is None:

@@ -17,7 +17,7 @@ USE_A_CLUSTER = "deploy to a cluster with --backend kubernetes"
 """The remedy for a valid manifest field that the local backend does not support."""
 CLUSTER_ONLY = "this field applies only in a cluster, and the local backend ignores it"
 """The warning for a field that has no effect on the local backend."""
-_ONE_PROCESS = "a local replica is a plain process, so this setting would not reach it"
+_ONE_PROCESS = "a local replica is a plain process, not a container, so this setting cannot be applied to it"
 
 _POD_SUPPORTED = {"containers", "terminationGracePeriodSeconds", "restartPolicy"}
 _POD_REFUSED = {

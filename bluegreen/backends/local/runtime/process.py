@@ -55,8 +55,8 @@ def expand(text: str, known: Mapping[str, str]) -> str:
 def launch(pod: LocalPod, revision: RevisionId, *, port: int, marker: str, folder: str) -> Launch:
     """Build the command line and environment of a replica that listens on `port`.
 
-    A relative `workingDir` is resolved against `folder`. A container variable may refer to earlier ones, and to PORT,
-    BLUEGREEN_REVISION and BLUEGREEN_IMAGE. A PORT declared in the template is overridden.
+    A relative `workingDir` is resolved against `folder`. With `$(NAME)`, an `env` entry may refer to earlier entries,
+    and to PORT, BLUEGREEN_REVISION and BLUEGREEN_IMAGE. A PORT declared in the template is replaced with `port`.
 
     `marker` is a unique string that is put in the environment, so that the process can be found if its pid is lost.
     """

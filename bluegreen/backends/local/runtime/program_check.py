@@ -1,4 +1,7 @@
-"""Detects programs that would fail to start. These are only warnings, because they may be fixed before the release."""
+"""Warns about replica, probe and hook commands that would fail to start, for example because a program is missing.
+
+These are not errors, because the user may still fix the cause before the release.
+"""
 
 from __future__ import annotations
 

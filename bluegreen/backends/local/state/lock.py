@@ -89,9 +89,9 @@ class DriverLock:
     async def acquire_to_delete(self, patience_s: float) -> None:
         """Take the lock and mark the rollout for deletion, waiting up to `patience_s` seconds for the lock.
 
-        If `patience_s` is not 0, the marker is created first, which makes the supervisor release the lock. If the lock
-        is still held after the wait, the marker is removed and `DriverBusy` is raised. Raises `FileNotFoundError` if
-        another process has deleted the rollout in the meantime.
+        The mark is a file that tells a running supervisor to release the lock. If `patience_s` is not 0, that file is
+        created before the wait. If the lock is still held after the wait, the file is removed and `DriverBusy` is
+        raised. Raises `FileNotFoundError` if another process has deleted the rollout in the meantime.
         """
         if patience_s:
             await self._mark_for_deletion()

@@ -1,10 +1,10 @@
 """Timestamps for the lines of replica logs.
 
-Replicas write directly to their log files, so the lines have no timestamps. The supervisor polls each log and records
-its size and the current time in `PATH.times`, one entry per line:
+Replicas write directly to their log files, so the lines have no timestamps. The supervisor polls each log, and appends
+the log's size in bytes (OFFSET) and the current Unix time (SECONDS) to a file with the log's name plus `.times`:
 
-    OFFSET SECONDS     the lines that end before OFFSET were written by this Unix time
-    OFFSET ~SECONDS    the same, but the lines may be much older
+    OFFSET SECONDS     the lines that end before OFFSET were written no later than SECONDS
+    OFFSET ~SECONDS    the same, but the lines may be much older, because the log was not being polled
 """
 
 from __future__ import annotations
@@ -158,7 +158,11 @@ class _LogReader:
         return lines
 
     def _lines(self, path: Path, start: int, end: int | None, *, complete_only: bool) -> tuple[list[LogLine], int]:
-        """Return the lines between two byte offsets, up to the line limit, and the offset at which they end."""
+        """Read a log file from byte `start` to byte `end`. Return the lines and the offset after the last one.
+
+        If this reader has a limit of N lines, only the last N are returned. With `complete_only`, an unterminated last
+        line is left out.
+        """
         try:
             with path.open("rb") as file:
                 file.seek(start)

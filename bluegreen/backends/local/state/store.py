@@ -160,7 +160,10 @@ class StateStore:
         )
 
     def redeclare(self, revision: RevisionId, *, command: tuple[str, ...], port: int | None, folder: str) -> None:
-        """Update how the revision's replicas are started. Reset their crash counts, so they restart immediately."""
+        """Update the command, port and folder with which the revision's replicas are started.
+
+        Their crash counts are reset, so that crashed replicas restart immediately with the new settings.
+        """
         with self._transaction():
             sql = "UPDATE revisions SET command = ?, port = ?, folder = ? WHERE id = ?"
             self._connection.execute(sql, (json.dumps(command), port, folder, revision))
