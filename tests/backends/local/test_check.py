@@ -180,7 +180,7 @@ def test_services_must_lead_to_one_port() -> None:
     found = errors(evolve(rollout(), services=two))
     assert len(found) == 2
     assert "Service shop has 2 ports" in found[0]
-    assert "targets port 81 and the active Service 80" in found[1]
+    assert "targets port 81 and the active Service targets port 80" in found[1]
 
 
 def test_one_machine_has_one_layer() -> None:

@@ -78,7 +78,11 @@ async def test_a_bad_run_harms_no_other(world: World) -> None:
         await begin(world, "odd", service.metric(), status=odd)
         await begin(world, "fine", service.metric())
         assert (await run_when(world, "fine", is_over))["status"]["phase"] == "Successful"
-        for name, said in {"vague": "successCondition", "empty": "the analysis has no metrics", "unheard-of": "acme/none"}.items():
+        for name, said in {
+            "vague": "successCondition",
+            "empty": "the analysis has no metrics",
+            "unheard-of": "acme/none",
+        }.items():
             bad = await run_when(world, name, is_over)
             assert bad["status"]["phase"] == "Error"
             assert said in bad["status"]["message"]

@@ -365,7 +365,7 @@ def test_two_hooks_at_one_point_run_one_after_the_other() -> None:
         ((hook(BEFORE, "a"), hook(BEFORE, "a")), "two hooks at beforePromotion are named 'a'"),
         ((hook(BEFORE, "A b"),), "invalid hook name 'A b'"),
         ((hook(BEFORE, deadline_seconds=0),), "too small"),
-        ((hook(ON_ABORT, on_deadline=OnDeadline.HOLD),), "an onAbort hook cannot hold"),
+        ((hook(ON_ABORT, on_deadline=OnDeadline.HOLD),), "an onAbort hook cannot use hold"),
     ],
 )
 def test_hooks_that_could_not_work_are_refused(hooks: tuple[Hook, ...], words: str) -> None:

@@ -105,8 +105,14 @@ def test_metrics_hooks_and_gates_are_said_in_a_few_words() -> None:
         (["> B dies"], "a.txt:1: engine 'B' is not running; running engines: A"),
         (["> crash", "> A dies"], "a.txt:2: engine 'A' is not running; running engines: (none)"),
         (["> A looks"], "a.txt:1: the script cannot run engine A step by step; start it with `engine A` first"),
-        (["> engine A", "> A does point service at v2"], "a.txt:2: A cannot point service at v2 now; it can: nothing"),
-        (["> engine A", "> A looks at moon"], "a.txt:2: A cannot look at moon now; it can: look at"),
+        (
+            ["> engine A", "> A does point service at v2"],
+            "a.txt:2: engine A is not waiting to point service at v2; its waiting actions are: (none)",
+        ),
+        (
+            ["> engine A", "> A looks at moon"],
+            "a.txt:2: engine A is not waiting to look at moon; its waiting reads are: look at",
+        ),
         (["> crash during save"], "a.txt:1: expected `crash before` or `crash after`, got `crash during`"),
         (
             ["rollout: replicas 0", "> tick 1s"],

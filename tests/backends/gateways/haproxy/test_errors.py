@@ -97,7 +97,7 @@ async def test_what_does_not_fit_is_told_and_the_rest_is_done(
     assert (await router.observe()).prepared == frozenset(targets)
 
     many = target("dddd", [f"127.0.0.1:{port}" for port in range(1, 22)])
-    with pytest.raises(PermanentBackendError, match=r"has 20 servers, which is too few \(raise the number"):
+    with pytest.raises(PermanentBackendError, match=r"has 20 servers, which is too few \(increase the count"):
         await router.prepare([many])
     with pytest.raises(BackendError, match=r"a replica address like 10\.0\.0\.7:8080, but got shop:80"):
         await router.prepare([target("eeee", ["shop:80"])])
