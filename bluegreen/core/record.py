@@ -8,10 +8,11 @@ from __future__ import annotations
 
 from datetime import datetime, timedelta
 from enum import StrEnum
-from typing import Final, TypeAlias
+from typing import TYPE_CHECKING, Final, TypeAlias
 
 from attrs import evolve, frozen
 
+from bluegreen import deprecated_names
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import RevisionId
@@ -306,3 +307,7 @@ class Record:
 def elapsed(since: datetime, now: datetime) -> timedelta:
     """Return the time from `since` to `now`. The result is never negative, even if the clock was set back."""
     return max(now - since, timedelta(0))
+
+
+if not TYPE_CHECKING:
+    __getattr__ = deprecated_names.attributes(__name__)

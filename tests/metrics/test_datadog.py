@@ -28,7 +28,7 @@ METRICS: dict[str, dict[str, list[float | None]]] = {
     "errors": {"service:shop,pod:a": [1, 2, None], "service:shop,pod:b": [3, 4, None]},
     "requests": {"service:shop,pod:a": [10, 10, None], "service:shop,pod:b": [10, 10, None]},
     "asleep": {"service:shop,pod:a": [None, None, None]},
-    **{f"number{number}": {"service:shop": [number]} for number in range(metrics.AT_ONCE)},
+    **{f"number{number}": {"service:shop": [number]} for number in range(metrics.CONCURRENCY)},
 }
 ERRORS, REQUESTS = "sum:errors{service:shop}", "sum:requests{service:shop}"
 

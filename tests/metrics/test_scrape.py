@@ -346,7 +346,7 @@ async def prometheus(program: str, target: str, folder: Path) -> AsyncGenerator[
 async def test_it_keeps_the_rules_for_metric_providers(rule: str) -> None:
     registry = CollectorRegistry()
     counter = PrometheusCounter("numbers", "A number", ["n"], registry=registry)
-    for number in range(metrics.AT_ONCE):
+    for number in range(metrics.CONCURRENCY):
         counter.labels(str(number)).inc(number)
     replicas = Replicas()
 

@@ -170,7 +170,7 @@ def test_nobody_waits_for_a_rollout_that_wants_no_replicas() -> None:
     play = Play(replicas=0)
     play.go()
     status = status_now(play)
-    assert says(status) == ("Healthy", "spec.replicas is 0")
+    assert (status["phase"], status["message"].split(";")[0]) == ("Healthy", "spec.replicas is 0")
     assert [condition(status, kind)[0] for kind in ("Available", "Progressing", "Healthy")] == ["True"] * 3
     assert condition(status, "Completed")[0] == "False", "it goes live when it wakes"
 

@@ -109,7 +109,7 @@ async def test_a_service_of_its_ingress_controller_is_refused() -> None:
 
 async def test_refusals_say_what_to_do_and_no_secret() -> None:
     async with kong() as made:
-        with pytest.raises(PermanentBackendError, match=r"Kong has no service shops \(create it"):
+        with pytest.raises(PermanentBackendError, match=r"Kong has no service shops \(create the service"):
             await made.router(service="shops").observe()
         with pytest.raises(PermanentBackendError, match=r"returned HTTP 401 \(set token") as refused:
             await made.router(tokenHeader="apikey").observe()

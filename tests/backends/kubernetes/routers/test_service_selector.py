@@ -32,7 +32,7 @@ def test_a_layer_has_the_rollouts_services_or_those_that_it_names() -> None:
 @pytest.mark.parametrize(
     ("options", "said"),
     [
-        ({"activ": "shop"}, ["activ: unknown field: use active and preview", "active: missing"]),
+        ({"activ": "shop"}, ["activ: unknown field: use active and preview", "active: the name of the Service"]),
         (
             {"preview": "shop-preview"},
             ["active: the name of the Service for live traffic is required (write active: NAME)"],
