@@ -80,7 +80,9 @@ def assemble(
     if not several:
         for second in declared.rollouts[1:]:
             message = f'expected one rollout, found another named "{second.name}"'
-            second.at.child("metadata").child("name").error(message, "put each in its own file, or load them all")
+            second.at.child("metadata").child("name").error(
+                message, "put each Rollout in its own file, or use load_all"
+            )
     rollouts = tuple(
         link(declared, incomplete=problems.incomplete, check=check, check_around=check_around, elsewhere=elsewhere)
     )

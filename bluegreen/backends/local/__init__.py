@@ -169,11 +169,12 @@ async def delete(
 ) -> None:
     """Stop all processes of a rollout and delete its state.
 
-    Each replica gets its grace period. Running command hooks, which are recorded in the `hooks` folder, are stopped
+    Each replica gets its grace period. Command hooks that are still running (see the `hooks` folder) are stopped
     too. Deleting a rollout that does not exist is not an error, and an interrupted deletion is completed.
 
-    If a supervisor (`bluegreen run` or `serve`) is running the rollout, it releases the rollout's lock within one
-    second. Raises `DriverBusy` if the lock is still held after `patience_s` seconds.
+    Deletion needs the rollout's lock. A `bluegreen run` or `serve` process that holds it notices the deletion, and
+    releases it within one second.
+    Raises `DriverBusy` if the lock is still held after `patience_s` seconds.
     """
     from bluegreen.backends.local.replicas.replicas import Supervisor
 

@@ -51,7 +51,7 @@ async def get(
     Example: bluegreen get shop -w
     """
     if len(after_kind) > 1 or (after_kind and name not in _ROLLOUT_KINDS):
-        raise click.UsageError("expected NAME or rollout NAME")
+        raise click.UsageError("expected `bluegreen get NAME` or `bluegreen get rollout NAME`")
     name = after_kind[0] if after_kind else name
     screen.no_supervisor = no_supervisor_notice(common.flags, local=common.backend == LOCAL)
     controlled = await store_of(common).controlled(name) if name else None

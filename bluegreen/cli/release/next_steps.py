@@ -25,7 +25,7 @@ async def print_next_steps(common: CommonOptions, handle: RolloutHandle, screen:
     driver = await handle.driver()
     serve = f"bluegreen serve {shlex.quote(handle.name)}{common.flags}"
     if view is None:
-        screen.echo(f"{handle.name}: its state has not been read yet")
+        screen.echo(f"{handle.name}: the command ended before it could read the status")
         if ending.code in _STOPPED_EARLY:
             _print_stopped(screen, ending, driver, serve)
         return

@@ -148,7 +148,7 @@ def _relation_problems(rollout: Rollout) -> list[Problem]:
                 ("spec", "minReadySeconds"),
                 f"minReadySeconds ({rollout.min_ready_seconds}) must be less than progressDeadlineSeconds "
                 f"({rollout.progress_deadline_seconds}), or no revision can become available in time",
-                "lower it, or raise spec.progressDeadlineSeconds",
+                "lower spec.minReadySeconds, or raise spec.progressDeadlineSeconds",
             )
         )
     limit = rollout.strategy.scale_down_delay_revision_limit
@@ -158,7 +158,7 @@ def _relation_problems(rollout: Rollout) -> list[Problem]:
                 ("spec", "strategy", "blueGreen", "scaleDownDelayRevisionLimit"),
                 f"{limit} revisions cannot be kept running with a revisionHistoryLimit of "
                 f"{rollout.revision_history_limit}",
-                "lower it, or raise spec.revisionHistoryLimit",
+                "lower scaleDownDelayRevisionLimit, or raise spec.revisionHistoryLimit",
             )
         )
     return errors

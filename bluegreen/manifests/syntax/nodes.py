@@ -174,7 +174,7 @@ class _Builder:
     def _attach(self, node: Node) -> None:
         self._count += 1
         if self._count > NODES_MAX:
-            raise ParseError(node.mark, f"more than {NODES_MAX} values", "move the rollout to its own file")
+            raise ParseError(node.mark, f"more than {NODES_MAX} values in one file", "move the rollout to its own file")
         if not self._open:
             self._root = node
             return

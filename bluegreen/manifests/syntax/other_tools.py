@@ -28,7 +28,7 @@ _MANIFEST_KEYS = {"apiversion", "kind", "metadata", "spec"}
 def other_tool(source: Source, roots: Sequence[Node], *, broken: bool) -> tuple[str, str] | None:
     """Detect whether a file in a manifest directory belongs to another tool, such as Helm or kustomize.
 
-    If so, return the message and advice for a note that the file was skipped. Return None for an ordinary manifest.
+    If so, return `(message, advice)` to tell the user why it is skipped. Return None for an ordinary manifest.
     `roots` are the file's parsed YAML documents, and `broken` is true if it has a syntax error.
     """
     heads = [(scalar_at(root, "apiVersion"), scalar_at(root, "kind")) for root in roots if isinstance(root, MapNode)]

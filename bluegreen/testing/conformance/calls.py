@@ -146,7 +146,7 @@ class Calls:
         for result in results:
             if isinstance(result, BaseException) and not isinstance(result, kind):
                 raise ConformanceError(
-                    f"{what}: expected {kind.__name__} from the losing call, got {result!r}"
+                    f"{what}: expected {kind.__name__} from one of two concurrent calls, got {result!r}"
                 ) from result
         succeeded = [index for index, result in enumerate(results) if not isinstance(result, BaseException)]
         winners = "both" if succeeded else "neither"

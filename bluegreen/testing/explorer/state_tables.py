@@ -29,7 +29,8 @@ from bluegreen.testing.explorer.states import (
 class StateSpace:
     """Holds the tables in which the model checker stores its states under integer IDs.
 
-    It also computes what an engine would read from a state, and how a change to the state affects each engine.
+    It also computes the snapshot that each simulated bluegreen process would see in a state, and updates those
+    processes when the state changes.
     """
 
     def __init__(self, scope: Scope) -> None:

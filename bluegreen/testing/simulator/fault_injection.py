@@ -50,7 +50,7 @@ class FaultInjector:
     async def inject(self, fault: Happening) -> None:
         """Inject a fault now, and schedule its end if it is temporary.
 
-        The fault is ignored if the engine, router or revision that it names does not exist at this time.
+        The fault is ignored if its target (a simulated bluegreen process, a router or a revision) does not exist now.
         """
         match fault:
             case Twin():

@@ -1,4 +1,4 @@
-"""A proxy between one engine process and its backend. It can stall calls, fail them, or kill the process."""
+"""A proxy between a simulated bluegreen process and its backend. It can stall or fail calls, or kill the process."""
 
 from __future__ import annotations
 

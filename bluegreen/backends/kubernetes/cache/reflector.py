@@ -99,7 +99,7 @@ def _report_failure(kind: Kind, error: Exception, store: ReflectorStore[T], *, a
     if not error.permanent and not isinstance(error, NotInstalled):
         return again
     if isinstance(error, NotInstalled) and not again:
-        log.info("the cluster has no %s of %s; they will be watched once they are installed", kind.plural, kind.group)
+        log.info("the CRD %s.%s is not installed; its objects will be watched once it is", kind.plural, kind.group)
     elif not again:
         log.warning("cannot watch %s, polling instead: %s", kind.plural, error)
     store.failed(error)

@@ -92,11 +92,11 @@ def _format_labels(labels: Mapping[str, Any]) -> str:
 
 
 def endpoint_problem(slices: Sequence[Object], pods: Collection[Object], *, wanted: bool = True) -> str:
-    """Return why a Service's EndpointSlices (`slices`) do not yet lead only to `pods`, or "" if they do.
+    """Return "" if a Service's EndpointSlices (`slices`) list only `pods`, and otherwise describe the difference.
 
     `wanted` is False if the rollout is scaled to zero. Having no endpoints is then fine.
 
-    An empty result proves that the selector has propagated, because the endpoint controller adds new addresses first
+    Returning "" proves that the selector has propagated, because the endpoint controller adds new addresses first
     and removes old ones last. Unready addresses are ignored because they get no traffic. Slices from other managers,
     such as a multi-cluster mesh, are ignored because they do not follow the selector.
     """

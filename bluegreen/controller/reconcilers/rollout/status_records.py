@@ -54,8 +54,9 @@ class StatusRecords:
     now: Callable[[], datetime]
 
     async def load(self) -> Stored:
-        """Fetch the Rollout object, and return its spec and its record, with pending client requests applied.
+        """Fetch the Rollout object, and return its spec and its record.
 
+        The record includes the commands, such as promote or abort, that the controller has not handled yet.
         Raises `SpecError` if the spec is invalid.
         """
         body = await self.api.get(self.kind, self.namespace, self.name)

@@ -70,8 +70,9 @@ class RevisionBackends(Protocol):
 
 
 class ServiceForEach(RevisionServices):
-    """Creates a separate Service for each revision, modelled on the user's Service `root`, which selects them all.
+    """Creates a separate Service for each revision, modelled on the user's Service `root`.
 
+    `root` selects the pods of all revisions.
     With `has_preview`, it also creates a Service that selects no pods, for use while there is no preview revision.
     """
 

@@ -165,7 +165,7 @@ class SlotRules:
         return steps or [self._renewed(self.active[0])]
 
     def _renewed(self, rule: RouteRule) -> Object:
-        """Return a patch that gives the rule's live backends a new weight, without moving traffic.
+        """Return a patch that sets one new weight on the rule's backends that get requests, and adds or removes none.
 
         This changes the route's `generation`, so that a delayed write based on an earlier read is rejected.
         """
