@@ -106,7 +106,7 @@ async def test_a_conflict_at_the_first_request_that_arrives_is_final(steps: Loca
     assert (await run(steps, call("http://127.0.0.1:1"))).retry  # nobody listens there
     async with serving(always(409)) as server:
         ended = await run(steps, call(server.url), key(number=1))
-    assert (len(server.asked), ended.retry, "answered 409" in ended.error) == (1, False, True)
+    assert (len(server.asked), ended.retry, "returned HTTP 409" in ended.error) == (1, False, True)
 
 
 async def test_a_key_that_was_used_for_another_body_needs_another_attempt(steps: LocalHooks) -> None:
@@ -142,7 +142,7 @@ async def test_only_who_refuses_the_key_itself_is_sent_another_form(
 ) -> None:
     async with serving(answer) as server:
         ended = await run(steps, call(server.url))
-    assert "answered 400" in ended.error
+    assert "returned HTTP 400" in ended.error
     names = [one.headers["Idempotency-Key"] for one in server.asked]
     assert names == [names[0], f'"{names[0]}"'][:asked]
 
@@ -153,7 +153,7 @@ async def test_a_key_that_was_taken_once_keeps_its_form(steps: LocalHooks) -> No
     async with serving(in_turn(web.Response(status=503), failed)) as server:
         assert (await run(steps, call(server.url))).retry
         ended = await run(steps, call(server.url), key(number=1))
-    assert ("answered 400" in ended.error, list(server.happened.values())) == (True, [2])
+    assert ("returned HTTP 400" in ended.error, list(server.happened.values())) == (True, [2])
 
 
 @pytest.mark.parametrize("status", [429, 503])

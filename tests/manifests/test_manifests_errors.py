@@ -128,7 +128,7 @@ def test_no_secret_is_repeated(line: str) -> None:
 
 
 def test_the_name_of_a_secret_is_shown():
-    line = "        env: [{name: A, valueFrom: {secretKeyRef: {name: db, key: url}}, extra: x}]"
+    line = "        env: [{name: A, valueFrom: {secretKeyRef: {name: db, key: url, optional: 2}}}]"
     assert line in said_of(MINIMAL.replace("        image: shop:v1\n", f"        image: shop:v1\n{line}\n"))
 
 

@@ -104,7 +104,7 @@ except NoSuchPlugin as error:
     print(json.dumps(str(error)))
 """
     words = run(code)
-    assert words.startswith("there is no orders; there are: ")
+    assert words.startswith("no plugin named orders; installed plugins: ")
     assert "prometheus" in words
 
 

@@ -42,7 +42,7 @@ def test_a_services_warnings_are_among_them_until_they_are_mended_or_allowed() -
         play.server.patch(SERVICE, NAME, NAME, {"spec": {"sessionAffinity": "ClientIP"}})
         await asyncio.sleep(5)
         assert "[no-prestop]" in warned(play.team.rollout(NAME)["status"])
-        assert f"Service {NAME} keeps each session on one pod" in warned(play.team.rollout(NAME)["status"])
+        assert f"Service {NAME} uses sticky sessions" in warned(play.team.rollout(NAME)["status"])
         allow = {"bluegreen.dev/allow": "sticky: sessions are in Redis\nno-prestop: the proxy tries again"}
         play.team.change(NAME, {"metadata": {"annotations": allow}})
         await asyncio.sleep(5)

@@ -66,8 +66,14 @@ def test_a_release_is_the_lines_that_the_page_shows(log: io.StringIO) -> None:
     ("scene", "says"),
     [
         ("given up and tried again", "Healthy -> Degraded, revision 06222923cb: aborted by ann: too slow"),
-        ("measured and bad", "Paused -> Degraded, revision 06222923cb: gate prePromotionAnalysis said no: errors: 0.5"),
-        ("measured without a verdict", "Paused, revision 06222923cb: came to no verdict: errors: no data"),
+        (
+            "measured and bad",
+            "Paused -> Degraded, revision 06222923cb: gate prePromotionAnalysis failed: metric errors expected",
+        ),
+        (
+            "measured without a verdict",
+            "Paused, revision 06222923cb: analysis inconclusive: metric errors returned no data",
+        ),
         ("refused by the world", "ensure 2 replicas of revision 06222923cb: workloads ensure: refused"),
         ("never ready", "Progressing -> Degraded: revision 06222923cb made no progress for 600 s"),
     ],

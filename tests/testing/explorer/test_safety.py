@@ -55,7 +55,7 @@ def test_an_attempt_that_was_asked_for_and_is_about_to_begin_needs_no_way_out() 
     play.command(commands.retry)
     decision, broken = judged(play)
     assert isinstance(decision.record.phase, Degraded)
-    assert "of the last attempt before starting revision" in decision.record.phase.message
+    assert "an unconfirmed traffic switch before starting revision" in decision.record.phase.message
     assert broken == ""
 
 

@@ -24,6 +24,7 @@ from bluegreen.backends.kubernetes.client.errors import (
 from bluegreen.backends.kubernetes.client.kinds import POD, REPLICA_SET, SERVICE
 from bluegreen.backends.kubernetes.client.responses import read_list
 from bluegreen.errors import BackendError, Conflict
+from bluegreen.testing import virtual_time
 from tests.backends.kubernetes.fault_proxy import write_kubeconfig
 from tests.hooks.server import Answering, Server, serving
 
@@ -183,18 +184,21 @@ async def test_what_is_no_answer_is_told_in_words(tmp_path: Path) -> None:
             await api.get(SERVICE, "shop", "x")
 
 
-async def test_calls_beyond_the_burst_come_at_the_rate_and_in_order() -> None:
-    limit, loop = RateLimiter(100, 3), asyncio.get_running_loop()
-    began, turns = loop.time(), list[int]()
+def test_calls_beyond_the_burst_come_at_the_rate_and_in_order() -> None:
+    async def scene() -> None:
+        limit, loop = RateLimiter(100, 3), asyncio.get_running_loop()
+        began, turns = loop.time(), list[int]()
 
-    async def turn(number: int) -> None:
-        await limit.acquire()
-        turns.append(number)
+        async def turn(number: int) -> None:
+            await limit.acquire()
+            turns.append(number)
 
-    tasks = [asyncio.create_task(turn(number)) for number in range(13)]
-    await asyncio.sleep(0)
-    assert turns == [0, 1, 2]
-    tasks[12].cancel()
-    await asyncio.wait(tasks)
-    assert turns == list(range(12))
-    assert 0.08 < loop.time() - began < 20
+        tasks = [asyncio.create_task(turn(number)) for number in range(13)]
+        await asyncio.sleep(0)
+        assert turns == [0, 1, 2]
+        tasks[12].cancel()
+        await asyncio.wait(tasks)
+        assert turns == list(range(12))
+        assert 0.08 < loop.time() - began < 20
+
+    virtual_time.run(scene())

@@ -179,7 +179,7 @@ async def test_a_login_that_fails_says_why_and_shows_no_secret(server: Server, t
         (fails, r"failed: the session \.\.\. has ended \(log in again\)"),
         (missing, r"plugin no-such-login was not found \(get it from us\)"),
         (plugin(tmp_path, secret=secret), "printed no credentials"),
-        ({"as": "admin", "token": secret}, r"impersonates \(as\)"),
+        ({"as": "admin", "token": secret}, r"uses impersonation \(as\)"),
         ({"tokenFile": "nowhere"}, "nowhere cannot be read"),
         ({"auth-provider": {"name": "gcp"}}, "use the provider's exec plugin"),
     ):
