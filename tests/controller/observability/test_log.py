@@ -72,7 +72,7 @@ def test_a_release_is_the_lines_that_the_page_shows(log: io.StringIO) -> None:
         ),
         (
             "measured without a verdict",
-            "Paused, revision 06222923cb: analysis inconclusive: metric errors returned no data",
+            "Paused, revision 06222923cb: analysis inconclusive: metric errors: no data",
         ),
         ("refused by the world", "ensure 2 replicas of revision 06222923cb: workloads ensure: refused"),
         ("never ready", "Progressing -> Degraded: revision 06222923cb made no progress for 600 s"),
