@@ -77,8 +77,10 @@ async def until_rest(engine: Engine, until: str) -> None:
             step = await engine.step()
         except RecordConflict:
             continue
-        seen = not isinstance(step.look.snapshot.workloads, Unobserved)  # else nothing is decided on what was declared
-        if seen and at_rest(step.decision.record, until) and not step.decision.actions:
+        workloads = step.look.snapshot.workloads
+        # The declared revision may start one decision later, for example after an on-abort hook has finished.
+        started = not isinstance(workloads, Unobserved) and workloads.value.template == step.decision.record.current
+        if started and at_rest(step.decision.record, until) and not step.decision.actions:
             return
         await asyncio.sleep(0.05)
 
