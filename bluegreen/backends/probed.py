@@ -31,8 +31,8 @@ class Probed:
     and the status is ignored. Confirmation takes five consecutive probes, spread over at least a second. A probe that
     fails or reaches another revision restarts the count.
 
-    Each observation sends at most one probe for the active route and one for the preview route. After confirmation, no
-    more probes are sent until that route points to something else or is written again.
+    Each call of `observe` sends at most one probe for the active route and one for the preview route. Once a route is
+    confirmed, it is not probed again until it points to something else or is written again.
 
     The preview route is probed too if `preview_url` or `preview_headers` is set. Those probes go to `preview_url`, or
     else to `url`, and carry `preview_headers`.
@@ -126,8 +126,8 @@ class _SlotProbe:
     async def check(self, shown: Shown | None, *, ready: bool) -> str:
         """Probe the route unless it is already confirmed, and return a progress message or an empty string.
 
-        `shown` is what the router says the route points to. No probe is sent unless that is a revision and `ready` is
-        True, which means that the router itself reports the switch as propagated.
+        `shown` is the route's destination according to the router. `ready` is True if the router itself reports the
+        switch as propagated. A probe is sent only if the destination is a revision and `ready` is True.
         """
         target = RevisionId(shown) if isinstance(shown, str) else None
         if target != self._target or target is None or not ready:
@@ -158,8 +158,9 @@ class _SlotProbe:
             return f"the probe of {self._url} failed: {str(error) or type(error).__name__}"
         if answered != target:
             self.reset(target)
-            result = f"was answered by revision {answered}" if answered else f"got a response without {self._header}"
-            return f"the probe of {self._url} {result}, expected revision {target}"
+            if answered:
+                return f"the probe of {self._url} was answered by revision {answered}, expected revision {target}"
+            return f"the probe of {self._url} got a response with no {self._header} header, expected revision {target}"
         if answers is not self._answers:
             return ""  # the slot was written during the probe, so this response may predate the write
         answers.append(loop.time())

@@ -1,16 +1,16 @@
 """The `bluegreen` command line. Every command has `--help`, and docs/cli.md lists the exit codes.
 
 Guarantees
-    - A command that changes a rollout is saved first, so nothing is lost if a process dies. One supervisor at a time
-      reconciles a rollout, and it acts on saved commands within a second. If no supervisor is running, the command
-      reconciles the rollout itself.
+    - A command that changes a rollout is saved first, so nothing is lost if a process dies. Only one process at a time,
+      called the supervisor, reconciles a rollout. It acts on saved commands within a second. If no supervisor is
+      running, the command reconciles the rollout itself.
     - A command exits with code 0 only if the requested state was observed, whichever process is the supervisor.
       `end_condition` implements this rule, and `command_ends` describes it for each command.
     - Tracebacks are printed only with `--debug`.
     - With `-o json` or `-o yaml`, standard output contains only the data.
-    - Only the images of a pod template are shown.
+    - Of a pod template, only the images are printed, because other fields may contain secrets.
 
-The path of `bluegreen run -f shop.yaml`
+The modules that `bluegreen run -f shop.yaml` goes through, in order
     options              parses the common options, and turns errors into messages and exit codes
     commands.run         reads the manifest
     release.start        finds the rollout in its store (`stores.local` or `stores.cluster`) and declares it

@@ -245,7 +245,10 @@ class Controller:
             self._dependents.update(key, before, reconciler.marks)
 
     async def _stand_by(self, key: ObjectKey, body: Object) -> float | None:
-        """Return the seconds to leave the object to Argo's controller, or None if this controller may proceed."""
+        """Return None if this controller may reconcile the object, or else the seconds to wait before checking again.
+
+        This controller waits while the Argo Rollouts controller may still be managing the object's namespace.
+        """
         if self._dry_run or key.kind is OWN_ROLLOUT:
             return None
         return await self.argo.stand_by(body) if key.kind is ROLLOUT else self.argo.wait_s(key.namespace)
@@ -274,7 +277,7 @@ class Controller:
         name = f"{body['metadata']['namespace']}/{body['metadata']['name']}"
         if name not in self._logged_canaries:
             self._logged_canaries.add(name)
-            log.info("%s: ignored because its strategy is canary", name)
+            log.info("%s: Rollout ignored because its strategy is canary, not blueGreen", name)
         return False
 
     async def _forget(self, key: ObjectKey) -> None:
@@ -298,8 +301,9 @@ class Controller:
     def _enqueue_all(self) -> None:
         """Enqueue every cached object for a reconcile.
 
-        Healthy Rollouts, and Services and routes whose Rollout exists, are spread over time to avoid a burst of work.
-        Everything else, such as a release in progress, is due at once.
+        To avoid a burst of work, objects that probably need no change are spread over time. These are Healthy
+        Rollouts, and the Services and routes of Rollouts that still exist. Everything else, such as a release in
+        progress, is due at once.
         """
         idle_count = 0
         rollouts = set[tuple[str, str]]()

@@ -5,7 +5,7 @@ result is stored, and is valid only for that revision in that attempt. Gates tha
 evaluated in order, each after the previous ones have passed.
 
 A gate that needs I/O returns a task (`Measure` or `RunHook`) in its answer, and later finds the result in
-`Release.outcomes`. A task that no answer lists any more is cancelled.
+`Release.outcomes`. The gate must return the task at every evaluation until it finishes, or the task is cancelled.
 """
 
 from __future__ import annotations
@@ -62,11 +62,13 @@ class Stage(StrEnum):
 class Yes:
     """The result of a gate that has passed.
 
-    An ordinary gate is not evaluated again in this attempt. A gate that sets `must_hold` is checked repeatedly until
-    the promotion. For such a gate, `until` is the time of the next check, by default in one minute.
+    Normally the gate is not evaluated again in this attempt. The exception is a gate with `must_hold = True`, which
+    must keep passing until the promotion. For such a gate, `until` is the time of the next check (default: in one
+    minute).
 
-    `run` is the gate's analysis run, if it has one. The engine stores it, and passes it back to the gate in
-    `Release.run` at the next evaluation. The raw measurement results that the run contains are then discarded.
+    `run` is the gate's analysis run (its measurements and verdict), if it has one. The engine stores the run, and
+    passes it back to the gate in `Release.run`. Measurement results that the run contains are no longer listed in
+    `Release.outcomes`.
     """
 
     reason: str
@@ -194,7 +196,7 @@ class ClockGate:
     on_deadline: OnDeadline = field(default=OnDeadline.HOLD, init=False)
 
     def answer(self, release: Release, now: datetime) -> Answer:
-        """Pass if approved, or if `seconds` have elapsed since the first evaluation. Otherwise wait until then."""
+        """Pass if an operator has approved, or `seconds` after this gate was first evaluated. Until then, wait."""
         if release.approval:
             return Yes(f"approved by {release.approval.by}")
         wait = timedelta(seconds=self.seconds)
@@ -262,7 +264,8 @@ class HookGate:
     def answer(self, release: Release, now: datetime) -> Answer:
         """Pass if the hook succeeded or a human operator approved it. Fail if it failed, unless failures are ignored.
 
-        A hook that failed to start is retried. The hook's result stays in `Record.outcomes` until the next attempt.
+        Stay pending while the hook runs. A hook that failed to start is retried. The hook's result stays in the
+        record (`Record.outcomes`) until the next attempt.
         """
         if release.approval:
             return Yes(f"approved by {release.approval.by}")

@@ -66,7 +66,7 @@ def quantity(value: JSON) -> Decimal:
     Plain numbers are also accepted. Raises `UnitError` for any other value.
     """
     if isinstance(value, bool) or not isinstance(value, str | int | float):
-        raise UnitError("a quantity must be a number or a string", "use a value such as 500m, 2 or 512Mi")
+        raise UnitError("a Kubernetes quantity must be a number or a string", "use a value such as 500m, 2 or 512Mi")
     text = str(value)
     match = _QUANTITY.fullmatch(text) if len(text) <= _TEXT_MAX else None
     if match is None:

@@ -1,8 +1,9 @@
 """The engine: the reconcile loop of one rollout. Each step observes, decides, saves, acts and waits.
 
-- The record is loaded before the backend is observed, and saved before any action runs. This makes a crash between any
-  two of these stages harmless, and a second engine too.
-- Anything that cannot be read is `Unobserved` in the snapshot, never "absent". No failure stops the loop.
+- The record is loaded before the backend is observed, and saved before any action runs. So it is safe to crash at any
+  point, and safe for two engines to run the same rollout.
+- If a router or workload cannot be read, the snapshot marks it as unknown (`Unobserved`), so that it is not mistaken
+  for a missing one. No failure stops the loop.
 - A failed action is retried with exponential backoff. An action is dropped as stale if it has not started within 5 s
   after its decision was saved.
 - Measurements and hooks run as background tasks. Their results are kept until a saved record includes them.
@@ -35,7 +36,7 @@ _MODULE_OF = {
 if not TYPE_CHECKING:
 
     def __getattr__(name: str) -> Any:
-        """Import a name on first use, so that code that only observes a rollout does not load the loop."""
+        """Import a public name on first use, so that code that only reads a rollout does not import the engine."""
         if name not in _MODULE_OF:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         globals()[name] = getattr(import_module(f"{__name__}.{_MODULE_OF[name]}"), name)

@@ -35,7 +35,7 @@ class Process:
 
 @frozen
 class ProcessStat:
-    """A process's status from /proc. `state` is a letter (Z for a zombie), and `session` is its leader's pid."""
+    """A process's status from /proc. `state` is a letter (Z for a zombie). `session` is the session leader's pid."""
 
     state: str
     session: int
@@ -73,7 +73,7 @@ def spawn(argv: Sequence[str], env: Mapping[str, str], *, folder: str | Path, lo
     try:
         os.close(os.open(as_bytes(log), _APPEND, 0o600))
     except OSError as error:
-        message = f"cannot write its output to {_for_display(as_bytes(log))}: {error.strerror}"
+        message = f"cannot write the program's output to {_for_display(as_bytes(log))}: {error.strerror}"
         raise OSError(error.errno, message) from None
     try:
         pid = _posix_spawn(path, [as_bytes(argument) for argument in argv], environment_bytes(env), cwd, as_bytes(log))
@@ -95,7 +95,7 @@ def _resolve_program(name: bytes, search: bytes, folder: bytes) -> bytes:
             return path
     if existing:
         raise PermissionError(errno.EACCES, f"{_for_display(existing[0])} is not executable")
-    location = f"in {_for_display(folder)}" if b"/" in name else "in its PATH"
+    location = f"in {_for_display(folder)}" if b"/" in name else "in PATH"
     raise FileNotFoundError(errno.ENOENT, f"program {_for_display(name)} not found {location}")
 
 
@@ -177,7 +177,7 @@ def just_started(pid: int) -> Process:
 
 
 def adopt(pid: int) -> Process | None:
-    """Return the running process that has this pid, or None if there is none or it has exited."""
+    """Return a `Process` (pid and start time) for this pid, or None if no running process has the pid."""
     status = stat(pid)
     return Process(pid, status.started) if status and status.state != "Z" else None
 
@@ -188,7 +188,10 @@ def alive(process: Process) -> bool:
 
 
 def session(process: Process) -> list[int]:
-    """Return the pids of all running processes in the Unix session that `process` leads, even if it has exited."""
+    """Return the pids of all running processes in the Unix session whose leader is `process`.
+
+    This also works after the leader itself has exited.
+    """
     leader = stat(process.pid)
     if not process.pid or (leader and leader.started != process.started):
         return []  # the pid has been reused, so no process of the original session can remain

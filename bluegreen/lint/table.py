@@ -31,8 +31,8 @@ RULES: Final = (
     Rule(
         "no-readiness",
         "the probes of the serving containers; skipped if minReadySeconds is set",
-        "there is no readinessProbe, so a replica counts as available once it starts (on one machine: once its port is "
-        "open), even if it cannot serve requests",
+        "there is no readinessProbe, so a replica counts as available once it starts (with the local backend, once "
+        "its port is open), even if it cannot serve requests",
         "add a readinessProbe that succeeds once the application can serve requests",
         pods.no_readiness,
         everywhere=True,
@@ -73,7 +73,7 @@ RULES: Final = (
         "externalTrafficPolicy and internalTrafficPolicy of the active and preview Services",
         "the traffic policy of {object} is Local: a node without a pod of the new revision refuses connections until "
         "the client or load balancer stops using that node",
-        "set it to Cluster, or run the new revision on every node",
+        "set the traffic policy to Cluster, or run the new revision on every node",
         traffic.local_policy,
     ),
     Rule(
@@ -96,14 +96,15 @@ RULES: Final = (
         "preview-open",
         "objects that expose the preview Service outside the cluster",
         "{object} exposes the preview outside the cluster, and no authentication was found",
-        "{guard}; or suppress this warning with bluegreen.dev/allow, stating what protects the preview",
+        "{guard}; or suppress this warning with the bluegreen.dev/allow annotation, stating what protects the preview",
         traffic.preview_open,
     ),
     Rule(
         "preview-by-header",
         "objects that expose the preview Service to requests with a specific header",
         "{object} routes requests with a specific header to the preview, and any client can send that header",
-        "strip the header at the edge; or suppress this warning with bluegreen.dev/allow, stating what strips it",
+        "strip the header from external requests; or suppress this warning with the bluegreen.dev/allow annotation, "
+        "stating what strips the header",
         traffic.preview_by_header,
     ),
     Rule(
@@ -126,14 +127,15 @@ RULES: Final = (
         "exportTo of the DestinationRules that have the same host as an Istio router's",
         "{object} has the same host as DestinationRule {other} but a different exportTo: Istio does not merge them, so "
         "proxies see only the subsets of the newer one",
-        "set the same exportTo in both",
+        "set the same exportTo in both DestinationRules",
         traffic.not_merged,
     ),
     Rule(
         "left-behind",
         "CronJobs, Deployments and StatefulSets that use the rollout's image",
-        "{object} runs the same image but is not switched with the rollout: it is updated as soon as it is applied",
-        "apply it after the release, or set its image in an afterPromotion hook",
+        "{object} runs the rollout's image but is not part of the release: it gets a new image as soon as its manifest "
+        "is applied, without waiting for the promotion",
+        "apply that manifest after the release, or set the image in an afterPromotion hook",
         workloads.left_behind,
     ),
     Rule(
@@ -165,7 +167,7 @@ RULES: Final = (
         "other-service",
         "the queries of both analyses",
         "a pre-promotion query targets the active Service, or a post-promotion query targets the preview Service",
-        "query the other Service",
+        "query the preview Service before the promotion, and the active Service after it",
     ),
     Rule(
         "nothing-judged",
@@ -189,7 +191,7 @@ RULES: Final = (
         "unused-argument",
         "the arguments of an analysis",
         "no template declares the argument, so it has no effect",
-        "declare it in a template, or remove it",
+        "declare the argument in a template, or remove the argument",
     ),
     Rule(
         "endless",
@@ -213,7 +215,7 @@ RULES: Final = (
         "only-tells",
         "a webhook at `afterPromotion` without `onFailure`",
         "the webhook is treated as a notification: if it fails, the new revision stays live",
-        "set onFailure: abort if it checks the release, otherwise onFailure: continue",
+        "set onFailure: abort if the webhook checks the release, otherwise onFailure: continue",
     ),
     Rule(
         "not-in-files",
@@ -236,7 +238,8 @@ RULES: Final = (
     Rule(
         "selects-role",
         "the Services' selectors, `activeMetadata` and `previewMetadata`",
-        "pods get this label only after the Service routes to them, so it briefly has no endpoints at each promotion",
+        "the Service selects a label that pods get only after it routes to them, so the Service briefly has no "
+        "endpoints at each promotion",
         "select only labels from the rollout's pod template",
     ),
     Rule(
@@ -248,7 +251,7 @@ RULES: Final = (
     Rule(
         "cannot-start",
         "the programs of replicas, probes and hooks on a single machine",
-        "the program cannot be started at the moment",
-        "build it, install it, or give its path",
+        "the program cannot be started on this machine at the moment",
+        "build or install the program, or give its path",
     ),
 )

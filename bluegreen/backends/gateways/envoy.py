@@ -37,7 +37,11 @@ class Envoy(FileRouter):
         super().__init__(layer, options, api, like="/etc/envoy/bluegreen/shop.json", settle_s=SETTLE_S)
 
     def render(self, routes: FileRoutes) -> str:
-        """Return Envoy configuration with a cluster for each revision, and active and preview aggregate clusters."""
+        """Return the contents of Envoy's cluster file for `routes`.
+
+        The file has one cluster for each revision. The active and the preview traffic each go to an aggregate cluster,
+        which forwards to one revision's cluster.
+        """
         clusters = [_cluster(name, addresses) for name, addresses in routes.pools.items()]
         slots = [_slot(f"{self._label}_{slot}", pool) for slot, pool in routes.slots.items()]
         return json.dumps({"version_info": str(routes.stamp), "resources": clusters + slots}, indent=1)
@@ -53,7 +57,10 @@ class Envoy(FileRouter):
         )
 
     async def in_force(self) -> LoadedRoutes:
-        """Return the routes that Envoy's main thread has loaded, and the clusters with active requests."""
+        """Query Envoy's admin API for the routing that it has loaded, and for the clusters with requests in flight.
+
+        The API reports what Envoy's main thread has loaded. Worker threads may apply it slightly later.
+        """
         stats_filter = rf"^cluster_manager\.cds\.version_text$|^cluster\.{self._label}-.*\.upstream_rq_active$"
         stats, dump = await asyncio.gather(
             self._get(f"/stats?format=json&filter={stats_filter}"),
@@ -69,7 +76,7 @@ class Envoy(FileRouter):
         )
 
     def reload(self) -> None:
-        """Do nothing, because Envoy detects a file that is renamed into place."""
+        """Do nothing, because Envoy reloads its cluster file by itself when a new file is renamed over it."""
 
     def _slots(self, clusters: Mapping[str, Any]) -> dict[Slot, str]:
         by_slot = {slot: clusters.get(f"{self._label}_{slot}") for slot in Slot}
@@ -81,7 +88,7 @@ class Envoy(FileRouter):
         response = await self._api.request("GET", path, headers={})
         document = response.json_or_none()
         if not response.ok or not isinstance(document, dict):
-            raise BackendError(f"{response.place} returned HTTP {response.status} without a valid admin API response")
+            raise BackendError(f"{response.place} did not return a valid admin API response (HTTP {response.status})")
         return document
 
 

@@ -1,12 +1,13 @@
 """The `webhook` router, for gateways without an adapter. It calls your own HTTP server, which moves the traffic.
 
-    GET url     returns the revision that each slot routes to, as JSON
+    GET url     returns the revisions that get the active and the preview traffic, as JSON
     POST url    {"prepare": {REVISION: [ADDRESS, ...]}}, or {"point": SLOT, "revision": REVISION, "version": VERSION}
-                A null REVISION means no revision. It is only ever sent for the preview slot.
+
+`prepare` tells the server the replica addresses of each revision. `point` routes traffic to a revision, and SLOT says
+which traffic: `active` or `preview`. For `preview` only, REVISION may be null, which means no revision. VERSION is the
+concurrency token that the last GET returned.
 
 Every request is signed. docs/gateways.md describes the protocol and has an example server.
-
-SLOT is `active` or `preview`. VERSION is the concurrency token that the last GET returned.
 """
 
 from __future__ import annotations
@@ -58,7 +59,7 @@ class Webhook:
 
     def __init__(self, layer: RouterContext) -> None:
         options = OptionReader(layer.options)
-        remedy = "use a URL like https://edge.example/shop, without a password or query string, which would be exposed"
+        remedy = "use a URL like https://edge.example/shop; a password or query string is refused because it could leak"
         url = options.required("url", Expected("the http or https URL of your server", _is_plain_url, remedy))
         secret_ref = options.secret_ref("secret", wanted=True)
         options.finish()
@@ -100,7 +101,7 @@ class Webhook:
         if response.status == 202:
             state = await self._wait_until(lambda state: state.version != if_version)
             if (state.active if slot is Slot.ACTIVE else state.preview) != revision:
-                raise Conflict(f"{self._place} accepted the change, but then reported a different revision")
+                raise Conflict(f"{self._place} accepted the routing change, but then reported a different revision")
 
     async def _wait_until(self, is_applied: Callable[[RouterState], bool]) -> RouterState:
         """Poll the webhook server until `is_applied` returns True for its routing state, and return that state."""
@@ -111,7 +112,7 @@ class Webhook:
                         return state
                     await asyncio.sleep(POLL_S)
         except TimeoutError:
-            message = f"{self._place} accepted the change, but did not apply it within {APPLY_TIMEOUT_S:g} s"
+            message = f"{self._place} accepted the routing change, but did not apply it within {APPLY_TIMEOUT_S:g} s"
             raise BackendError(message) from None
 
     @property
@@ -160,13 +161,14 @@ def _status_error(response: ServerResponse, secret: str) -> BackendError:
         case 409 | 412:
             return Conflict(f"{message}: the routing state changed since it was read")
         case 401 | 403:
-            return PermanentBackendError(message, remedy="use the same secret on both sides, and check their clocks")
+            remedy = "use the same secret in the router and the webhook server, and check that their clocks agree"
+            return PermanentBackendError(message, remedy=remedy)
         case 407:
             return PermanentBackendError(message, remedy=PROXY_LOGIN)
         case status if 300 <= status < 400:
             return PermanentBackendError(message, remedy="redirects are not followed: set url to the final address")
         case status if 400 <= status < 500 and status not in _TRANSIENT_STATUSES:
-            return PermanentBackendError(message, remedy="fix the server, or correct the router's url")
+            return PermanentBackendError(message, remedy="fix the webhook server, or correct the router's url")
         case _:
             return BackendError(message, retry_after_s=response.retry_after_s)
 

@@ -54,7 +54,10 @@ async def release_lease(api: Api, namespace: str, name: str, holder: str) -> Non
 
 
 class DriverLease:
-    """The Lease of one rollout. Expiry uses local clocks, so with clock skew two processes may hold it for a while."""
+    """The Kubernetes Lease that a process holds while it runs one rollout.
+
+    Each process judges expiry by its own clock. With clock skew, two processes may therefore both hold it for a while.
+    """
 
     def __init__(self, api: Api, rollout: str, namespace: str) -> None:
         self._api = api

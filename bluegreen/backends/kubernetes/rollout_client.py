@@ -24,7 +24,7 @@ class RolloutStatus:
 
 
 class RolloutClient:
-    """A client for the Rollout object that has the same name and namespace as `rollout`."""
+    """Reads, applies and watches one Rollout object in the Kubernetes API."""
 
     def __init__(self, api: Api, rollout: Rollout) -> None:
         self._api = api
@@ -39,7 +39,10 @@ class RolloutClient:
         return True
 
     async def declare(self, document: Object) -> None:
-        """Apply the manifest server-side. Fields that it omits and other managers own are kept."""
+        """Create or update the Rollout from `document`, using server-side apply.
+
+        A field that `document` omits is kept if another field manager owns it.
+        """
         metadata = {**document["metadata"], "namespace": self._rollout.namespace}
         await self._api.apply(ROLLOUT, self._rollout.namespace, self._rollout.name, {**document, "metadata": metadata})
 

@@ -36,13 +36,14 @@ class KubernetesSecrets:
         try:
             data = (await self._api.get(SECRET, self._namespace, name)).get("data") or {}
         except NotFound:
-            raise PermanentBackendError(f"there is no Secret {where}", remedy="create it, or fix the name") from None
+            remedy = "create the Secret, or correct its name in the manifest"
+            raise PermanentBackendError(f"there is no Secret {where}", remedy=remedy) from None
         if key not in data:
             near = get_close_matches(key, data, n=1)
-            remedy = f"did you mean {near[0]}?" if near else f"available: {', '.join(sorted(data)) or 'none'}"
+            remedy = f"did you mean {near[0]}?" if near else f"available keys: {', '.join(sorted(data)) or 'none'}"
             raise PermanentBackendError(f"the Secret {where} has no key {key}", remedy=remedy)
         try:
             return base64.b64decode(data[key]).decode().removesuffix("\n").removesuffix("\r")
         except ValueError:  # its message would contain the value
             message = f"the key {key} of the Secret {where} is not text"
-            raise PermanentBackendError(message, remedy="store it as UTF-8") from None
+            raise PermanentBackendError(message, remedy="store the value as UTF-8") from None

@@ -112,7 +112,7 @@ def _local_backend_notes(
     names = [rollout.name for rollout in rollouts if not is_local(rollout) and check(rollout)[0]]
     if not names:
         return []
-    message = f"checked for Kubernetes: the local backend cannot run {', '.join(names)} as written"
+    message = f"checked for Kubernetes only; the local backend cannot run {', '.join(names)} as written"
     return [ManifestProblem((), message, "run bluegreen lint --backend local for details", file=", ".join(files))]
 
 

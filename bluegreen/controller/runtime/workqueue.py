@@ -122,7 +122,7 @@ class WorkQueue(Generic[K]):
                 continue
 
     def done(self, key: K, again_s: float | None = None, *, failed: bool = False) -> WorkTiming:
-        """Mark a key as processed, and return its timing.
+        """Mark a key as processed. Return how long it waited, how long the work took, and when it is due again.
 
         `again_s` requeues the key after that many seconds. If `failed` is set, the key is requeued with exponential
         backoff, or after `again_s` if that is longer.

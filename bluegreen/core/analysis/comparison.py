@@ -61,14 +61,13 @@ def compare(preview: Sequence[float], active: Sequence[float], comparison: Compa
     new_values = _newest(preview)
     old_values = _newest(active)
     if not new_values or not old_values:
-        side = (
-            "preview and active have"
-            if not new_values and not old_values
-            else "preview has"
-            if not new_values
-            else "active has"
-        )
-        return Compared(AnalysisPhase.INCONCLUSIVE, f"nothing to compare: {side} no values")
+        if new_values:
+            message = "nothing to compare: active has no values"
+        elif old_values:
+            message = "nothing to compare: preview has no values"
+        else:
+            message = "nothing to compare: preview and active have no values"
+        return Compared(AnalysisPhase.INCONCLUSIVE, message)
     if not _reachable(len(new_values), len(old_values), comparison.confidence):
         return Compared(AnalysisPhase.INCONCLUSIVE, _too_few(len(new_values), len(old_values), comparison.confidence))
     if sorted(new_values) == sorted(old_values):
@@ -96,10 +95,10 @@ def shift(x: Sequence[float], y: Sequence[float], confidence: float) -> Shift:
     The estimate is the Hodges-Lehmann shift: the median of all differences `x[i] - y[j]`. The interval contains every
     shift that the Mann-Whitney test (normal approximation, corrected for ties and continuity) would not reject.
 
-    The bounds are read from the sorted differences, which is exact. (Kayenta and R's wilcox.test approximate them with
-    Brent's root finder.) This works because the test statistic is constant between two neighbouring differences, and
-    falls by one for each difference passed. Between differences, no shifted `x` value equals a `y` value, so only ties
-    within each sample count.
+    Each bound of the interval is one of those differences, so it is picked exactly from their sorted list. (Kayenta
+    and R's wilcox.test approximate the bounds with Brent's root finder.) The reason is that the test statistic is the
+    number of differences that exceed the candidate shift, so it changes only at a difference. For any other shift, no
+    shifted `x` value equals a `y` value, so the correction for ties counts only equal values within each sample.
     """
     differences = sorted(x_value - y_value for x_value in x for y_value in y)
     pairs = len(differences)

@@ -47,7 +47,7 @@ class Program(Protocol):
 
     @property
     def cel(self) -> str:
-        """The condition translated to CEL, which is the form that is evaluated."""
+        """The condition translated to the Common Expression Language (CEL), in which it is evaluated."""
         ...
 
     @property
@@ -57,7 +57,10 @@ class Program(Protocol):
 
     @property
     def list_fault(self) -> str:
-        """The type error that the condition would have if `result` were a list (as from Prometheus), or ""."""
+        """The type error that the condition has if `result` is a list, or "" if the condition accepts a list.
+
+        For example, `result > 0.9` has such an error. Providers such as Prometheus return lists.
+        """
         ...
 
     @property
@@ -73,10 +76,10 @@ class Program(Protocol):
         ...
 
     def mismatch(self, result: JSON) -> str:
-        """Describe the type mismatch if the condition compares `result` only with values of another type.
+        """Return an error message if every `==` and `!=` on `result` compares it with a value of a different type.
 
-        An example is `result == "1"` when `result` is a number, which can never be true. Only `==` and `!=` are
-        checked. Returns "" if the types match in at least one such comparison, or if there is none. Never raises.
+        For example, `result == "1"` can never be true when `result` is a number. Return "" if the types match in at
+        least one such comparison, or if the condition has no such comparison. Never raises.
         """
         ...
 

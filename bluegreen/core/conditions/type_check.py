@@ -26,7 +26,9 @@ def check(node: Node, source: str, result: ValueType = ValueType.ANY) -> None:
 
 
 def _comparison_remedy(node: Node) -> str:
-    return "add a comparison, such as size(result) > 0" if node.op != "literal" else "write result[0] >= 0.99"
+    if node.op == "literal":
+        return "write a comparison, such as result[0] >= 0.99"
+    return "add a comparison, such as size(result) > 0"
 
 
 def first_only(node: Node) -> bool:
@@ -152,7 +154,8 @@ class _Checker:
             remedy = "the first item is result[0], and the last is result[size(result) - 1]"
             raise error_at(self._source, index.at, f"invalid list index {index.value}", remedy)
         if (collection, kind) in ((ValueType.LIST, ValueType.TEXT), (ValueType.MAP, ValueType.NUMBER)):
-            raise error_at(self._source, index.at, f"wrong type of index for {collection}")
+            message = f"wrong type of index for {collection}: a list needs a number, and a map needs a string"
+            raise error_at(self._source, index.at, message)
         return ValueType.ANY
 
     def _call(self, node: Node) -> ValueType:
@@ -199,7 +202,8 @@ class _Checker:
         if node.op == "in":
             self.kind(node.args[0])
             if node.args[0].op == "!":
-                raise error_at(self._source, node.at, "! binds tighter than in", "write result not in [1, 2]")
+                message = "`!` negates only the value before `in`, not the whole test"
+                raise error_at(self._source, node.at, message, "use `not in`, for example: result not in [1, 2]")
             self._expect(node.args[1], "in", ValueType.LIST, ValueType.MAP)
             return ValueType.BOOL
         return self._check_operands(node, _ADDABLE if node.op == "+" else (ValueType.NUMBER,))

@@ -131,8 +131,9 @@ def _open_stages(plan: Plan) -> set[Stage]:
 def _waiver_for(plan: Plan, stage: Stage) -> Waiver | None:
     """Return the reason to skip the gates at this point of the release (`stage`), or None if they must run.
 
-    The possible reasons are promote-full, a rollback to a recent revision, and a first deployment. Gates that run after
-    an abort are never skipped. A first deployment does not skip the gates that run before the revision gets replicas.
+    Gates are skipped after `promote --full`, in a rollback to a recent revision, and in a first deployment. There are
+    two exceptions. Gates that run after an abort are never skipped. Gates that run before the revision gets replicas
+    are not skipped in a first deployment.
     """
     waiver = plan.record.waived()
     needed = stage is Stage.ON_ABORT or (
@@ -150,7 +151,7 @@ def gates_asked(plan: Plan) -> bool:
 def checks_due(plan: Plan) -> bool:
     """Return True if pre-promotion gates are about to be evaluated for the first time in this attempt.
 
-    The pause before promotion is not counted as a gate if a human operator has already ended it with `promote`.
+    The pause before promotion is one of these gates. It is ignored if an operator has already run `promote`.
     """
     gates = gates_of(plan.rollout, Stage.PRE_PROMOTION)
     due = any(gate.name != PROMOTION or not plan.record.approved(PROMOTION) for gate in gates)
@@ -180,7 +181,7 @@ def ask(plan: Plan, stage: Stage) -> tuple[Gate, No | WaitUntil | CannotSay] | N
 
 
 def failure_message(gate: Gate, reason: str) -> str:
-    """Return the phase message for a gate that failed."""
+    """Return the rollout's status message for a gate that failed."""
     return f"gate {gate.name} failed: {reason}"
 
 
@@ -247,7 +248,8 @@ def _evaluate(plan: Plan, gate: Gate, memory: GateMemory) -> Answer:
 def _store_run(plan: Plan, gate: Gate, memory: GateMemory, run: AnalysisRun) -> None:
     """Store a gate's analysis `run` in the record.
 
-    Measurement results that the run has absorbed are removed from the record's own list, so they are not stored twice.
+    The run contains the gate's measurement results. They are removed from `Record.outcomes`, so that they are not
+    stored twice.
     """
     if memory.run is not None and memory.run.id != run.id:
         plan.archive_runs([memory.run.ended(plan.now, "the analysis was restarted")])
@@ -258,7 +260,7 @@ def _store_run(plan: Plan, gate: Gate, memory: GateMemory, run: AnalysisRun) -> 
 
 
 def reason_of(plan: Plan, gate: Gate) -> Reason:
-    """Return the `Degraded` reason for a gate that failed."""
+    """Return the reason code for a rollout that `gate` made Degraded: the gate failed, or it missed its deadline."""
     memory = _ensure_memory(plan, gate)
     late = gate.deadline_seconds is not None and plan.passed(memory.asked_at, gate.deadline_seconds)
     return Reason.GATE_DEADLINE if late and memory.why.startswith(stored_text.NO_ANSWER) else Reason.GATE_FAILED

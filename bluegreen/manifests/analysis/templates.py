@@ -52,7 +52,7 @@ class DeclaredAnalysis:
 
 @frozen(eq=False)
 class DeclaredTemplate:
-    """An AnalysisTemplate or ClusterAnalysisTemplate as read from a manifest. The latter has an empty namespace."""
+    """An AnalysisTemplate as read from a manifest, or a ClusterAnalysisTemplate, whose `namespace` is empty."""
 
     at: Field
     kind: str
@@ -110,7 +110,7 @@ def _reference(at: Field) -> TemplateRef:
 
 def _reject_terminate(at: Field) -> None:
     if boolean(at):
-        at.error("the run is set to terminate, so there is nothing to measure", "remove it")
+        at.error("the run is set to terminate, so there is nothing to measure", "remove this field")
 
 
 TemplatesByName = Mapping[tuple[str, str, str], DeclaredTemplate]
@@ -125,7 +125,7 @@ def templates_by_name(templates: Sequence[DeclaredTemplate]) -> TemplatesByName:
             continue
         if by_name.setdefault((declared.kind, declared.namespace, declared.name), declared) is not declared:
             name_field = declared.at.child("metadata").child("name")
-            name_field.error(f'two {declared.kind}s are named "{declared.name}"', "remove one of them")
+            name_field.error(f'two {declared.kind}s are named "{declared.name}"', "rename or remove one of them")
     return by_name
 
 
@@ -133,8 +133,8 @@ def templates_by_name(templates: Sequence[DeclaredTemplate]) -> TemplatesByName:
 class TemplateCollector:
     """Collects the templates that an analysis refers to, once each, in order of reference.
 
-    `complete` becomes false if a referenced template cannot be found. That is normally reported as an error. If `quiet`
-    is set, it is not reported. If `elsewhere` is set, the template may be in other files, so it is only a warning.
+    If a referenced template cannot be found, `complete` becomes False and an error is reported. Two options change the
+    report. `quiet` suppresses it. `elsewhere` makes it a warning, for when the template may be in other files.
     """
 
     known: TemplatesByName
@@ -174,7 +174,7 @@ class TemplateCollector:
         if any(other.kind != reference.kind for other in same):
             remedy = "remove clusterScope" if reference.cluster else "add clusterScope: true to the reference"
         elif same:
-            remedy = f"it is in namespace {same[0].namespace}"
+            remedy = f"a template with that name exists in namespace {same[0].namespace}"
         else:
             names = [other.name for other in self.known.values() if other.kind == reference.kind]
             message = f"{reference.kind} {reference.name} is not in these files"

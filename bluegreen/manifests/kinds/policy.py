@@ -50,10 +50,12 @@ class DefaultFor(StrEnum):
 
 @frozen(eq=False)
 class DeclaredPolicy:
-    """A policy as read from a manifest. `at` is its spec, and `fields` holds the values that could be read.
+    """A RolloutPolicy as read from a manifest.
 
-    A policy applies either to the single rollout named in `rollout`, or to the whole namespace or cluster, as given by
-    `default_for`. `rollout` is also empty if the name could not be read.
+    `at` is the policy's `spec` in the manifest, for reporting errors. `fields` holds the values that could be read.
+
+    A policy for one rollout has that rollout's name in `rollout`, or "" if the name could not be read. A default policy
+    for a whole namespace or cluster has its scope in `default_for` instead.
     """
 
     at: Field
@@ -65,7 +67,7 @@ class DeclaredPolicy:
 
     @property
     def metrics(self) -> SettingsByMetric:
-        """The policy's metric settings, which are merged into the analyses."""
+        """The policy's `metrics` field: extra settings for the metrics of the rollout's analyses, by metric name."""
         settings: SettingsByMetric = self.fields.get("metrics", {})
         return settings
 
@@ -75,7 +77,7 @@ def policy(at: Field) -> DeclaredPolicy:
     name, namespace = name_and_namespace(at)
     spec = at.child("spec")
     is_default = spec.is_mapping and spec.child("defaultFor").value is not None
-    elsewhere = dict.fromkeys(POLICY, "the policy of a single rollout, not in a default") if is_default else None
+    elsewhere = dict.fromkeys(POLICY, "the policy of a single rollout, not in a default policy") if is_default else None
     try:
         values = fields(spec, {**_FOR, **(DEFAULT if is_default else POLICY)}, elsewhere=elsewhere)
     except Unreadable:
@@ -99,7 +101,9 @@ def _rollout_ref(at: Field) -> str:
 
 
 def _routers(at: Field) -> tuple[RouterSpec, ...]:
-    at.limit(ROUTERS_MAX, "routers", "remove some of them: a promotion switches the routers one at a time")
+    at.limit(
+        ROUTERS_MAX, "routers", "use fewer routers; the limit exists because a promotion switches them one at a time"
+    )
     routers = items(at, _router)
     if len(routers) < len(at.value):
         at.document.reported.add(at.path)  # items were dropped, so later errors would have the wrong index
@@ -221,6 +225,6 @@ def check_listen(declared: DeclaredPolicy, services: Sequence[str]) -> None:
     for entry in declared.at.child("local").child("listen").children():
         key = str(entry.path[-1])
         if key in local.listen and key not in services:
-            otherwise = f"the rollout's Services: {', '.join(services)}" if services else ""
+            otherwise = f"use one of the rollout's Services: {', '.join(services)}" if services else ""
             remedy = did_you_mean(key, dict.fromkeys(services), otherwise)
             entry.error("not a Service of this rollout", remedy, key=True)

@@ -56,7 +56,9 @@ def scalar_value(word: str) -> JSON:
         return word
     if _NOT_FINITE.fullmatch(word):
         raise AmbiguousScalar(
-            f"{word} is not a valid JSON number", f'write "{word}" for a string', "not a finite number"
+            f"{word} is not a valid JSON number",
+            f'write "{word}" in quotes if you mean a string',
+            "without quotes, this value means infinity or NaN, which JSON cannot represent",
         )
     if len(word) > _NUMBER_LENGTH_MAX:
         if _INT_12.fullmatch(word) or _FLOAT_12.fullmatch(word) or _INT_11.fullmatch(word) or _FLOAT_11.fullmatch(word):

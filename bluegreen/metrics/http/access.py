@@ -54,7 +54,7 @@ class Access:
         for name, value in headers.items():
             if any(ord(char) < 32 and char != "\t" for char in name + value):
                 message = f"the value of the header {name!r} has a line break"
-                fields.wrong(message, "write it on one line", "headers")
+                fields.wrong(message, "write the value on one line", "headers")
         return Access(headers, oauth2, _tls(fields))
 
     def also(self, name: str, value: str) -> Access:
@@ -119,15 +119,16 @@ def _authentication(fields: Fields) -> tuple[str, OAuth2 | None]:
     methods = fields.mapping("authentication")
     if methods is None:
         return "", None
-    remedy = "query through a signing proxy, such as aws-sigv4-proxy"
+    remedy = "send the query through a signing proxy, such as aws-sigv4-proxy"
     methods.unsupported("sigv4", "AWS request signing (sigv4) is not supported", remedy)
     if methods.json("google") is not None:  # even an empty mapping selects this method
-        remedy = "query through Google's frontend proxy for Managed Prometheus"
+        remedy = "send the query through Google's frontend proxy for Managed Prometheus"
         methods.wrong("Google credentials are not supported yet", remedy, "google")
     basic, argo_basic, oauth2 = (methods.mapping(key) for key in ("basic", "basicAuth", "oauth2"))
     methods.refuse_unknown()
     if sum(method is not None for method in (basic, argo_basic, oauth2)) > 1:
-        fields.wrong("only one authentication method is allowed", "remove the others", "authentication")
+        remedy = "keep only one of basic, basicAuth and oauth2"
+        fields.wrong("only one authentication method is allowed", remedy, "authentication")
     basic = basic or argo_basic
     return _basic(basic) if basic is not None else "", _oauth2(oauth2) if oauth2 is not None else None
 
@@ -155,7 +156,7 @@ def _tls(fields: Fields) -> ssl.SSLContext | bool:
         if not pem or fields.has_placeholder(key):
             continue
         if "-----BEGIN CERTIFICATE-----" not in pem:
-            remedy = "use the certificate's text, or {{args.NAME}} for a secret that holds it"
+            remedy = "paste the certificate's text, or use {{args.NAME}} to read the text from a Secret"
             fields.wrong("expected a certificate in PEM format", remedy, key)
         elif not insecure:
             try:

@@ -74,7 +74,7 @@ class Reply(ServerResponse):
             raise BackendError(f"{self.place} returned invalid JSON: {excerpt(self.text) or 'empty body'}") from error
 
     def refused(self) -> BackendError:
-        """Return the permanent or transient error to raise if this response reports a failure."""
+        """Return the exception to raise for this failed response. The HTTP status decides whether it is transient."""
         return status_error(self.status, self.place, self.text, self.headers)
 
     @property
@@ -147,10 +147,11 @@ class Http:
                 )
             if request.method != "GET" and reply.status not in (307, 308):
                 message = f"{place} redirects a {request.method} with HTTP {reply.status}, which turns it into a GET"
-                raise PermanentBackendError(message, remedy="use the address that it redirects to")
+                raise PermanentBackendError(message, remedy="use the redirect's target address in the query")
             url = target
             request = evolve(request, params=None)  # the redirect target already includes them
-        raise PermanentBackendError(f"{place} redirects too many times", remedy="use another address")
+        remedy = "check the server for a redirect loop, or use the final address in the query"
+        raise PermanentBackendError(f"{place} redirects too many times", remedy=remedy)
 
     async def _send_with_retry(self, request: HttpRequest, access: Access) -> Reply:
         try:

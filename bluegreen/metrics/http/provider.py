@@ -29,7 +29,7 @@ class HttpProvider:
 
     @staticmethod
     def read_query(fields: Fields) -> Any:
-        """Parse a query from its fields, and record any problems in `fields.problems`."""
+        """Parse a metric's query settings from the manifest (`fields`), and add any errors to `fields.problems`."""
         raise NotImplementedError
 
     def __init__(self, context: Context) -> None:

@@ -29,9 +29,9 @@ class InfluxDB(HttpProvider):
     """
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON | NoData | Reading:
-        """Run one query. If no row has a value, return `NoData([])` rather than 0.
+        """Run one InfluxQL query and return its values, or `NoData([])` if there are none.
 
-        InfluxDB returns 0 for a division by zero. Such a result is dropped, as if the row had no value.
+        InfluxDB returns 0 for a division by zero, which could be mistaken for a real value. Such a 0 is left out.
 
         Raises `BackendError` or `PermanentBackendError` if the query fails.
         """
@@ -82,7 +82,7 @@ def _parse_reply(reply: Reply, divisors: Mapping[str, int]) -> NoData | Reading:
             raise TypeError("expected a list with the result of one statement")
         if len(statements) > 1:
             raise PermanentBackendError(
-                f"the query has {len(statements)} statements", remedy="write one statement for each metric"
+                f"the query has {len(statements)} statements", remedy="use only one statement per metric"
             )
         for result in (document, *statements):
             if "error" in result:
@@ -110,7 +110,10 @@ def _cells(statement: Mapping[str, Any], place: str, divisors: Mapping[str, int]
     """
     for series in statement.get("series", ()):
         if series.get("partial") or statement.get("partial"):
-            raise PermanentBackendError(f"{place} returned only the first rows", remedy="aggregate, or limit the query")
+            raise PermanentBackendError(
+                f"{place} returned only the first rows of the query's result",
+                remedy="make the query return fewer rows, with an aggregate function or LIMIT",
+            )
         names = {"name": series.get("name", ""), **series.get("tags", {})}
         columns = series["columns"]
         for row in series.get("values", ()):

@@ -99,7 +99,7 @@ def _parse_reply(reply: Reply, path: str) -> JSON | NoData | Reading:
             body = _first(path, body)
         except (JSONPathError, RecursionError) as error:
             message = f"cannot evaluate the jsonPath on the response from {reply.place}"
-            raise PermanentBackendError(message, remedy="use a simpler path") from error
+            raise PermanentBackendError(message, remedy="simplify the jsonPath expression") from error
     return NoData() if body is None else Reading(body)
 
 

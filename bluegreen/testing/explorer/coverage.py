@@ -43,10 +43,11 @@ JUDGED: Final = (
 
 
 def coverage(space: StateSpace, steps: Iterable[WorldTransition], unfaulted: int) -> Mapping[str, int]:
-    """Return how often the search exercised each kind of event, such as a crash or a scale-down, including zeros.
+    """Count how often each kind of event, such as a crash or a scale-down, occurred in the model checker's search.
 
-    `steps` holds every transition found, once for each state that it starts from. `unfaulted` is the number of states
-    from which the search checked that the rollout finishes once faults stop.
+    A kind that never occurred has the count 0. `steps` holds every state transition found, once for each state that it
+    starts from. `unfaulted` is the number of states from which the search checked that the rollout finishes once
+    faults stop.
     """
     counts = Counter(dict.fromkeys((*LANDED, *(f"saved: {phase}" for phase in PHASES), *HAPPENED, *JUDGED), 0))
     for step in steps:

@@ -1,4 +1,7 @@
-"""The liveness check: once faults stop, one engine must finish with all routers on an available revision."""
+"""The model checker's liveness check, which tests that a rollout cannot get stuck.
+
+Once faults stop, a single engine must finish the rollout, with all routers routing to an available revision.
+"""
 
 from __future__ import annotations
 
@@ -17,10 +20,10 @@ STEPS_MAX = 2000
 
 
 class LivenessCheck:
-    """Checks that, from any state of the model, a single engine can finish the rollout correctly once faults stop.
+    """Checks that a single engine finishes the rollout once faults stop, from any state that the model checker found.
 
-    All measurements return the same result during this check. `answer` selects that result from the possible ones in
-    `Scope.answers`, counting from 1.
+    During this check, all measurements return the same result. `answer` is the position of that result, counting from
+    1, in the list of results that the model checker tries (`Scope.answers`).
     """
 
     def __init__(self, space: StateSpace, engines: EngineTransitions, *, answer: int = 1) -> None:
@@ -40,7 +43,7 @@ class LivenessCheck:
         violation = ""
         while state not in self._results:
             if state in visited or len(visited) > STEPS_MAX:
-                violation = "invariant 7: a single engine never settles"
+                violation = "invariant 7: a single engine never finishes the rollout, even without faults"
                 break
             visited[state] = None
             step = self._next(*state)

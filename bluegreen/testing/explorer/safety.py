@@ -1,4 +1,4 @@
-"""The safety checks: test each decision, and each action that takes effect, against the invariants."""
+"""The model checker's safety checks: no engine decision, and no write that takes effect, may violate an invariant."""
 
 from __future__ import annotations
 
@@ -27,14 +27,17 @@ REMEDIES: Final = ("promote --full", "retry", "apply")
 
 
 class InvariantChecker:
-    """Checks engine decisions and final states against the invariants."""
+    """Checks the engine's decisions, and a rollout's final state, against the rules that every release must obey."""
 
     def __init__(self, rollout: Rollout) -> None:
         self._world = MemoryWorld(rollout, clock=lambda: 0.0)
         self._empty = Trace(self._world)
 
     def check_decision(self, turn: Turn) -> str:
-        """Check one decision against the snapshot that it was based on. Return the first invariant violation, or ""."""
+        """Check one engine decision against the invariants. Return the first violation, or "" if there is none.
+
+        `turn` holds the decision and the snapshot that it was based on.
+        """
         truth = truth_as_observed(turn)
         landed = list[Landed]()
         for action in turn.decision.actions:
@@ -61,8 +64,8 @@ class InvariantChecker:
             held = "holding still" in message and not any(truth.available(revision) for revision in truth.revisions)
             if record.stable is None or held or any(remedy in message for remedy in REMEDIES):
                 return ""
-            problem = f"{record.stable} no longer exists and a router routes to no revision"
-            return f"invariant 5: {problem}, but the message suggests no remedy: {message}"
+            problem = f"the stable revision {record.stable} no longer exists and a router routes to no revision"
+            return f"invariant 5: {problem}, but the status message suggests no remedy: {message}"
         if not truth.available(record.stable):
             # Without a rollback target the engine rewrites nothing, because an operator must decide what to do first.
             kept = () if record.stable is None else ("layer:",)
@@ -79,7 +82,10 @@ class InvariantChecker:
 
 
 def truth_as_observed(turn: Turn) -> Truth:
-    """Return the state of the routers and revisions, assuming that the snapshot in `turn` is still accurate."""
+    """Return the state of the routers and revisions as an engine saw it, for the invariant checks to treat as real.
+
+    `turn` holds the engine's snapshot and the decision that it made from that snapshot.
+    """
     layers = {name: TrueLayer(state.active, state.version) for name, state in turn.layers.items()}
     observed = turn.revisions or {}
     revisions = {name: TrueRevision(state.replicas, state.available, state.version) for name, state in observed.items()}
@@ -113,9 +119,10 @@ def check_landing(
     names: tuple[RevisionId, ...],
     layers: tuple[str, ...],
 ) -> str:
-    """Return the invariant violation that applying `action` to the state `world` would cause, or "" if none.
+    """Check whether an engine's write (`action`) would violate an invariant if it took effect now.
 
-    `names` and `layers` are the revision IDs and router names, which the model refers to by index.
+    Return a description of the violation, or "" if there is none. `world` is the model checker's current state of the
+    routers and workloads. It refers to revisions and routers by their index in `names` and `layers`.
     """
     if action.kind == "point" and world.layers[action.on].active != action.revision:  # otherwise it only fences a write
         counts = world.workloads[action.revision]

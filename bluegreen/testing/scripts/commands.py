@@ -1,4 +1,7 @@
-"""The commands of the script language. `COMMANDS` maps each command pattern to its handler."""
+"""The commands of rollout test scripts, such as `promote` or `pods of v2 fail`.
+
+`COMMANDS` maps the pattern of each command to the function that carries it out.
+"""
 
 from __future__ import annotations
 
@@ -25,9 +28,10 @@ from bluegreen.testing.simulator.metric_series import Silence
 
 
 def _command(name: str) -> Callable[..., Awaitable[None]]:
-    """Return the script handler for a user command such as `promote` or `abort`.
+    """Return the function that carries out an operator's command, such as `promote` or `abort`, in a test script.
 
-    The handler acts on the application version that the script names, or else on the one being released.
+    The command applies to the application version that the script line names, such as `v2`. If the line names none, it
+    applies to the version being released.
     """
 
     async def command(run: ScriptRuntime, build: str = "", **options: str) -> None:
@@ -127,7 +131,7 @@ def _refuse(run: ScriptRuntime, call: str = "save", about: str = "", count: int 
 
 
 def _configure_layer(**fields: Any) -> Callable[[ScriptRuntime, str], None]:
-    """Return a script command handler that sets the given attributes, such as `probed`, on an in-memory router."""
+    """Return a handler for a test script command. The handler sets the attributes `fields` on a simulated router."""
 
     def change(run: ScriptRuntime, layer: str) -> None:
         for name, value in fields.items():
@@ -143,7 +147,7 @@ def _converge(run: ScriptRuntime, layer: str) -> None:
 
 
 def _needs_no_preparing(run: ScriptRuntime, layer: str) -> None:
-    """Make the simulated router able to route to any revision without first having a backend configured for it."""
+    """Let the simulated router named `layer` route to any revision, even one whose addresses it has not been given."""
     _configure_layer(needs_preparing=False)(run, layer)
     run.world.touch(layer)
 

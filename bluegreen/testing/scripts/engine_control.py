@@ -9,7 +9,7 @@ from bluegreen.testing.scripts.runtime import ScriptRuntime
 
 
 async def kill(run: ScriptRuntime, who: str) -> None:
-    """Kill the engine immediately."""
+    """Kill the simulated engine named `who` immediately, as in a crash."""
     run.process(who)
     await run.kill(who)
 
@@ -31,7 +31,7 @@ def crash_at(run: ScriptRuntime, when: str, call: str, about: str = "") -> None:
 
 
 async def jump_clock(run: ScriptRuntime, duration: float) -> None:
-    """Restart engine A with its clock moved forward by `duration` seconds."""
+    """Restart a test script's default engine, named A, with its clock moved forward by `duration` seconds."""
     await run.start("A", clock_s=run.process("A").clock_s + duration)
 
 
@@ -45,7 +45,7 @@ def lose_reply(run: ScriptRuntime, call: str, about: str) -> None:
 
 
 def read_from_cache(run: ScriptRuntime, count: int = 3) -> None:
-    """Give the default engine, A, stale data in its next `count` snapshots, as a lagging cache would."""
+    """Give a test script's default engine stale data in its next `count` snapshots, as a lagging cache would."""
     run.process("A").reader.stale_looks = count
 
 
@@ -69,7 +69,7 @@ def partition(run: ScriptRuntime, who: str, part: str) -> None:
 
 
 async def stop(run: ScriptRuntime, who: str) -> None:
-    """Stop the engine gracefully."""
+    """Stop the simulated engine named `who` gracefully, and wait until it has exited."""
     process = run.process(who)
     process.engine.stop()
     await process.wait()
@@ -97,7 +97,7 @@ async def observe(run: ScriptRuntime, who: str, rest: str = "") -> None:
     waiting = {call.description: call for call in _pending_reads(run, who)}
     if missing := [read for read in requested if read not in waiting]:
         raise ValueError(
-            f"engine {who} is not waiting to {missing[0]}; its waiting reads are: {', '.join(waiting) or '(none)'}"
+            f"`{missing[0]}` is not a pending read of engine {who}; pending reads: {', '.join(waiting) or '(none)'}"
         )
     for description, call in waiting.items():
         if description in requested or not requested:
@@ -131,7 +131,7 @@ async def act(run: ScriptRuntime, who: str, rest: str = "") -> None:
     chosen = [call for call in waiting if call.description == rest] if rest else waiting
     if rest and not chosen:
         raise ValueError(
-            f"engine {who} is not waiting to {rest}; its waiting actions are: "
+            f"`{rest}` is not a pending action of engine {who}; pending actions: "
             f"{', '.join(call.description for call in waiting) or '(none)'}"
         )
     for call in chosen[:1] if rest else chosen:
@@ -143,7 +143,10 @@ def _pending_reads(run: ScriptRuntime, who: str) -> list[PendingCall]:
 
 
 async def _begin_turn(run: ScriptRuntime, who: str) -> None:
-    """Advance the engine until it has loaded the record and is waiting to read the routers and workloads."""
+    """Advance the engine `who`, which a test script runs step by step, to the start of its next snapshot.
+
+    At that point it has loaded the record, and is waiting to read the routers and workloads.
+    """
     await settle()
     scheduler = _scheduler(run, who)
     if _pending_reads(run, who):

@@ -39,7 +39,8 @@ class Transcript(Trace):
     - `stepped`: the engines that the script runs one backend call at a time. Their decisions are printed too, so that
       the script's author can see which actions are waiting.
     - `actions`: the last action that each engine started.
-    - `decided`: the engines that have made a decision since the script last told them to save or restarted them.
+    - `decided`: the engines that have made a new decision. An engine is removed from this set when the script tells it
+      to save, or restarts it.
     """
 
     def __init__(self, world: World) -> None:
@@ -69,7 +70,7 @@ class Transcript(Trace):
         return lines
 
     def write(self, text: str) -> None:
-        """Print one line with the current time."""
+        """Add `text` to the test script's output as one line, prefixed with the simulated time."""
         if self._base_s is not None:
             now = format_clock(self.world.time() - self._base_s, 3)
             self._lines.append(f"{now:>4}  {self.translate(text)}")

@@ -24,7 +24,8 @@ class FaultProxy:
     """Injects faults into the backend calls of one engine process. Any field may be changed at any time.
 
     Each call is named after a component and an operation, such as `records save`, or `layer edge point` for a routing
-    change on the router `edge`. Each fault has a substring, and applies to the next calls whose name contains it.
+    change on the router `edge`. Most faults are listed as `(substring, number)`, and apply to the next calls whose name
+    contains the substring. For example, `refused=[("save", 3)]` refuses the next three saves.
 
     - `stalls`: the call waits for the given number of seconds, or until `released` is set.
     - `kills_before`, `kills_after`: the n-th matching call kills the process.
@@ -33,8 +34,11 @@ class FaultProxy:
     - `lost_replies`: the given number of calls take effect but still raise an error.
     - `scheduler`: decides when each call is made. None means immediately.
 
-    No call is made once `dead` is set. A stalled write still takes effect, late, if the engine abandons it or dies.
-    `on_late_action` is then called with the action that `current_action` returned when the call started.
+    Once `dead` is set, the process counts as killed and makes no more calls.
+
+    If the engine gives up on a stalled write or dies, the write still takes effect when the stall ends, like a delayed
+    request. The callback `on_late_action` then receives the engine action that the write belonged to. The proxy gets
+    that action from the callback `current_action` when the stall begins.
     """
 
     note: Callable[[str], None]
@@ -85,7 +89,7 @@ class FaultProxy:
         return result
 
     def mend(self) -> None:
-        """Clear all faults and release stalled calls."""
+        """Release stalled calls, and clear all faults except `refused`, a list that several proxies may share."""
         for faults in (self.stalls, self.kills_before, self.kills_after, self.lost_replies):
             faults.clear()
         self.unreachable.clear()
@@ -201,6 +205,7 @@ class PortProxy:
     async def changed(self) -> None:
         """Wait until the wrapped backend component reports a change.
 
-        Engines look this method up on the class, so `__getattr__` cannot provide it.
+        Other methods are forwarded by `__getattr__`. This one must be defined, because engines look for it on the
+        class rather than on the instance.
         """
         await self._proxy.call(f"{self._name} changed", self.port.changed)

@@ -91,7 +91,7 @@ def _command_problems(command: str, builds: list[str]) -> Iterator[str]:
     if verb not in VERBS:
         yield _unknown("command", verb, VERBS)
     elif verb == "scale" and not argument.isdecimal():
-        yield f"scale needs a number of replicas, got {argument!r}"
+        yield f"the command scale needs a number of replicas, got {argument!r}"
     elif verb == "apply" and argument not in builds:
         yield _unknown("build", argument, builds)
 

@@ -45,15 +45,18 @@ class Series:
     The series is a list of segments (`Piece`), and the level is 0 before the first one. If `every_s` is set, the series
     repeats with that period.
 
-    Time is in seconds. If the series is used as `Build.metrics`, time starts when the first replica is available. If it
-    is used as `Build.live_metrics`, time starts when the application version first gets live traffic.
+    Time is in seconds. Time zero depends on which field of the application version (`Build`) holds the series. For
+    `metrics`, it is when the first replica is available. For `live_metrics`, it is when live traffic first arrives.
     """
 
     pieces: tuple[Piece, ...] = ()
     every_s: float | None = None
 
     def at(self, seconds: float) -> Reading:
-        """Return the metric's level after `seconds`, from 0 (good) to 1 (bad), or a `Silence` if it has no value."""
+        """Return the metric's level after `seconds`, from 0 (good) to 1 (bad).
+
+        If the metric has no value at that time, return the reason, such as `Silence.NO_DATA`.
+        """
         now_s = seconds % self.every_s if self.every_s else seconds
         reading: Reading = GOOD
         for piece in self.pieces:

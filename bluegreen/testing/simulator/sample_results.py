@@ -79,8 +79,9 @@ def _find_samples(success: str, failure: str, both: bool, direction: Direction |
 def _without_conditions(both: bool, direction: Direction | None) -> SampleResults:
     """Return example results for a metric that has no success or failure condition.
 
-    Any value passes such a metric, so there is normally no failing example. The exception is a metric that compares
-    preview with active (`both` and `direction` are set): it fails if the preview's value is far worse.
+    Any value passes such a metric, so there is normally no failing example. The exception is a metric that measures
+    both revisions (`both`) and compares them, where `direction` says whether higher or lower is worse. In its failing
+    example, the preview's value is far worse than the active revision's.
     """
     if not both:
         return SampleResults(1.0)

@@ -26,7 +26,7 @@ LAYERS = (
 
 
 def routers(most: int = 3) -> st.SearchStrategy[tuple[RouterSpec, ...]]:
-    """Return a strategy for tuples of one to `most` routers."""
+    """Return a Hypothesis strategy for a policy's routers: a tuple of at least one and at most `most`."""
     return first(
         *(LAYERS[start : start + size] for size in range(1, most + 1) for start in range(len(LAYERS) - size + 1))
     )
@@ -34,7 +34,7 @@ def routers(most: int = 3) -> st.SearchStrategy[tuple[RouterSpec, ...]]:
 
 @st.composite
 def hooks(draw: st.DrawFn) -> Hook:
-    """Return a strategy for command and webhook hooks, at any point of a release."""
+    """Return a Hypothesis strategy for command and webhook hooks, which may run at any point of a release."""
     point = draw(first(*HookPoint))
     command: dict[str, Any] = {"argv": ["migrate", "--once"]}
     webhook: dict[str, Any] = {"url": "http://steps.test/"}

@@ -75,7 +75,7 @@ def bad_builds(
         assert build.bad and build.dies_after_s < NEVER
     """
     if unknown := sorted(set(kinds) - set(BADNESS)):
-        raise ValueError(f"unknown kind of bad build: {', '.join(unknown)}; choose from: {', '.join(BADNESS)}")
+        raise ValueError(f"unknown failure mode in `kinds`: {', '.join(unknown)}; choose from: {', '.join(BADNESS)}")
     ready_s = first(1.0, 0.0, 5.0, 20.0) if ready_after_s is None else ready_after_s
     fields_by_kind = _fields_by_kind(within_s)
     chosen = [{"ready_after_s": ready_s, **fields_by_kind[kind]} for kind in BADNESS if kind in kinds]
@@ -145,10 +145,12 @@ def worlds(
 
     By default, the first build has one of the failure modes in `kinds`, and fails within `within_s` seconds.
     `world.bad` is the first bad build. With `bad=False` all builds are good, and with `bad=None` each may be good or
-    bad. Failing hooks are left out if the rollout has no hooks. With `people=False`, nobody ever promotes a waiting
-    release manually.
+    bad. The failure mode `hooks fail` is used only if the rollout has hooks. With `people=False`, no simulated operator
+    promotes a paused release.
 
-    A world shrinks to one build whose metrics are bad from the start, and to routers without a propagation delay.
+    When a test fails, Hypothesis shrinks the example towards the simplest case: one build whose metrics are bad from
+    the start, and routers without a propagation delay.
+
     Raises `ValueError` unless `releases` is between 1 and 3.
     """
     if not 1 <= releases <= len(NAMES):

@@ -70,7 +70,10 @@ class Answer:
 
     @property
     def title(self) -> str:
-        """The heading to display for this finding. Scripts should match the stable `question` or `fault` fields."""
+        """The heading to display for this finding.
+
+        Its wording may change, so scripts should identify a finding by its `question` or `fault` field instead.
+        """
         return _TITLES.get(self.question, self.question)
 
 
@@ -170,7 +173,7 @@ class Evidence:
 class AnswerBuilder:
     """Creates the findings for one question of the verification report, such as "Can a release get stuck?".
 
-    `rests_on` is the default description of their evidence, such as "the manifest".
+    `rests_on` says what the findings are based on, such as "the manifest". Each finding can override it.
     """
 
     question: str

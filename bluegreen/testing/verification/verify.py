@@ -59,8 +59,8 @@ def verify(
 def scenarios(rollout: Rollout, assumptions: Assumptions | None = None) -> dict[str, Scenario]:
     """Return the test scenarios that `verify` simulates for a rollout, by name. Each can be simulated on its own.
 
-    While it runs, `verify` adds more scenarios, to find how late a failure can start and still be detected. Those are
-    not included.
+    This is the initial set only. Based on their results, `verify` generates further scenarios to find how late a
+    failure can start and still be detected.
     """
     assumed = fitting(rollout, assumptions or Assumptions())
     first = list(FirstFamily(rollout, assumed).scenarios())

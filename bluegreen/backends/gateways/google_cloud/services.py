@@ -21,7 +21,10 @@ _BATCH_SIZE: Final = 500
 
 @frozen
 class BackendService:
-    """A backend service as it was read. Routes refer to it by `url`. `group` is its network endpoint group's URL."""
+    """The observed state of a Google Cloud backend service.
+
+    `url` is the service's resource URL, by which routes refer to it. `group` is the URL of its network endpoint group.
+    """
 
     name: str
     url: str
@@ -31,12 +34,12 @@ class BackendService:
 
     @property
     def up(self) -> tuple[str, ...]:
-        """The addresses that get requests, sorted."""
+        """The sorted addresses of this backend service's healthy endpoints, which are the ones that get requests."""
         return tuple(sorted(address for address, healthy in self.addresses.items() if healthy))
 
 
 class BackendServices:
-    """The backend services that one rollout's manifest names."""
+    """Reads and updates the Google Cloud backend services that are listed in one rollout's manifest."""
 
     def __init__(self, compute: ComputeClient, scope: str, names: Sequence[str]) -> None:
         self._compute = compute
@@ -67,7 +70,9 @@ class BackendServices:
         for name in self._names:
             service = await self._compute.get(f"{self._scope}/backendServices/{name}")
             if (affinity := service.get("sessionAffinity", "NONE")) != "NONE":
-                message = f"the backend service {name} has session affinity {affinity}, which pins clients to it"
+                message = (
+                    f"the backend service {name} has session affinity {affinity}, which pins clients to that service"
+                )
                 remedy = "disable session affinity, or clients would stay on the old revision after a promotion"
                 raise PermanentBackendError(message, remedy=remedy)
             groups = [backend.get("group", "") for backend in service.get("backends", ())]

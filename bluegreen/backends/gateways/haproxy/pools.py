@@ -14,7 +14,10 @@ from bluegreen.errors import BackendError, PermanentBackendError
 
 @frozen
 class Server:
-    """One predeclared server of an HAProxy backend. `sessions` is the number of requests in flight."""
+    """One server entry of an HAProxy backend, which the router can set to a replica's address.
+
+    `sessions` is the number of requests in flight.
+    """
 
     name: str
     address: str
@@ -42,7 +45,7 @@ class Pool:
 
     @property
     def up(self) -> tuple[str, ...]:
-        """The addresses that new requests reach, sorted."""
+        """The sorted addresses of this backend's servers that get new requests."""
         return tuple(sorted({server.address for server in self.servers if server.up}))
 
     def holds(self, addresses: Collection[str]) -> bool:
@@ -54,7 +57,7 @@ async def read(haproxy: RuntimeConnection, name: str) -> Pool:
     """Read a backend's current state. Raises `PermanentBackendError` if it does not exist or has no servers."""
     reply = await haproxy.run(f"show stat {name} 6 -1")  # 6: servers, and the backend itself
     if not reply.startswith("#"):
-        remedy = "add it to HAProxy's configuration like the other backends, or remove it from `backends`"
+        remedy = "add the backend to HAProxy's configuration, or remove its name from the router's `backends` option"
         raise PermanentBackendError(f"HAProxy has no backend {name}", remedy=remedy)
     rows = list(csv.DictReader(reply.removeprefix("# ").splitlines()))
     servers = tuple(_server(row) for row in rows if row["svname"] != "BACKEND")
@@ -92,7 +95,7 @@ async def _enable_servers(haproxy: RuntimeConnection, pool: Pool, free: list[Ser
         await haproxy.change(f"set server {pool.name}/{server.name} addr {host} port {port}", accepted="change")
         await haproxy.change(f"set server {pool.name}/{server.name} state ready")
     if len(addresses) > len(free):
-        message = f"HAProxy's backend {pool.name} has {len(pool.servers)} servers, which is too few"
+        message = f"HAProxy's backend {pool.name} has {len(pool.servers)} servers, which is too few for the replicas"
         raise PermanentBackendError(
             message, remedy="increase the count in the backend's server-template, and reload HAProxy"
         )

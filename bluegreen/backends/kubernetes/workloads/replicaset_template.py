@@ -43,7 +43,11 @@ async def create_replicaset(
     others: Collection[ReplicaSetRevision],
     owner: Object | None,
 ) -> bool:
-    """Create the ReplicaSet with all its replicas. Return False if one with this name already exists."""
+    """Create the ReplicaSet of `revision`, with `replicas` replicas. Return False if it already exists.
+
+    `declared` is the pod template. `others` are the rollout's existing ReplicaSets. `owner`, if given, becomes the new
+    ReplicaSet's owner in Kubernetes.
+    """
     ordinal = str(1 + max((other.ordinal for other in others), default=0))
     number = str(1 + max((max(other.ordinal, other.number) for other in others), default=0))
     template = await add_anti_affinity(api, rollout, with_hash_label(declared, revision), others)

@@ -61,7 +61,7 @@ def _describe(action: Action, port: int) -> str:
         case HttpGet():
             return f"GET {_url(action, port)}"
         case TcpSocket():
-            return f"connecting to its PORT ({port})"
+            return f"connecting to port {port}"
         case Exec(command):
             return f"running {command[0]}"
         case Sleep():

@@ -31,7 +31,7 @@ async def start_is_idempotent(harness: HooksHarness) -> None:
         again = result_of(await harness.outcome(key("again")))
         must(again == first, f"starting a finished hook again changed its result from {first} to {again}")
     await harness.must_have_run_once(
-        "again", f"after {CONCURRENCY} concurrent starts and two more starts once it ended"
+        "again", f"after {CONCURRENCY} concurrent starts and two more starts after the hook had finished"
     )
 
 
@@ -53,7 +53,7 @@ async def each_key_is_a_step(harness: HooksHarness) -> None:
         await harness.start(step_key, harness.stage.quick(f"each-{number}"))
     for number, step_key in enumerate(keys):
         await harness.success(step_key)
-        await harness.must_have_run_once(f"each-{number}", f"after starting a hook with its own key {step_key!r}")
+        await harness.must_have_run_once(f"each-{number}", f"after starting a hook with the unused key {step_key!r}")
 
 
 async def concurrent_starts_run_once(harness: HooksHarness) -> None:
@@ -70,7 +70,7 @@ async def concurrent_starts_run_once(harness: HooksHarness) -> None:
         await asyncio.gather(harness.start(step_key, hook), harness.start(step_key, hook, another))
         for by in (harness.adapter, another):
             await harness.success(step_key, by)
-        await harness.must_have_run_once(mark, "after two adapters started the same key concurrently")
+        await harness.must_have_run_once(mark, "after two adapters started a hook with the same key concurrently")
 
 
 async def a_crash_loses_no_step(harness: HooksHarness) -> None:

@@ -3,7 +3,8 @@
     await workloads.check(rule, case)      test one key of `RULES`; use it with `pytest.mark.parametrize`
     await workloads.check_all(case)        test every rule
 
-Each rule gets its own environment. Run the suite against the real system, not a fake.
+`case` tells the suite how to set up the adapter under test. Each rule is tested in a fresh environment. Run the suite
+against the real system, such as a cluster, not against a fake.
 """
 
 from __future__ import annotations

@@ -68,7 +68,7 @@ class IstioRouter:
             preview=slots.shown(Slot.PREVIEW) if self._options.has_preview else None,
             converged=not lost,
             prepared=frozenset(Target(revision, self._addresses.get(revision, ())) for revision in reachable),
-            note=f"revision {active} is unreachable until its destination is recreated" if lost else "",
+            note=f"revision {active} is unreachable until its subset or Service is recreated" if lost else "",
         )
 
     async def prepare(self, targets: Collection[Target]) -> None:
