@@ -44,7 +44,8 @@ def load_record(text: str) -> Record:
     schema = data.setdefault("schema", 1)
     if not isinstance(schema, int) or schema > SCHEMA:
         raise RecordFromTheFuture(
-            f"the record has schema {schema!r}, but this version supports {SCHEMA}: upgrade bluegreen; nothing was done"
+            f"the stored record has format version {schema!r}, but this version of bluegreen reads only up to "
+            f"{SCHEMA}: upgrade bluegreen; nothing was changed"
         )
     record: Record = _structure(data, Record, "record")
     if problem := _contradiction(record):
@@ -64,20 +65,21 @@ def load_rollout(text: str, gates: Sequence[Gate] = ()) -> Rollout:
 
     Raises `RecordDamaged` if a gate is missing, because an unknown gate must never be skipped.
     """
-    data = _parse(text, "applied rollout")
+    data = _parse(text, "rollout configuration")
     names = data.pop("gates", [])
     if not isinstance(names, list) or not all(isinstance(name, str) for name in names):
-        raise RecordDamaged("the stored applied rollout is invalid: expected a list of gate names @ $.gates")
-    rollout: Rollout = _structure(data, Rollout, "applied rollout")
+        raise RecordDamaged("the stored rollout configuration is invalid: expected a list of gate names in `gates`")
+    rollout: Rollout = _structure(data, Rollout, "rollout configuration")
     try:
         known = {gate.name: gate for gate in (*gates_of_policy(rollout.policy), *gates)}
     except SpecError as error:
-        raise RecordDamaged(f"cannot create a gate of the applied rollout: {error}") from error
+        raise RecordDamaged(f"cannot create a gate that the stored rollout configuration uses: {error}") from error
     missing = [name for name in names if name not in known]
     if missing:
         raise RecordDamaged(
-            f"the applied rollout has custom gates that this program does not define: {', '.join(missing)}; "
-            "run it with the program that defines them, or apply it again without them"
+            f"the stored rollout configuration has custom gates that this program does not define: "
+            f"{', '.join(missing)}; run the rollout with the program that defines these gates, or apply the rollout "
+            "again without them"
         )
     return evolve(rollout, gates=tuple(known[name] for name in names))
 
@@ -92,15 +94,15 @@ def _contradiction(record: Record) -> str:
     return ""
 
 
-def _parse(text: str, what: str) -> dict[str, Any]:
+def _parse(text: str, document_name: str) -> dict[str, Any]:
     try:
         data = json.loads(text)
     except (ValueError, RecursionError) as error:
-        raise RecordDamaged(f"the stored {what} is not JSON: {error}") from error
+        raise RecordDamaged(f"the stored {document_name} is not JSON: {error}") from error
     if not isinstance(data, dict):
-        raise RecordDamaged(f"the stored {what} is not a JSON object")
+        raise RecordDamaged(f"the stored {document_name} is not a JSON object")
     if _is_deeper_than(data, _DEPTH_MAX):
-        raise RecordDamaged(f"the stored {what} is nested deeper than {_DEPTH_MAX} levels")
+        raise RecordDamaged(f"the stored {document_name} is nested deeper than {_DEPTH_MAX} levels")
     return cast(dict[str, Any], data)
 
 
@@ -113,7 +115,7 @@ def _is_deeper_than(value: Any, levels: int) -> bool:
     return bool(inner) and (levels == 0 or any(_is_deeper_than(child, levels - 1) for child in inner))
 
 
-def _structure(data: dict[str, Any], cls: type[Any], what: str) -> Any:
+def _structure(data: dict[str, Any], cls: type[Any], document_name: str) -> Any:
     from cattrs import transform_error
 
     with suppress(Exception):  # on failure, parse again with detailed errors
@@ -122,7 +124,7 @@ def _structure(data: dict[str, Any], cls: type[Any], what: str) -> Any:
         return _converter(detailed_errors=True).structure(data, cls)
     except Exception as error:
         details = "; ".join(transform_error(error)[:3])
-        raise RecordDamaged(f"the stored {what} is invalid: {details}") from error
+        raise RecordDamaged(f"the stored {document_name} is invalid: {details}") from error
 
 
 @cache

@@ -28,7 +28,10 @@ _DETAILS: Final = (stored_text.GATE_PREFIX, stored_text.PROMOTING, stored_text.T
 
 
 def noted(record: Record, what: str, now: datetime, *, by: str = "", why: str = "") -> Record:
-    """Return the record with a new history entry about the current revision."""
+    """Return the record with a new history entry about the current revision.
+
+    `what` is the event, such as a pause. `by` is the user who caused it, and `why` is the reason.
+    """
     return _with_entry(record, Entry(now, what, record.current, by, why))
 
 

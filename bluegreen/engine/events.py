@@ -39,7 +39,10 @@ class Decided:
 
 @frozen
 class Saved:
-    """A decision's record was saved, and its actions start next. Also sent when a command is saved."""
+    """An event: the engine saved the record, and starts the decision's actions next.
+
+    It is also sent when a user's command, such as promote, is saved in the record.
+    """
 
     record: Record
     version: str
@@ -54,14 +57,14 @@ class SaveLost:
 
 @frozen
 class Acting:
-    """An action is starting."""
+    """An event: the engine is starting an action, such as a traffic switch or a scale-up."""
 
     action: Action
 
 
 @frozen
 class Acted:
-    """The backend accepted an action."""
+    """An event: the backend accepted an action, such as a traffic switch or a scale-up."""
 
     action: Action
 
@@ -80,7 +83,11 @@ class Dropped:
 
 @frozen
 class Failed:
-    """An operation failed, and will be retried in `retry_in_s` seconds. `action` is set if it was an action."""
+    """An event: something that the engine tried has failed, and will be retried in `retry_in_s` seconds.
+
+    `what` describes the failed operation. `action` is the action that failed, such as a traffic switch. It is None if
+    the failure happened while observing, deciding or saving.
+    """
 
     what: str
     error: Exception

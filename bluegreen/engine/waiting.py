@@ -1,4 +1,4 @@
-"""Waits between two steps until something changes, the engine is woken, or a timeout expires."""
+"""Lets the engine sleep between two reconcile steps, until something changes, it is woken, or a timeout expires."""
 
 from __future__ import annotations
 
@@ -9,16 +9,17 @@ from bluegreen.ports import Backend, Watched
 
 
 def watched(port: object) -> TypeGuard[Watched]:
-    """Return True if the adapter can report changes, that is, if it implements `Watched`."""
+    """Return True if a backend component, such as a router, can report changes by implementing `Watched`."""
     return callable(getattr(port, "changed", None))  # equivalent to `isinstance`, and ten times faster
 
 
 async def wait_for_change(backend: Backend | None, wake: asyncio.Event, seconds: float) -> None:
-    """Wait until `seconds` have elapsed, the event `wake` is set, or an adapter reports a possible change.
+    """Wait until `seconds` have elapsed, the event `wake` is set, or a component of `backend` reports a change.
 
-    If `wake` ends the wait, it is cleared. If it is set while nobody is waiting, the next call returns at once. Changes
-    in an adapter that cannot be watched, or whose watch fails, are noticed only after the timeout. If `backend` is
-    None, no adapter is watched.
+    If `wake` ends the wait, it is cleared. If `wake` is already set, the call returns at once.
+
+    A reported change may be a false alarm. Changes in a component that cannot be watched, or whose watch fails, are
+    noticed only after the timeout. If `backend` is None, nothing is watched.
     """
 
     async def woken() -> None:

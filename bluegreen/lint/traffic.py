@@ -11,7 +11,7 @@ from bluegreen.lint.rule import Hit
 from bluegreen.lint.surroundings import Surroundings, name_of
 
 _AUTH_REMEDIES: Final = {
-    "Service": "set loadBalancerSourceRanges, or type: ClusterIP",
+    "Service": "restrict the Service with loadBalancerSourceRanges, or set its type to ClusterIP",
     "Ingress": "add an authentication annotation, such as nginx.ingress.kubernetes.io/auth-url",
     "IngressRoute": "add an authentication middleware",
     "HTTPProxy": "set virtualhost.authorization",
@@ -44,8 +44,9 @@ def not_ready_addresses(context: Surroundings) -> Iterator[Hit]:
 def preview_open(context: Surroundings) -> Iterator[Hit]:
     """Find the Services, Ingresses and routes that expose the preview outside the cluster without authentication.
 
-    A NodePort Service is often only the backend of an Ingress's load balancer. It is therefore reported only if all
-    objects are known, and no Ingress or route points at the preview Service.
+    A NodePort Service often exists only so that an Ingress's load balancer can reach the pods. It is therefore reported
+    only if there is certainly no such Ingress: the linter was given all of the application's objects, and no Ingress or
+    route among them points at the preview Service.
     """
     paths = _paths_to_preview(context)
     may_have_ingress = not context.complete or any(_kind(path.at) != "Service" for path in paths)
@@ -53,7 +54,7 @@ def preview_open(context: Surroundings) -> Iterator[Hit]:
         if path.outside and not path.guarded and not path.header and not path.copies:
             if may_have_ingress and path.at.text == "NodePort":
                 continue
-            guard = _AUTH_REMEDIES.get(_kind(path.at), "enable authentication on its gateway")
+            guard = _AUTH_REMEDIES.get(_kind(path.at), "enable authentication on the route's gateway")
             yield _hit(path.at, guard=guard)
 
 
@@ -65,7 +66,7 @@ def preview_by_header(context: Surroundings) -> Iterator[Hit]:
 
 
 def mirrored_writes(context: Surroundings) -> Iterator[Hit]:
-    """Find mirrors that copy live requests to the preview, including requests that write data."""
+    """Find traffic mirroring rules that copy live requests to the preview, including requests that write data."""
     for path in _paths_to_preview(context):
         if path.copies and not path.reads:
             yield _hit(path.at)

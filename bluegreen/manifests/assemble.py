@@ -1,4 +1,4 @@
-"""Read every document with the reader for its kind, then link the objects into rollouts."""
+"""Parses the objects in manifest files, and combines each Rollout with the objects that it refers to."""
 
 from __future__ import annotations
 
@@ -71,8 +71,9 @@ def assemble(
     At least one rollout is required, and more than one is an error unless `several` is true. `name` is shown as the
     location of errors that belong to no single file, such as "no Rollout found".
 
-    `check` and `check_around` are a backend's optional validation functions. `elsewhere` lists the kinds for which a
-    reference to a missing object is only a warning.
+    `check` and `check_around` are a backend's optional validation functions, for a rollout alone and for a rollout
+    with its related objects. `elsewhere` lists kinds of objects that may be defined outside these files. A reference to
+    a missing object of such a kind is only a warning.
     """
     declared = _read(name, sources, problems, _KINDS)
     if not declared.rollouts and not problems.failed and not (declared.objects and "Rollout" in elsewhere):
@@ -81,7 +82,7 @@ def assemble(
         for second in declared.rollouts[1:]:
             message = f'expected one rollout, found another named "{second.name}"'
             second.at.child("metadata").child("name").error(
-                message, "put each Rollout in its own file, or use load_all"
+                message, "put each Rollout in its own file, or read the file with the Python function load_all()"
             )
     rollouts = tuple(
         link(declared, incomplete=problems.incomplete, check=check, check_around=check_around, elsewhere=elsewhere)
@@ -95,12 +96,13 @@ def assemble_analysis(name: str, sources: Iterable[Source], args: Mapping[str, s
 
     Raises `ManifestError` with all errors.
 
-    The metric settings of every policy in the sources apply, regardless of which rollout the policy is for.
+    `args` holds values for the templates' arguments. The metric settings of every RolloutPolicy in the files apply,
+    regardless of which rollout the policy is for.
     """
     declared = _read(name, sources, problems, _ANALYSIS_KINDS)
     if not declared.templates and not problems.failed:
         problems.whole_file(
-            name, "no AnalysisTemplate found", f"a template begins with apiVersion: {_ARGO} and its kind"
+            name, "no AnalysisTemplate found", f"a template begins with apiVersion: {_ARGO} and kind: AnalysisTemplate"
         )
     settings = settings_of_all(declared.policies)
     resolved = resolve_templates(declared.templates, args, settings, problems)
@@ -169,7 +171,7 @@ def _objects(root: Node, source: Source, problems: ProblemList) -> Iterator[MapN
         if not isinstance(node, MapNode):
             actual = "a list" if isinstance(node, ListNode) else "a scalar"
             is_path = isinstance(node, ScalarNode) and node.word.endswith(SUFFIXES)
-            remedy = "this looks like a file name: use load_path to read files" if is_path else ""
+            remedy = "this looks like a file name: call load_path() to read files" if is_path else ""
             problems.add(source, (), node.mark, f"expected an object with apiVersion and kind, found {actual}", remedy)
         elif (scalar_at(node, "kind"), scalar_at(node, "apiVersion")) == ("List", "v1"):
             waiting += reversed(items_of(node))
@@ -205,13 +207,13 @@ def _check_other_kind(root: MapNode, source: Source, problems: ProblemList) -> b
     versions = _KINDS.get(kind, ())
     near = nearest(normalize("NFKC", kind), _KINDS)  # the kind may be typed in full-width letters
     if (kind, version) == ("Experiment", _ARGO):
-        message = "Experiment is not supported by this version, so it would not be run"
-        at.child("kind").error(message, "remove this document")
+        message = "this version of bluegreen cannot run an Experiment"
+        at.child("kind").error(message, "remove the Experiment from the manifest")
     elif versions and (kind != "Service" or "/" not in version):
         remedy = did_you_mean(version, dict.fromkeys(versions), f"write {versions[0]}")
         at.child("apiVersion").error(f"unsupported apiVersion for {kind}", remedy)
     elif kind != "AnalysisRun" and near and version in _KINDS[near]:
-        at.child("kind").error(f"no such kind in {version}", f"did you mean {near}?")
+        at.child("kind").error(f"this kind does not exist in apiVersion {version}", f"did you mean {near}?")
     else:
         return True
     return False

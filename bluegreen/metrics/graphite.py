@@ -43,7 +43,8 @@ class Graphite(HttpProvider):
         target = fields.any_text("query", wanted=True)
         parameters = _parameters(target)
         if target.strip() and not fields.has_placeholder("query") and not any(_is_target(*pair) for pair in parameters):
-            fields.wrong("the query has no target", "for example, target=...&from=-10min", "query")
+            remedy = "name the series to read in a `target` parameter, as in target=...&from=-10min"
+            fields.wrong("the query has no target", remedy, "query")
         url = (address / "render").with_query([*parameters, *_FIXED_PARAMETERS.items()])
         request = HttpRequest(url, timeout_s=fields.limit_s("timeout", TIMEOUT_S))
         access = Access.of(fields)

@@ -2,9 +2,9 @@
 
     router -> the weighted service shop_active -> the service shop-REVISION -> the replicas
 
-A weighted service with one member works with any weight, so the weight holds a random number that identifies each
-write. Traefik's API shows that weight once the file is loaded. See docs/gateways.md for the required Traefik
-configuration.
+Traefik's API is used to confirm that a write has been loaded. Each write sets the weighted service's weight to a new
+random number, and the API shows that number once the file is loaded. The weight does not affect traffic, because the
+service has only one member. See docs/gateways.md for the required Traefik configuration.
 """
 
 from __future__ import annotations
@@ -86,7 +86,10 @@ class Traefik(FileRouter):
         response = await self._api.request("GET", f"/api/http/services/{name}", headers={})
         service = response.json_or_none()
         if response.status == 404 and isinstance(service, dict):
-            remedy = f"make its file provider watch {self._file.parent}, and check its log for unreadable files there"
+            remedy = (
+                f"make Traefik's file provider watch {self._file.parent}, and check Traefik's log for files in that "
+                "directory that it cannot read"
+            )
             raise BackendError(f"{response.place} has no service {name} ({remedy})")
         if not response.ok or not isinstance(service, dict):
             message = f"{response.place} returned HTTP {response.status} without a valid Traefik API response"

@@ -135,9 +135,9 @@ async def backend_for(
 ) -> AsyncGenerator[Backend]:
     """Yield the backend for one rollout. `opened` is the cluster connection, which other rollouts may share.
 
-    Set `drive` if this process runs the rollout. Each read of the ReplicaSets then also updates their labels and
-    annotations (see `workloads.replicaset_metadata`). Without `drive`, reads change nothing, and they include the
-    addresses of all replicas.
+    Set `drive` to True if this process runs the rollout. Whenever the backend reads the ReplicaSets, it then also
+    brings their labels and annotations up to date (see `workloads.replicaset_metadata`). Set it to False to only
+    observe. Reading then changes nothing, and the result includes the addresses of all replicas.
 
     By default, `hooks` runs only Jobs, `secrets` reads the cluster's Secrets, and `records` uses a ConfigMap. `gates`
     are custom gates written in Python. `owner` becomes the ReplicaSets' owner reference.

@@ -40,14 +40,14 @@ POD_TEMPLATE: Final = Kind("v1", "PodTemplate", "podtemplates")
 RIGHTS: Final[Mapping[str, Rights]] = {
     "": {
         REPLICA_SET: "get list watch create patch delete: run each revision",
-        POD: "list patch: explain why a revision is not ready; set its label, activeMetadata and previewMetadata",
+        POD: "list patch: explain why a revision is not ready; set pod labels, activeMetadata and previewMetadata",
         SERVICE: "get list watch patch: switch the active and preview Services",
         ENDPOINT_SLICE: "list watch: verify that a Service routes to the revision that it selects",
     },
     "alone": {
-        CONFIG_MAP: "get list watch create patch delete: store the record, and which Jobs were started",
+        CONFIG_MAP: "get list watch create patch delete: store the record, and track which Jobs were started",
         LEASE: "get create patch: let only one process run a rollout",
-        ROLLOUT: "get patch: hand a release to the controller, if it manages the Rollout",
+        ROLLOUT: "get patch: if the controller manages the Rollout object, request releases through that object",
         SERVICE: "create: create a missing Service",
     },
     "istio": {
@@ -125,7 +125,7 @@ def _rule(kind: Kind, verbs: Collection[str]) -> dict[str, Any]:
 
 
 def _features(rollout: Rollout) -> Iterator[str]:
-    """Yield the optional features that a rollout uses, as keys into `RIGHTS`, the table of RBAC permissions."""
+    """Yield the names of the optional features that a rollout uses, such as `istio`. Each may need RBAC permissions."""
     yield from (router.kind for router in rollout.policy.routers)
     yield from (hook.kind for hook in rollout.policy.hooks)
     for analysis in _analyses(rollout):

@@ -1,6 +1,6 @@
 """The local backend's router, which switches traffic in the Caddy proxy that listens on the Services' addresses.
 
-It is the only router type that this backend supports, and is named `service` in a RolloutPolicy.
+It is the only type of router that this backend supports. A RolloutPolicy refers to this type as `service`.
 """
 
 from __future__ import annotations
@@ -55,7 +55,9 @@ class LocalRouter:
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
         if not self._drives:
-            raise BackendError("only the rollout's supervisor (`bluegreen run` or `serve`) can switch its traffic")
+            raise BackendError(
+                "only the process that runs the rollout (`bluegreen run` or `bluegreen serve`) can switch its traffic"
+            )
         await self._proxy.point(slot, None if isinstance(revision, Nothing) else revision, if_version=if_version)
 
     async def changed(self) -> None:

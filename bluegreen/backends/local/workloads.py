@@ -126,8 +126,8 @@ class LocalWorkloads:
 def _crash_report(replica: ReplicaRow) -> str:
     """Describe a replica's last crash: the cause, its last output (indented), and a pointer to `bluegreen logs`.
 
-    The engine appends more text to the last line. If that line were the replica's output, the added text would look
-    like output too, so the pointer comes last.
+    The pointer comes last because the engine appends its own text to this report. Without the pointer in between, that
+    text would look like part of the replica's output.
     """
     cause, _, output = replica.output.partition("\n")
     lines = [f"replica {replica.number} {cause}"]

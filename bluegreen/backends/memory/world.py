@@ -221,10 +221,11 @@ class World:
         self.show(layer, slot, shown)
 
     def show(self, layer: str, slot: Slot, shown: Shown) -> None:
-        """Switch the active or preview route (`slot`) of the router named `layer` to `shown`, such as a revision ID.
+        """Point a route of the simulated router named `layer` at a new destination.
 
-        This changes the router's concurrency token. A change to the active route takes the router's `converge_after_s`
-        seconds to propagate.
+        `slot` selects the active or the preview route. `shown` is the destination, such as a revision ID. The router
+        gets a new concurrency token (like resourceVersion). A change to the active route takes the router's
+        `converge_after_s` seconds to propagate.
         """
         router = self.layers[layer]
         router.version = self.token()

@@ -168,7 +168,7 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
         print_how_to_continue(common, screen, handle.name, view)
     if code is Exit.TIMED_OUT and driver is None:
         serve = f"bluegreen serve {handle.name}{common.flags}"
-        screen.echo(f"No supervisor is running, so the rollout cannot make progress. Start one with {serve}")
+        screen.echo(f"No supervisor process is running, so the rollout cannot make progress. Start one with {serve}")
     return code
 
 

@@ -132,9 +132,10 @@ class Screen:
             sys.stdout.flush()
 
     def result(self, view: RolloutView | None, printed: RenderableType | None = None) -> None:
-        """Print a command's result: the rollout's state (`view`) with `-o json` or `-o yaml`, and otherwise `printed`.
+        """Print a command's result in the output format that the user chose.
 
-        `printed` is text or a rich renderable. If it is None, text output prints nothing.
+        With `-o json` or `-o yaml`, print `view`, the rollout's state. With text output, print `printed`, a string or
+        a rich renderable, unless it is None.
         """
         if self.output is not OutputFormat.TEXT:
             self.data(view.data() if view else None)

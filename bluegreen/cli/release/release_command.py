@@ -37,7 +37,7 @@ timeout_option = click.option(
 def until_option(default: Until) -> Callable[[Callable[..., None]], Callable[..., None]]:
     """Return the --until option with the given default."""
     choices = click.Choice([stage.value for stage in Until])
-    text = "Exit when the release reaches this stage."
+    text = "Exit when the release reaches this state."
     return click.option("--until", type=choices, default=default.value, show_default=True, help=text)
 
 
@@ -103,7 +103,9 @@ async def current_revision(handle: RolloutHandle, engine: Engine) -> RevisionId:
         if current == state.template:
             return state.template
         if await handle.driver() is None or asyncio.get_running_loop().time() > deadline:
-            problem = f"revision {state.template} is declared, but its release has not started"
-            remedy = f"run bluegreen serve {handle.name} to start it, or select another revision with --revision"
+            problem = f"the rollout's pod template is now revision {state.template}, but its release has not started"
+            remedy = (
+                f"run bluegreen serve {handle.name} to start the release, or select another revision with --revision"
+            )
             raise IllegalCommand(f"{problem}: {remedy}")
         await asyncio.sleep(0.1)

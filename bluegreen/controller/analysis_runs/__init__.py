@@ -1,6 +1,9 @@
 """AnalysisRun objects: those that show a Rollout's analysis to clients, and standalone ones that users create.
 
-A Rollout's runs are stored in its record, and the objects only mirror them. `sync` writes the objects, and `manifest`
-builds their metadata and spec. A standalone run is stored only in its object, and `reconcilers.analysis_run` measures
-it. For both kinds, `status` converts between a run and the status that Argo's clients read.
+A Rollout's analysis runs are stored in its record, and their AnalysisRun objects are only copies. The module `sync`
+writes these objects, and `manifest` builds their metadata and spec.
+
+A standalone run is stored only in its AnalysisRun object. The module `reconcilers.analysis_run` takes its measurements.
+
+For both, the module `status` converts between a run and the status fields that Argo's clients read.
 """

@@ -48,13 +48,13 @@ class ClosedGate:
     """
 
     stage: Stage
-    why: str = "waiting for the spec to be fixed"
+    why: str = "waiting for the Rollout's invalid spec to be fixed"
     deadline_seconds: int | None = field(default=None, init=False)
     on_deadline: OnDeadline = field(default=OnDeadline.HOLD, init=False)
 
     @property
     def name(self) -> str:
-        """The gate's name: `declaration/<stage>`, where the stage is the point in the release that the gate blocks."""
+        """The gate's name: `declaration/` followed by the point in the release at which the gate blocks."""
         return f"declaration/{self.stage}"
 
     def answer(self, release: Release, now: datetime) -> CannotSay:

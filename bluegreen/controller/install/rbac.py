@@ -42,7 +42,9 @@ _CONTROLLER: Final[Rights] = {
         for kind in _ROLLOUTS
     },
     **dict.fromkeys((ROLLOUT_POLICY, ANALYSIS_TEMPLATE, CLUSTER_ANALYSIS_TEMPLATE), "list watch: read the spec"),
-    ANALYSIS_RUN: "list watch create patch delete: create one for each analysis; run those that users create",
+    ANALYSIS_RUN: (
+        "list watch create patch delete: create an AnalysisRun for each analysis; run AnalysisRuns that users create"
+    ),
     POD: "watch: find out why a revision is not ready",
     _subresource(POD, "eviction"): "create: restart pods for restartAt",
     Kind("v1", "Event", "events"): "create patch: record Events",

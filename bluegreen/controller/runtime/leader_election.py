@@ -6,7 +6,7 @@ The processes' clocks need not agree. They only have to run at about the same sp
   just before the renewal was sent.
 - Another process takes the Lease if it was released, or after seeing it unchanged for its full duration.
 - Every write carries the resourceVersion that was last seen, so only one of several candidates succeeds.
-- If a person deletes or clears the Lease, other processes wait before taking it, as the leader may not have noticed.
+- If the Lease is deleted or cleared by hand, other processes wait before taking it, as the leader may not have noticed.
 - While the Argo Rollouts controller renews its own Lease, no process becomes the leader. `argo.presence` detects an
   Argo controller whose Lease cannot be seen.
 
@@ -240,7 +240,7 @@ class LeaderElector:
     def _argo_conflict_message(self, namespace: str, argo: ObservedLease) -> str:
         return (
             f"is not the leader: the Argo Rollouts controller is running (Lease {namespace}/{self._argo}, renewed by "
-            f"{argo.holder}), and two controllers would undo each other's changes. Scale it to 0: "
+            f"{argo.holder}), and two controllers would undo each other's changes. Scale Argo's controller to 0: "
             f"kubectl -n {namespace} scale deployment argo-rollouts --replicas 0"
         )
 

@@ -58,7 +58,8 @@ class RequestFields:
     def of(record: Record) -> RequestFields:
         """Compute the values of the Rollout's status fields for pause, abort and full promotion from the record.
 
-        The result shows no pause if a client has already resumed it, and no abort if a client has asked for a retry.
+        If a client has already asked to resume, the result shows no pause. If a client has already asked for a retry,
+        the result shows no abort.
         """
         return RequestFields(_pause(record), _aborted_at(record), _promotes_fully(record))
 

@@ -34,7 +34,7 @@ class RunContext:
 
 @frozen
 class Progress:
-    """The result of `advance`: the updated run, the measurements to take now, and when the next one is due."""
+    """The result of `advance`: the updated analysis run, the measurements to take now, and when the next is due."""
 
     run: AnalysisRun
     tasks: tuple[Measure, ...] = ()
@@ -83,7 +83,7 @@ def advance(
 def _take_outcomes(
     metric: Metric, run: AnalysisRun, outcomes: Mapping[tuple[str, int], Outcome], known: Mapping[str, str]
 ) -> MetricResult:
-    """Return the metric's results so far in this analysis run, with the next measurement added if it has finished.
+    """Return the metric's results in this analysis run, after adding the awaited measurement if it has finished.
 
     `outcomes` holds the finished measurements, keyed by metric name and measurement number. `known` holds the values
     for the placeholders in the metric's query.

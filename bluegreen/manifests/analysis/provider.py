@@ -21,10 +21,10 @@ FUNCTION = "function"
 _JOB = "job"
 _PREFIX = "bluegreen/"
 _ALTERNATIVES: Mapping[str, str] = {
-    "kayenta": "to compare both revisions, set a comparison for the metric in a RolloutPolicy",
-    "newRelic": "query its NerdGraph API with the web provider and method: POST",
-    "skywalking": "query its GraphQL API with the web provider and method: POST",
-    "wavefront": "query its REST API with the web provider",
+    "kayenta": "to compare both revisions (preview and active), set `comparison` for this metric in a RolloutPolicy",
+    "newRelic": "query New Relic's NerdGraph API with the web provider and method: POST",
+    "skywalking": "query SkyWalking's GraphQL API with the web provider and method: POST",
+    "wavefront": "query Wavefront's REST API with the web provider",
 }
 """The suggested alternative for each unsupported Argo provider."""
 
@@ -77,11 +77,12 @@ def provider(at: Field) -> ProviderQuery:
 
 def _reject_provider(query: Field, name: str, available: Sequence[str]) -> NoReturn:
     if name in _ALTERNATIVES:
-        query.fail("this Argo provider is not supported", _ALTERNATIVES[name], key=True)
-    otherwise = f"available: {', '.join(available)}"
+        query.fail("bluegreen does not support this Argo Rollouts provider", _ALTERNATIVES[name], key=True)
+    otherwise = f"these providers are available: {', '.join(available)}"
     if "/" in name:
-        query.fail("no such plugin is installed, and Argo's Go plugins are not supported", otherwise, key=True)
-    query.fail("no such provider is installed", did_you_mean(name, dict.fromkeys(available), otherwise), key=True)
+        query.fail("this metric plugin is not installed, and Argo's Go plugins are not supported", otherwise, key=True)
+    remedy = did_you_mean(name, dict.fromkeys(available), otherwise)
+    query.fail("no metric provider with this name is installed", remedy, key=True)
 
 
 def _single_field(at: Field, message: str, remedy: str) -> Field:

@@ -17,6 +17,14 @@ from bluegreen.manifests.syntax.problems import Path, shortened
 
 CONDITIONS = ("successCondition", "failureCondition")
 _PLACEHOLDER_REMEDY = "write {{args.NAME}}, where NAME is the name of an argument"
+_REVISION_MISPLACED = (
+    "{{revision}} is the revision being measured, so it can only be used under `provider`",
+    "remove {{revision}} from this field",
+)
+_REVISION_WITHOUT_ROLLOUT = (
+    "{{revision}} has no value, because this analysis runs without a Rollout",
+    "use {{args.NAME}} instead, and pass the revision's name as that argument",
+)
 _SAMPLES = ("1", "true", "1h", "==")
 """Sample values for an unknown argument in a condition: a number, a boolean, a duration and an operator."""
 _TRIES = 16
@@ -27,8 +35,10 @@ _TRIES = 16
 class SubstitutedText:
     """A string whose placeholders were replaced, with a map that lets errors point into the original string.
 
-    Each item of `parts` describes a segment: its offset in `text`, its offset in the original, and whether it is a
-    substituted value. `guessed` names the arguments that have no value yet and were replaced with dummy values.
+    `text` is the result, made of copied segments and inserted values. `parts` has one tuple for each of these:
+    (offset in `text`, offset in the original, True for an inserted value).
+
+    `guessed` names the arguments that have no value yet and were replaced with dummy values.
     """
 
     text: str
@@ -48,9 +58,10 @@ class SubstitutedText:
 class Substitution:
     """Replaces the `{{args.NAME}}` placeholders in one metric, and keeps track of what it replaced.
 
-    `texts` holds each changed string, keyed by its field path. `used` names the arguments that the metric needs but
-    that are looked up only when it is measured, such as secrets. `open` names the metric's fields that cannot be read
-    yet, because they use an argument that has no value.
+    - `texts`: each changed string, keyed by its field path.
+    - `used`: the names of the arguments that are looked up later, when the metric is measured, such as secrets. Only
+      arguments that this metric refers to are listed.
+    - `open`: the names of the metric's fields that cannot be read yet, because they use an argument that has no value.
     """
 
     arguments: Arguments
@@ -129,7 +140,8 @@ class Substitution:
         text = SubstitutedText(output + original[end:], tuple(parts), frozenset(guessed))
         self.texts[at.path] = text
         if allow_deferred and _remaining_placeholders(text.text) != remaining:
-            at.error("substituting an argument creates a new placeholder", "remove {{ from the argument's value")
+            message = "an argument's value would create a new {{...}} placeholder in this field"
+            at.error(message, "remove {{ from the argument's value")
         return text.text
 
     def _value(self, at: Field, name: str, index: int, *, allow_deferred: bool) -> str | None:
@@ -141,9 +153,7 @@ class Substitution:
         if name == "revision":
             if allow_deferred and known.revision:
                 return None
-            remedy = "remove it" if known.revision else "pass the revision's name as an argument"
-            message = "{{revision}} is the revision being measured, so it can only be used under `provider`"
-            at.error(message if known.revision else "{{revision}} needs a Rollout", remedy, index=index)
+            at.error(*(_REVISION_MISPLACED if known.revision else _REVISION_WITHOUT_ROLLOUT), index=index)
         elif argument in known.values:
             return known.values[argument]
         elif argument in (known.open or ()):
@@ -152,18 +162,20 @@ class Substitution:
             names = dict.fromkeys((*known.values, *known.deferred, *(known.open or ())))
             if known.open is not None and not nearest(argument, names):
                 message = f'the argument "{shortened(argument)}" is not declared in this template'
-                at.warn(message, "declare it in args", rule="not-in-files")
+                at.warn(message, "declare the argument in the template's `args`", rule="not-in-files")
                 return None
-            remedy = did_you_mean(argument, names, "declare it in args")
+            remedy = did_you_mean(argument, names, "declare the argument in `args`")
             at.error(f'unknown argument "{shortened(argument)}"', remedy, index=index)
         elif allow_deferred:
             self.used.add(argument)
             return None
         else:
             message = (
-                f"{{{{{shortened(name)}}}}} is resolved at measurement time, so it can only be used under `provider`"
+                f"{{{{{shortened(name)}}}}} has no value until the metric is measured, so it can only be used under "
+                "`provider`"
             )
-            at.error(message, "replace the placeholder with a value, or set the argument with value: ...", index=index)
+            remedy = "replace the placeholder with a fixed value, or give the argument a `value` instead of `valueFrom`"
+            at.error(message, remedy, index=index)
         raise Unreadable
 
 

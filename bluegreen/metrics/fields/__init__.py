@@ -119,7 +119,7 @@ class Fields(OptionReader):
         return value
 
     def number(self, key: str, default: float, *, least: float, most: float) -> float:
-        """Read a number from `least` to `most`. A numeric string is accepted, because arguments are strings."""
+        """Read a number from `least` to `most`. A string like "5" is accepted, as analysis arguments are strings."""
         value = self.json(key)
         if value is None or self._is_unresolved(value, key):
             return default
@@ -192,7 +192,8 @@ class Fields(OptionReader):
         for name, item in value.items():
             text: JSON = str(item) if isinstance(item, int | float) and not isinstance(item, bool) else item
             if not is_sendable(name) or not name or not is_sendable(text):
-                self.wrong("expected a valid name as the key and a string as the value", "", key, str(name)[:40])
+                message = "expected a non-empty name and a string value, both valid Unicode without NUL characters"
+                self.wrong(message, "", key, str(name)[:40])
             elif not self._is_unresolved(text, key, name):
                 pairs[name] = text
         return pairs
@@ -211,7 +212,7 @@ class Fields(OptionReader):
         return None if isinstance(value, Mapping) and is_unset(value) else self.section(key)
 
     def mappings(self, key: str, *, most: int) -> list[Fields]:
-        """Return a reader for each mapping in an optional list of 1 to `most` items."""
+        """Read the optional field `key` as a list of 1 to `most` mappings, and return a `Fields` reader for each."""
         value = self.json(key)
         if value is not None and not (isinstance(value, list | tuple) and 0 < len(value) <= most):
             self.wrong(f"expected a list of 1 to {most} mappings", "", key)
@@ -219,7 +220,10 @@ class Fields(OptionReader):
         return self.sections(key)
 
     def mappings_by_name(self, key: str, *, most: int) -> dict[str, Fields]:
-        """Return a reader for each value of a required mapping with 1 to `most` entries, by the entry's name."""
+        """Read the required field `key`, which maps 1 to `most` names to nested mappings.
+
+        Returns a `Fields` reader for each nested mapping, keyed by its name.
+        """
         value = self.json(key)
         if not isinstance(value, Mapping) or not 0 < len(value) <= most or not all(map(is_sendable, value)):
             self.wrong(f"expected a mapping with 1 to {most} named entries", "", key)
@@ -240,7 +244,8 @@ class Fields(OptionReader):
         if not has_placeholder(value):
             return False
         if self._filled:
-            self.wrong("a placeholder was not substituted", "check that an argument with that name exists", *path)
+            remedy = "check that the analysis has an argument with the placeholder's name"
+            self.wrong("a {{...}} placeholder in this field was not replaced with a value", remedy, *path)
         return True
 
 

@@ -90,7 +90,11 @@ class Load:
             remedy = "set service or revision in the query, or give the rollout a previewService"
             raise PermanentBackendError("nothing to load-test: the rollout has no preview Service", remedy=remedy)
         if service not in services:
-            remedy = f"use one of these: {', '.join(sorted(services)) or 'none has an address'}"
+            remedy = (
+                f"use one of these Services: {', '.join(sorted(services))}"
+                if services
+                else "none of the rollout's Services has an address"
+            )
             raise PermanentBackendError(
                 "the Service to load-test must be one of the rollout's own Services", remedy=remedy
             )

@@ -15,7 +15,10 @@ _WITH_BODY: Final = ("PATCH", "POST", "PUT")
 
 
 def schedule(plan: LoadPlan, bases: Sequence[str]) -> LoadSchedule:
-    """Build the schedule that sends a plan's requests to these base URLs in round-robin order."""
+    """Convert a load test's settings (`plan`) into the schedule that the load generator runs.
+
+    The requests are encoded in advance for each base URL in `bases`, and go to those URLs in round-robin order.
+    """
     return LoadSchedule(
         rate=plan.rate,
         requests=plan.requests,

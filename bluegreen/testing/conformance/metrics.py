@@ -97,7 +97,7 @@ async def _empty_result_is_no_data(case: MetricsCase) -> None:
         return
     async with _OpenProvider(case) as provider:
         answer = await provider.answer(case.empty)
-        message = f"query {_text(case.empty)} finds no data: expected NoData, got {answer!r}"
+        message = f"the `empty` query {_text(case.empty)} should return NoData, but returned {answer!r}"
         must(isinstance(answer, NoData), message)
         _must_be_storable(answer, case.empty)
 
@@ -107,7 +107,8 @@ async def _measure_is_repeatable(case: MetricsCase) -> None:
         query = copy.deepcopy(dict(case.query))
         for time in ("first", "second"):
             answer = await provider.answer(query)
-            must(not isinstance(answer, NoData), f"query {_text(case.query)} returned NoData the {time} time")
+            message = f"query {_text(case.query)} should return a value every time, but the {time} call returned NoData"
+            must(not isinstance(answer, NoData), message)
             must(query == case.query, f"measure() modified its query argument from {case.query!r} to {query!r}")
 
 
@@ -120,7 +121,8 @@ async def _answers_are_not_mixed(case: MetricsCase) -> None:
             right = not isinstance(answer, NoData) and case.tells(number, result)
             must(
                 right,
-                f"query {number} of {CONCURRENCY} concurrent queries, {queries[number]!r}, wrongly got {answer!r}",
+                f"with {CONCURRENCY} queries running at once, query {number} ({queries[number]!r}) got the wrong "
+                f"result: {answer!r}",
             )
 
 
@@ -165,9 +167,9 @@ async def _errors_are_transient_or_permanent(case: MetricsCase) -> None:
         for description in sorted(case.permanent | case.passing):
             error = await must_fail_cleanly(provider.measure(case.failing[description]), description, case.secret)
             permanent = isinstance(error, PermanentBackendError)
-            message = f"{description}: expected a permanent error, got the transient {error!r}"
+            message = f"failing query {description!r}: expected a permanent error, got the transient {error!r}"
             must(permanent or description not in case.permanent, message)
-            message = f"{description}: expected a transient error, got the permanent {error!r}"
+            message = f"failing query {description!r}: expected a transient error, got the permanent {error!r}"
             must(not permanent or description not in case.passing, message)
 
 

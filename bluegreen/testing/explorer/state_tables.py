@@ -58,7 +58,10 @@ class StateSpace:
     # Reading.
 
     def part(self, world: WorldState, number: int) -> ObservedPart:
-        """Return what an engine would read now from one component: the workloads (`number` 0) or a router (from 1)."""
+        """Return what a simulated engine would read from one component in the model checker's state `world`.
+
+        `number` selects the component: 0 for the workloads, 1 for the first router, and so on.
+        """
         hidden = world.hidden >> number & 1
         if number == WORKLOADS:
             fresh = (1 << len(world.workloads)) - 1
@@ -109,15 +112,17 @@ class StateSpace:
         return tuple(None if world.hidden >> number + 1 & 1 else layer for number, layer in enumerate(world.layers))
 
     def decide(self, world: WorldState) -> DecisionResult:
-        """Return the decision that an idle engine would make from a new, complete snapshot of the state `world`."""
+        """Return what an idle engine would decide if it took a fresh, complete snapshot of the model state `world`."""
         return self.decisions.decide(self.decision_input(world, self.idle)[0])
 
     # Changing.
 
     def rewritten(self, world: WorldState, number: int) -> WorldState:
-        """Return the state after a write changes the concurrency token of the router or revision at index `number`.
+        """Return the model checker's state after one router or revision is written to.
 
-        In-flight writes that carry the old token can no longer succeed, so they are removed.
+        `world` is the state before the write. `number` is the object's index in a list of all routers followed by all
+        revisions. The write gives the object a new concurrency token (like resourceVersion). In-flight writes that
+        carry the old token can no longer succeed, so they are removed from the state.
         """
         outstanding = tuple(STALE if bits and index == number else bits for index, bits in enumerate(world.outstanding))
         if not world.late:
@@ -128,11 +133,13 @@ class StateSpace:
         return world._replace(outstanding=outstanding, late=late)
 
     def changed(self, before: WorldState, after: WorldState, part: int, rewritten: int = 0) -> int:
-        """Store a description of how the workloads or one router changed between the model states `before` and `after`.
+        """Store how one component differs between the model checker's states `before` and `after`.
 
-        Return the ID of the stored `Change`, or 0 if nothing changed. `part` is 0 for the workloads, or a router's
-        number counting from 1. `rewritten` is a bit mask that says which revisions, or whether the router, got a new
-        concurrency token.
+        Returns the ID of the stored `Change`, or 0 if nothing changed.
+
+        `part` selects the component: 0 for the workloads, 1 for the first router, and so on. `rewritten` is a bit mask
+        of the objects that got a new concurrency token (like resourceVersion). It has one bit per revision for the
+        workloads, and a single bit for a router.
         """
         old = self.part(before, part)
         new = self.part(after, part)
@@ -141,10 +148,10 @@ class StateSpace:
         return self.changes.intern(Change(part, old, new, rewritten))
 
     def recorded(self, before: WorldState, *, decided: bool = False) -> int:
-        """Store a `Change` that tells the modelled engines that the rollout's record was saved, and return its ID.
+        """Store the event "the rollout's record was saved" in the model checker, and return the event's ID.
 
-        `before` is the model's state before the save. `decided` is True if an engine saved the record, and False if a
-        user did.
+        `observe_change` takes that ID to work out how the save affects each simulated engine. `before` is the model's
+        state before the save. `decided` is True if an engine saved the record, and False if a user did.
         """
         loaded = None
         if not self.scope.guards.cas_record:
@@ -154,10 +161,10 @@ class StateSpace:
     # Effects on other engines.
 
     def observe_change(self, engine: int, change: int) -> tuple[int, ...]:
-        """Return the IDs of the states that an engine can be in after another actor changes something.
+        """Return the possible states of a simulated engine after another process changes something that it reads.
 
-        There can be several, because the engine may or may not have read the old value just before the change. `engine`
-        and `change` are IDs too.
+        There can be several, because the engine may or may not have read the old value just before the change.
+        `engine` (the engine's current state), `change` and the results are all IDs in the model checker's tables.
         """
         if not change:
             return (engine,)
@@ -171,10 +178,10 @@ class StateSpace:
         return numbers
 
     def lagging(self, engine: EngineState, number: int) -> list[EngineState]:
-        """Return the states that an engine with a lagging watch cache can be in after a router or the workloads change.
+        """Return the possible states of a simulated engine whose cache has not yet seen a change.
 
-        `number` is the ID of the change. There are up to two cases: the cache keeps the value that it already had, or
-        it has advanced to the value from just before the change.
+        `number` is the ID of the change to a router or the workloads. There are up to two results. In one, the cache
+        keeps the value that it already had. In the other, it holds the value from just before the change.
         """
         cache = engine.cache
         change = self.changes.values[number]
@@ -225,11 +232,13 @@ class StateSpace:
         return [engine, _with_observed_part(engine, observed, change.part, fresh)]
 
     def _after_record_change(self, engine: EngineState, change: Change) -> list[EngineState]:
-        """Return the states that an engine can be in after another actor has saved the record.
+        """Return the possible states of a simulated engine after another process has saved the record.
 
         An engine that is running actions continues. Any other engine discards its snapshot and starts again, because
-        its own save would conflict. If the search disables a safeguard (`Guards`), it may keep the outdated data
-        instead.
+        its own save would conflict.
+
+        The model checker can turn off the engine's safeguards (see `Guards`) to show that they are needed. The engine
+        may then keep its outdated snapshot.
         """
         if engine.pending:
             return [engine]
@@ -254,10 +263,11 @@ class StateSpace:
         return engine.loaded._replace(outstanding=outstanding)
 
     def _is_fenced(self, action: PendingAction, part: int, rewritten: int) -> bool:
-        """Return True if a change has invalidated the action's concurrency token, so that the backend will reject it.
+        """Return True if the backend will reject `action`, because another write has changed the action's object.
 
-        `part` says what changed: 0 for the workloads, or a router's number counting from 1. `rewritten` is a bit mask
-        that says which revisions, or whether the router, got a new token.
+        `part` is the component that was written: 0 for the workloads, 1 for the first router, and so on. `rewritten`
+        is a bit mask of the objects that got a new concurrency token (like resourceVersion). It has one bit per
+        revision for the workloads, and a single bit for a router.
         """
         guards = self.scope.guards
         if action.kind in ("point", "preview"):

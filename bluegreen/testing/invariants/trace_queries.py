@@ -1,4 +1,4 @@
-"""Helpers that the invariant checks share, to query what engines observed, decided and did in a trace."""
+"""Helpers that the invariant checks share, to query a test's event log for what engines observed, decided and did."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ It matters because an engine may measure a delay from a timestamp that another e
 
 @frozen
 class Broken:
-    """An invariant violation: its position in the trace (`number`) and a message that describes it (`sentence`)."""
+    """An invariant violation found in a test's event log. `number` is the log entry, and `sentence` the message."""
 
     number: int
     sentence: str
@@ -33,8 +33,8 @@ class Facts:
 
     - `turns`: each decision, with the snapshot that it was based on.
     - `landed`: each action that took effect.
-    - `engine_routed`: for each trace entry and router name, whether the last change to that router's active route
-      was made by an engine rather than by another process.
+    - `engine_routed`: one mapping per log entry, from router name to a boolean. True means that an engine, and not
+      another process, was the last to change where that router sends live traffic.
     """
 
     trace: Trace
@@ -81,15 +81,19 @@ def none_cached(turn: Turn) -> bool:
 
 
 def available(turn: Turn, revision: RevisionId | Nothing | None) -> int:
-    """Return the revision's available replica count in the engine's snapshot, or 0 if there is no uncached read."""
+    """Return how many available replicas the revision had in the snapshot of one reconcile pass (`turn`).
+
+    Returns 0 if the engine's read of the workloads failed or came from a cache.
+    """
     state = (turn.revisions or {}).get(revision) if isinstance(revision, str) else None
     return state.available if state else 0
 
 
 def available_behind(turn: Turn, target: Shown, besides: RevisionId | None = None) -> int:
-    """Return how many available replicas a route to `target` would reach, according to the engine's snapshot.
+    """Return how many available replicas a route to `target` would reach.
 
-    `target` may be one revision or all revisions. Replicas of the revision `besides` are not counted.
+    `target` may be one revision or all revisions. Replicas of the revision `besides` are not counted. The counts come
+    from the snapshot that the engine took in the reconcile pass `turn`.
     """
     if isinstance(target, Everything):
         return sum(state.available for state in (turn.revisions or {}).values() if state.id != besides)
@@ -97,15 +101,15 @@ def available_behind(turn: Turn, target: Shown, besides: RevisionId | None = Non
 
 
 def traffic_writes(turn: Turn) -> list[Point]:
-    """Return the actions of this decision that set a router's active route."""
+    """Return the actions from one reconcile pass (`turn`) that set where a router sends live traffic."""
     return [action for action in turn.decision.actions if isinstance(action, Point) and action.slot is Slot.ACTIVE]
 
 
 def has_address(turn: Turn, state: RouterState, revision: RevisionId | Nothing) -> bool:
     """Return True if a router has the address of at least one of the revision's replicas, so it can route to them.
 
-    `state` is the router's state, and `turn` holds the snapshot that lists the replicas. The result is always True for
-    a router that needs no addresses, such as one that selects pods by label.
+    `state` is the router's state. The replicas come from the snapshot of the reconcile pass `turn`. The result is
+    always True for a router that needs no addresses, such as one that selects pods by label.
     """
     observed = (turn.revisions or {}).get(revision) if isinstance(revision, str) else None
     replica_addresses = set(observed.addresses) if observed else set[str]()
@@ -125,5 +129,5 @@ def has_failed(record: Record) -> bool:
 
 
 def scale_down_pending(record: Record, revision: RevisionId) -> bool:
-    """Return True if a scale-down of the revision is pending and may still take effect."""
+    """Return True if the record lists a scale-down of the revision that is unconfirmed and may still take effect."""
     return any(write.object == f"revision:{revision}" for write in record.outstanding)

@@ -82,7 +82,7 @@ _ROLLOUTS: Final[tuple[_Broken, ...]] = (
     (("spec", "minReadySeconds"), "a negative number", _set_rollout(min_ready_seconds=-1)),
     (
         ("spec", "minReadySeconds"),
-        "not below the deadline",
+        "not less than progressDeadlineSeconds",
         _set_rollout(min_ready_seconds=60, progress_deadline_seconds=60),
     ),
     (("spec", "progressDeadlineSeconds"), "zero seconds", _set_rollout(progress_deadline_seconds=0)),
@@ -102,7 +102,7 @@ _ROLLOUTS: Final[tuple[_Broken, ...]] = (
     ((*_BLUE_GREEN, "activeService"), "no Service", _set_strategy(active_service="", preview_service="")),
     (
         (*_BLUE_GREEN, "previewService"),
-        "the active Service",
+        "the same Service as activeService",
         _strategy(lambda s: evolve(s, preview_service=s.active_service)),
     ),
     ((*_BLUE_GREEN, "previewReplicaCount"), "zero replicas", _set_strategy(preview_replica_count=0)),
@@ -131,7 +131,7 @@ _ROLLOUTS: Final[tuple[_Broken, ...]] = (
     (("spec", "policy", "hooks", "beforePreview", 0, "deadlineSeconds"), "zero seconds", _hook(deadline_seconds=0)),
     (
         ("spec", "policy", "hooks", "onAbort", 0, "onDeadline"),
-        "hold on an onAbort hook",
+        "onDeadline: hold, which an onAbort hook does not allow",
         _hook(point=HookPoint.ON_ABORT, on_deadline=OnDeadline.HOLD),
     ),
     (("gates",), "a gate name reserved for repeated runs", _set_rollout(gates=(ManualGate("mine.2"),))),
@@ -143,12 +143,12 @@ _ROLLOUTS: Final[tuple[_Broken, ...]] = (
     ((*_FIRST_METRIC, "interval"), "a count without an interval", _set_metric(count=10_000, interval_seconds=0.0)),
     (
         (*_FIRST_METRIC, "failureLimit"),
-        "the metric can never fail",
+        "limits with which the metric can never fail",
         _set_metric(failure_limit=-1, consecutive_success_limit=0),
     ),
     (
         (*_FIRST_METRIC, "inconclusiveLimit"),
-        "a limit above count",
+        "a limit greater than the metric's count",
         _metric(lambda m: evolve(m, count=m.wanted, inconclusive_limit=m.wanted + 1)),
     ),
     ((*_FIRST_METRIC, "consecutiveErrorLimit"), "a negative number", _set_metric(consecutive_error_limit=-1)),

@@ -20,10 +20,10 @@ NEVER: Final = "never"
 
 @frozen
 class Assumptions:
-    """The timings and limits that a verification assumes, such as a replica's startup time. Durations are in seconds.
+    """The timings and limits that `bluegreen verify` assumes, such as a replica's startup time.
 
-    If `promote_s` is None, nobody ever promotes a release manually. If `capacity` or `tolerate_s` is None, the value is
-    unknown.
+    Durations are in seconds. If `promote_s` is None, no operator ever promotes a release manually. If `capacity` or
+    `tolerate_s` is None, the value is unknown.
 
     `told` holds the names of the assumptions that the user set explicitly, even if to the default value. `fitted` holds
     the names of defaults that were shortened, because every release would otherwise have hit one of the rollout's
@@ -31,7 +31,9 @@ class Assumptions:
     """
 
     ready_s: float = field(default=30.0, metadata={"help": "time until a new replica is available"})
-    detect_s: float = field(default=30.0, metadata={"help": "time from going live until a bad build shows in metrics"})
+    detect_s: float = field(
+        default=30.0, metadata={"help": "time from going live until a bad revision's problems show in metrics"}
+    )
     promote_s: float | None = field(
         default=300.0, metadata={"help": "time until an operator promotes a waiting release (or: never)"}
     )
@@ -52,7 +54,7 @@ class Assumptions:
         default=START, metadata={"help": "date and time at which a release starts, for time-based gates (UTC)"}
     )
     tolerate_s: float | None = field(
-        default=None, metadata={"help": "longest acceptable time for a bad build to be live (default: unknown)"}
+        default=None, metadata={"help": "longest acceptable time for a bad revision to be live (default: unknown)"}
     )
     told: frozenset[str] = field(default=frozenset(), eq=False, repr=False, kw_only=True)
     fitted: frozenset[str] = field(default=frozenset(), eq=False, repr=False, kw_only=True)
@@ -78,10 +80,11 @@ class Assumptions:
         return name in self.fitted or not explicit
 
     def within(self, limits: Mapping[str, float]) -> Assumptions:
-        """Return a copy in which default durations are shortened to fit the given timeouts.
+        """Return a copy in which default durations are shortened, so that they do not exceed the rollout's timeouts.
 
-        `limits` maps assumption names to timeouts in seconds. A duration that the user did not set, and that is at
-        least as long as its timeout, becomes half of that timeout.
+        `limits` maps assumption names to timeouts in seconds. A duration that reaches its timeout becomes half of that
+        timeout. For example, with `{"ready": 20}` the default replica startup time of 30 s becomes 10 s. Durations that
+        the user set are never changed.
         """
         assumed = self
         for name, limit_s in limits.items():
@@ -146,6 +149,8 @@ def _parse_pairs(texts: Iterable[str]) -> Iterable[tuple[str, str]]:
 
 
 _EXAMPLES: Final = {"capacity": "50", "begins": "2026-12-24T23:30"}
+_POSITIVE: Final = ("capacity", "patience", "away")
+"""The names of the assumptions that must be greater than 0."""
 
 
 def moment(text: str) -> datetime:
@@ -172,8 +177,9 @@ def _parse_value(name: str, value: str) -> float | datetime | None:
         number = _parse_capacity(value) if name == "capacity" else duration_s(value)
     except UnitError as error:
         raise ValueError(f"{name}: {error}; {error.remedy}") from error
-    if number < 0 or (number == 0 and name in ("capacity", "patience", "away")):
-        raise ValueError(f"{name}: {value} is too small")
+    if number < 0 or (number == 0 and name in _POSITIVE):
+        minimum = "must be greater than 0" if name in _POSITIVE else "must not be negative"
+        raise ValueError(f"{name}: {value} is too small; the value {minimum}")
     if name != "capacity" and number > LONGEST_S:
         raise ValueError(f"{name}: {value} is too long; the maximum is {span(LONGEST_S, exactly=True)}")
     return number

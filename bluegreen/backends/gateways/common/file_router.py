@@ -61,7 +61,8 @@ class FileRoutes:
     def mark(self) -> tuple[str, ...]:
         """A fingerprint for checking whether the proxy has loaded this file.
 
-        It consists of the file's random `stamp` and the names of the active and preview upstreams.
+        It consists of `stamp`, a random number that changes with every write of the file, and the names of the active
+        and preview upstreams.
         """
         return (str(self.stamp), *(self.slots.get(slot, "") for slot in Slot))
 
@@ -101,7 +102,7 @@ class FileRouter(ABC):
         is the default for the `settleSeconds` option.
         """
         name = rf"/([^\s;]*/)?[A-Za-z][A-Za-z0-9_]*{re.escape(Path(like).suffix)}"
-        remedy = f"use a path like {like}; the file name prefixes the route names, so use only letters, digits and _"
+        remedy = f"use a path like {like}; the file name becomes part of route names, so use only letters, digits and _"
         self._file = Path(options.required("file", matching(name, "the path of the file that the proxy reads", remedy)))
         self._settle_s = options.optional("settleSeconds", SETTLE_SECONDS, settle_s)
         options.finish()
@@ -192,8 +193,9 @@ class FileRouter(ABC):
 
     def _pool(self, revision: RevisionId) -> str:
         if not re.fullmatch(r"[A-Za-z0-9_.-]+", revision):
-            remedy = "use only letters, digits and the characters - _ ."
-            raise PermanentBackendError(f"revision {revision!r} is not a valid name for the proxy", remedy=remedy)
+            remedy = "use only letters, digits, '-', '_' and '.'"
+            message = f"the revision ID {revision!r} cannot be used as a name in the proxy's configuration"
+            raise PermanentBackendError(message, remedy=remedy)
         return f"{self._label}-{revision}"
 
     def _targets(self, routes: FileRoutes) -> Generator[Target]:
@@ -216,8 +218,9 @@ class FileRouter(ABC):
         try:
             routes = self.parse(text)
         except (ValueError, LookupError, TypeError, AttributeError):
-            remedy = "restore the file, or replace it with the initial file from docs/gateways.md"
-            raise PermanentBackendError(f"{self._file} is not in the expected format", remedy=remedy) from None
+            remedy = "restore the file, or replace its content with the initial configuration in docs/gateways.md"
+            message = f"the proxy configuration file {self._file} is not in the expected format"
+            raise PermanentBackendError(message, remedy=remedy) from None
         version = hashlib.sha256(f"{stat.st_mtime_ns} {stat.st_ino} {text}".encode()).hexdigest()[:20]
         return _FileState(routes, version, time.time() - stat.st_mtime)
 
@@ -260,7 +263,7 @@ class FileRouter(ABC):
         try:
             yield
         except FileNotFoundError:
-            remedy = "create it from the initial file in docs/gateways.md"
+            remedy = "create the file with the initial configuration in docs/gateways.md"
             raise PermanentBackendError(f"{self._file} does not exist", remedy=remedy) from None
         except OSError as error:
             remedy = "give this user read and write access to the file and its directory"

@@ -16,11 +16,14 @@ def assign(
 ) -> dict[str, RevisionId]:
     """Assign revisions to pools (backend groups, such as ALB target groups), and return each pool's revision.
 
-    `before` is the previous assignment, and `members` has the addresses now in each pool. `desired` has the replica
-    addresses of each revision that needs a pool. `routed` has the revisions that get traffic. A revision in `desired`
-    or `routed` keeps its previous pool.
+    - `before`: the previous assignment.
+    - `desired`: the replica addresses of each revision that needs a pool.
+    - `routed`: the revisions that get traffic.
+    - `members`: the addresses that are now in each pool.
 
-    Any other revision in `desired` gets a free pool. A pool that already contains its replicas is preferred, which
+    A revision in `desired` or `routed` keeps its previous pool, if it had one.
+
+    A `desired` revision without a pool gets a free one. A pool that already contains its replicas is preferred, which
     recovers an assignment that was lost. The next choice is the pool with the fewest members. If no pool is free, the
     revision is left out of the result.
     """
@@ -46,4 +49,5 @@ def require_all(assigned: Mapping[str, RevisionId], desired: Collection[Revision
     """
     if unassigned := sorted(set(desired) - set(assigned.values())):
         message = f"no {pool} is free for revision {unassigned[0]}: other revisions use {', '.join(sorted(assigned))}"
-        raise BackendError(f"{message} (add one to `{option}`, or wait until an old revision is scaled down)")
+        remedy = f"add another {pool} to the router option `{option}`, or wait until an old revision is scaled down"
+        raise BackendError(f"{message} ({remedy})")

@@ -52,7 +52,8 @@ class HAProxy:
             r"[A-Za-z0-9_.:-]+",
             range(2, sys.maxsize),
             "a list of two or more HAProxy backends",
-            "use their names from the configuration; three are usually enough, for example [shop-1, shop-2, shop-3]",
+            "use the backend names from HAProxy's configuration, such as [shop-1, shop-2, shop-3]; "
+            "three are usually enough",
         )
         options.finish()
         self.name = layer.name
@@ -83,7 +84,8 @@ class HAProxy:
                 f"no HAProxy backend is free for revision {unassigned[0]}: other revisions use {', '.join(backends)}"
             )
             remedy = (
-                "add one to HAProxy's configuration and to `backends`, or wait until an old revision is scaled down"
+                "add a backend to HAProxy's configuration and to the router option `backends`, "
+                "or wait until an old revision is scaled down"
             )
             raise BackendError(f"{message} ({remedy})")
 

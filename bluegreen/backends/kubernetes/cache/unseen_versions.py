@@ -21,7 +21,8 @@ class UnseenVersions:
     def add(self, key: tuple[str, str], version: str, marks: Iterable[str]) -> None:
         """Record that an API response had this resourceVersion of an object, which the cache does not have yet.
 
-        `key` is the object's namespace and name. `marks` are the index keys of the cache reads that are now stale.
+        `key` is the object's namespace and name. `marks` are strings that identify the cache lookups that would return
+        the object: by name, by label value or by namespace. Those lookups count as stale until the cache catches up.
         """
         if key in self._versions:
             if not is_newer(version, self._versions[key][0]):
@@ -37,11 +38,13 @@ class UnseenVersions:
             self._drop(key)
 
     def listed(self, version: str, *, restored: bool = False) -> None:
-        """Record that a full list has brought the cache up to the resourceVersion `version`.
+        """Record that a list request has refreshed the whole cache, up to the resourceVersion `version`.
 
-        Objects that API responses showed at or before `version` no longer count as stale in the cache. Those seen at a
-        later version, during a slow list, still do. `restored` means that the cluster's resourceVersions went
-        backwards, as after a restore from backup. In that case all tracked versions are forgotten.
+        Tracked objects stop counting as stale, unless an API response showed them at a version newer than `version`.
+        That can happen while a slow list request is running.
+
+        Pass `restored=True` if the cluster's resourceVersions went backwards, as after a restore from backup. All
+        tracked versions are then forgotten.
         """
         for key, (unseen, _) in list(self._versions.items()):
             if restored or not (unseen.isdecimal() and is_newer(unseen, version)):

@@ -30,9 +30,11 @@ _LIKE_A_SECRET: Final = re.compile(r"[\w+/=.~-]{32,}")
 
 
 async def run_plugin(context: KubeContext) -> tuple[dict[str, str], float | None]:
-    """Run the context's plugin. Return kubeconfig user fields, and their lifetime in seconds (None: unlimited).
+    """Run the credential plugin of a kubeconfig context, and return the credentials and their lifetime.
 
-    Raises `BackendError` with the last line of the plugin's stderr, masking anything that looks like a secret.
+    The credentials have the keys of a kubeconfig's `user` entry, such as `token`. The lifetime is in seconds, or None
+    if they do not expire. If the plugin fails, raises `BackendError` with the last line of the plugin's stderr.
+    Anything in that line that looks like a secret is masked.
     """
     plugin = context.user["exec"]
     command = str(plugin["command"])
@@ -41,14 +43,15 @@ async def run_plugin(context: KubeContext) -> tuple[dict[str, str], float | None
     try:
         stdout = await _run([command, *map(str, plugin.get("args") or ())], _environment(context))
     except FileNotFoundError:
-        hint = " ".join(str(plugin.get("installHint") or "install it, or correct the kubeconfig").split())
+        hint = " ".join(str(plugin.get("installHint") or "install the plugin, or correct the kubeconfig").split())
         raise BackendError(f"the credential plugin {plugin['command']} was not found ({hint})") from None
     except TimeoutError:
         raise BackendError(f"the credential plugin {plugin['command']} timed out after {TIMEOUT_S:.0f} s") from None
     try:
         return _credentials(json.loads(stdout)["status"])
     except (ValueError, LookupError, TypeError, AttributeError):
-        raise BackendError(f"the credential plugin {plugin['command']} printed no credentials") from None
+        remedy = "check the `exec` entry in the kubeconfig"
+        raise BackendError(f"the credential plugin {plugin['command']} printed no credentials ({remedy})") from None
 
 
 async def _run(argv: list[str], environment: Mapping[str, str]) -> bytes:
@@ -63,7 +66,7 @@ async def _run(argv: list[str], environment: Mapping[str, str]) -> bytes:
             await process.wait()
     if process.returncode:
         last = stderr.decode(errors="replace").strip().rpartition("\n")[2]
-        reason = _LIKE_A_SECRET.sub("...", last)[:300] or f"it exited with code {process.returncode}"
+        reason = _LIKE_A_SECRET.sub("...", last)[:300] or f"exit code {process.returncode}"
         raise BackendError(f"the credential plugin {Path(argv[0]).name} failed: {reason} (log in again)")
     return stdout
 
@@ -90,7 +93,8 @@ def _cluster_info(context: KubeContext) -> dict[str, Any]:
         try:
             info["certificate-authority-data"] = b64encode(Path(path).read_bytes()).decode()
         except OSError as error:
-            raise PermanentBackendError(f"{path} cannot be read: {error.strerror}", remedy=f"check {context}") from None
+            message = f"the CA certificate file {path} cannot be read: {error.strerror}"
+            raise PermanentBackendError(message, remedy=f"check {context}") from None
     for extension in cluster.get("extensions") or ():
         if extension["name"] == _PLUGIN_EXTENSION:
             info["config"] = extension["extension"]

@@ -49,7 +49,7 @@ def rank_of(request: ApiRequest) -> Rank:
 
 
 def is_urgent() -> bool:
-    """Return True if the current task's requests are sent before others."""
+    """Return True if the current asyncio task is in an `urgent()` block, which gives its API requests priority."""
     return _urgent.get()
 
 
@@ -88,7 +88,7 @@ class FlowControl:
             raise
 
     def leave(self, took_s: float) -> None:
-        """Record that a request ended after `took_s` seconds, and adjust the limit."""
+        """Record that a request ended after `took_s` seconds, and adjust the limit on concurrent requests."""
         if took_s > SLOW_S:
             self._shrink()
         elif self.in_flight >= int(self.bound):

@@ -23,15 +23,15 @@ def problems(job: Mapping[str, JSON]) -> Iterator[Problem]:
         yield Problem((str(key)[:40],), "unknown field", "valid fields: metadata, spec")
     for path in (("metadata",), ("spec",), ("spec", "template"), ("spec", "template", "metadata")):
         if (value := _value_at(job, *path)) is not None and not isinstance(value, Mapping):
-            yield Problem(path, "a mapping is needed")
+            yield Problem(path, "expected a mapping")
     for path in (("metadata",), ("spec", "template", "metadata")):
         for key in ("labels", "annotations"):
             if (value := _value_at(job, *path, key)) is not None and not isinstance(value, Mapping):
-                yield Problem((*path, key), "a mapping is needed")
+                yield Problem((*path, key), "expected a mapping")
     pod = ("spec", "template", "spec")
     if not _value_at(job, *pod, "containers"):
         yield Problem(
-            (*pod, "containers"), "at least one container is needed", "give the container a name, image and command"
+            (*pod, "containers"), "the Job needs at least one container", "add a container with name, image and command"
         )
     for group in _GROUPS:
         yield from _container_problems(_value_at(job, *pod, group), (*pod, group))
@@ -41,7 +41,7 @@ def _container_problems(containers: Any, path: tuple[str, ...]) -> Iterator[Prob
     if containers is None:
         return
     if not isinstance(containers, list):
-        yield Problem(path, "a list of containers is needed")
+        yield Problem(path, "expected a list of containers")
         return
     for number, container in enumerate(containers):
         if not isinstance(container, Mapping):
@@ -51,7 +51,8 @@ def _container_problems(containers: Any, path: tuple[str, ...]) -> Iterator[Prob
             continue
         env = container.get("env") or []
         if not isinstance(env, list) or not all(isinstance(pair, Mapping) for pair in env):
-            yield Problem((*path, number, "env"), "a list of variables is needed", "write - {name: NAME, value: TEXT}")
+            remedy = "write each variable as - {name: NAME, value: TEXT}"
+            yield Problem((*path, number, "env"), "expected a list of environment variables", remedy)
 
 
 def _value_at(value: JSON, *path: str) -> JSON:
@@ -63,7 +64,8 @@ def _value_at(value: JSON, *path: str) -> JSON:
 def check_job(job: Mapping[str, JSON]) -> None:
     """Raise `PermanentBackendError` with all of a Job's problems, if it has any."""
     if summary := "; ".join(str(problem) for problem in problems(job)):
-        raise PermanentBackendError(f"invalid Job: {summary}", remedy="use the format of Argo's job provider")
+        remedy = "write the Job with `metadata` and `spec`, as for the job provider of Argo Rollouts"
+        raise PermanentBackendError(f"invalid Job: {summary}", remedy=remedy)
 
 
 def job_object(job: Mapping[str, JSON], name: str, about: Mapping[str, str], env: Mapping[str, str]) -> Object:

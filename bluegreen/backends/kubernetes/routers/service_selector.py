@@ -23,16 +23,19 @@ SLICE_CONTROLLER: Final = "endpointslice-controller.k8s.io"
 
 
 class UnusableService(PermanentBackendError):
-    """The Service cannot carry this rollout's traffic until a person fixes it."""
+    """The Service cannot carry this rollout's traffic until an operator fixes it."""
 
 
 def selected_revision(service: Object, rollout: Rollout) -> Shown:
     """Return the revision that the Service's selector selects.
 
-    If the selector does not match the rollout's pods at all, the outcome depends on the manifest. If the manifest
-    declares the correct selector, return `Foreign` (traffic goes elsewhere), and the next switch repairs the selector.
-    Otherwise raise `UnusableService`, because a person has to fix it. That error is also raised for an ExternalName
-    Service, and for one that another Rollout manages.
+    If the selector does not match the rollout's pods at all, there are two cases:
+
+    - The manifest declares the correct selector. Return `Foreign`, which means that traffic goes to other pods. The
+      next traffic switch repairs the selector.
+    - It does not. Raise `UnusableService`, because an operator has to fix the Service.
+
+    Also raises `UnusableService` for an ExternalName Service, and for a Service that another Rollout manages.
     """
     name = f"Service {service['metadata']['namespace']}/{service['metadata']['name']}"
     _check_usable(service, rollout, name)
@@ -43,10 +46,11 @@ def selected_revision(service: Object, rollout: Rollout) -> Shown:
     if wrong and wrong.keys() <= declared_selector(rollout, service["metadata"]["name"]).keys():
         return Foreign(f"pods with {_format_labels(wrong)}")
     if wrong:
-        has = _format_labels({key: labels[key] for key in wrong if key in labels}) or f"no label {', '.join(wrong)}"
+        pod_labels = _format_labels({key: labels[key] for key in wrong if key in labels})
+        pod_labels = pod_labels or f"no label {', '.join(wrong)}"
         raise UnusableService(
-            f"{name} selects {_format_labels(wrong)}, but the rollout's pods have {has}",
-            remedy="make its selector match the template's labels",
+            f"{name} selects {_format_labels(wrong)}, but the rollout's pods have {pod_labels}",
+            remedy="make the Service's selector match the pod template's labels",
         )
     if not selector or selector.get(HASH_LABEL) == NO_PODS:
         return NOTHING
@@ -77,7 +81,7 @@ def _check_usable(service: Object, rollout: Rollout, name: str) -> None:
     if service["spec"].get("type") == "ExternalName":
         raise UnusableService(
             f"{name} is of type ExternalName and has no pods behind it, so it cannot be switched",
-            remedy="change its type to ClusterIP",
+            remedy="change the Service's type to ClusterIP",
         )
     owner = annotations_of(service).get(MANAGED_BY, rollout.name)
     if owner != rollout.name:
@@ -92,13 +96,14 @@ def _format_labels(labels: Mapping[str, Any]) -> str:
 
 
 def endpoint_problem(slices: Sequence[Object], pods: Collection[Object], *, wanted: bool = True) -> str:
-    """Return "" if a Service's EndpointSlices (`slices`) list only `pods`, and otherwise describe the difference.
+    """Check that a Service routes only to `pods`. Return "" if it does, and otherwise a description of the problem.
 
-    `wanted` is False if the rollout is scaled to zero. Having no endpoints is then fine.
+    `slices` are the Service's EndpointSlices. Having no ready endpoint is a problem too, unless `wanted` is False,
+    which means that the rollout is scaled to zero.
 
-    Returning "" proves that the selector has propagated, because the endpoint controller adds new addresses first
-    and removes old ones last. Unready addresses are ignored because they get no traffic. Slices from other managers,
-    such as a multi-cluster mesh, are ignored because they do not follow the selector.
+    A result of "" proves that a selector change has propagated, because the endpoint controller adds new addresses
+    first and removes old ones last. Unready addresses are ignored because they get no traffic. Slices from other
+    managers, such as a multi-cluster mesh, are ignored because they do not follow the selector.
     """
     own = [part for part in slices if _follows_selector(part)]
     added = [part for part in slices if not _follows_selector(part) and _ready_addresses(part)] if own else []
@@ -107,9 +112,9 @@ def endpoint_problem(slices: Sequence[Object], pods: Collection[Object], *, want
     known = {pod["metadata"]["uid"] for pod in pods}
     others = [address for address in ready if (address.get("targetRef") or {}).get("uid") not in known]
     if others:
-        problem = f"{len(others)} of its {len(ready)} endpoints still belong to other pods"
+        problem = f"{len(others)} of {len(ready)} ready endpoints still belong to pods outside the selected revision"
     elif wanted and not ready:
-        problem = "it has no ready endpoint yet"
+        problem = "no endpoint is ready yet"
     else:
         return ""
     names = ", ".join(sorted({labels_of(part).get(SLICE_MANAGER) or part["metadata"]["name"] for part in added}))

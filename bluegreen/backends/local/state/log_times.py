@@ -160,8 +160,8 @@ class _LogReader:
     def _lines(self, path: Path, start: int, end: int | None, *, complete_only: bool) -> tuple[list[LogLine], int]:
         """Read a log file from byte `start` to byte `end`. Return the lines and the offset after the last one.
 
-        If this reader has a limit of N lines, only the last N are returned. With `complete_only`, an unterminated last
-        line is left out.
+        If the reader was asked for only the last N lines of the log, at most the last N are returned. With
+        `complete_only`, a last line that does not end in a newline is left out.
         """
         try:
             with path.open("rb") as file:

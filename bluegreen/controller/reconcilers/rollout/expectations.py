@@ -23,9 +23,10 @@ EXPECTED_DELAY_S: Final = 2.0
 
 @frozen
 class Expectations:
-    """The versions of a Rollout object and its ReplicaSets that the last reconcile has already seen.
+    """The state of a Rollout object and its ReplicaSets, as the last reconcile saw it.
 
-    A watch event that matches them brings no news, so its reconcile can be delayed. An empty instance matches nothing.
+    A watch event that shows this same state does not need an immediate reconcile. An instance created without
+    arguments matches no event.
     """
 
     version: str = ""

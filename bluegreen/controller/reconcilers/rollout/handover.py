@@ -1,4 +1,4 @@
-"""The last step of handing a canary Rollout over to Argo Rollouts."""
+"""Removes bluegreen's state from a Rollout that now uses the canary strategy, so that Argo Rollouts can take over."""
 
 from __future__ import annotations
 
@@ -17,9 +17,11 @@ AGAIN_S: Final = 2.0
 
 
 async def hand_over(api: Api, store: StatusStore, declared: Object, snapshot: Snapshot) -> float | None:
-    """Remove the revision label from the Services and the record from the status, once only one revision has pods.
+    """Finish handing a canary Rollout over to Argo Rollouts, once at most one revision has pods.
 
-    Returns the seconds until the next try, or None when the handover is complete.
+    This removes the revision hash from the Services' selectors, and bluegreen's record from the Rollout's status.
+    Returns None when that is done. While several revisions may have pods, it changes nothing, and returns the seconds
+    to wait before calling it again.
     """
     workloads = snapshot.workloads
     if not isinstance(workloads, Observed) or sum(revision.replicas > 0 for revision in workloads.value.revisions) > 1:

@@ -25,7 +25,7 @@ ROLLBACK = AnswerBuilder("How long does the way back take?")
 RETAINED = AnswerBuilder("Is what the way back needs retained?")
 ROUTERS = AnswerBuilder("How long can layers differ?")
 
-_REPLAY = "replay the scenario to see why"
+_REPLAY = "run the replay command below to see the cause"
 
 
 def check_bad_build_duration(evidence: Evidence) -> Iterator[Answer]:
@@ -36,7 +36,7 @@ def check_bad_build_duration(evidence: Evidence) -> Iterator[Answer]:
     assumed = f"bad-after-{span(evidence.assumptions.detect_s)}"
     baseline = evidence.get(assumed)
     if baseline is None or baseline.outcome.live_at_s is None:
-        message = "A bad build never gets live traffic, because not even a good build does."
+        message = "A bad revision never gets live traffic, but only because this rollout never promotes any revision."
         yield BAD_BUILD.fine(message, evidence.results["good"])
         return
     family = [baseline, *evidence.starting_with(f"{assumed}-")]
@@ -44,12 +44,18 @@ def check_bad_build_duration(evidence: Evidence) -> Iterator[Answer]:
     if baseline.outcome.keeps_traffic:
         yield _never_detected(evidence, baseline)
     elif worst.outcome.keeps_traffic:
-        message = f"A build that turns bad {_detection_time(evidence)} stays live if another failure coincides."
+        message = (
+            f"A revision whose metrics turn bad {_detection_time(evidence)} is not rolled back if something else "
+            f"fails at the same time."
+        )
         yield BAD_BUILD.warning("kept-by-a-fault", message, _REPLAY, worst, describe_evidence(family))
     else:
-        message = f"A build that turns bad {_detection_time(evidence)} is live for at most {span(worst.outcome.live_s)}"
+        message = (
+            f"A revision whose metrics turn bad {_detection_time(evidence)} is live for at most "
+            f"{span(worst.outcome.live_s)}"
+        )
         if worst is not baseline:
-            message += f" if another failure coincides, and for {span(baseline.outcome.live_s)} otherwise"
+            message += f" if something else fails at the same time, and for {span(baseline.outcome.live_s)} otherwise"
         yield BAD_BUILD.fine(f"{message}.", worst, describe_evidence(family))
         yield from _late_failures(evidence)
     yield from _longer_than_tolerated(evidence, worst, family)
@@ -67,10 +73,13 @@ def _longer_than_tolerated(evidence: Evidence, worst: ScenarioResult, family: li
         return
     how_long = "indefinitely" if worst.outcome.keeps_traffic else f"for up to {span(worst.outcome.lives_s)}"
     message = (
-        f"A build that turns bad {_detection_time(evidence)} stays live {how_long}, but only {span(tolerated_s)} is "
-        f"tolerated."
+        f"A revision whose metrics turn bad {_detection_time(evidence)} stays live {how_long}, but the limit set with "
+        f"--assume tolerate is {span(tolerated_s)}."
     )
-    remedy = "make postPromotionAnalysis fail sooner with a shorter interval or a lower failureLimit, or raise tolerate"
+    remedy = (
+        "make postPromotionAnalysis fail sooner with a shorter interval or a lower failureLimit, or raise the limit "
+        "with --assume tolerate=TIME"
+    )
     yield BAD_BUILD.fault("live-too-long", message, remedy, worst, describe_evidence(family))
 
 
@@ -85,15 +94,17 @@ def _never_detected(evidence: Evidence, baseline: ScenarioResult) -> Answer:
     `check_retention`.
     """
     if evidence.rollout.strategy.post_promotion_analysis is None:
-        message = "A bad build stays live until an operator acts, because no gate runs after the promotion."
+        message = "A bad revision stays live until an operator acts, because no gate runs after the promotion."
         return BAD_BUILD.warning("nothing-would-notice", message, "add a postPromotionAnalysis", baseline)
     detected = rolled_back(evidence)
-    window = f" The analysis detects only problems that appear within {span(detected[-1][0])}." if detected else ""
+    window = ""
+    if detected:
+        window = f" The analysis detects only problems that appear within {span(detected[-1][0])} of going live."
     message = (
-        f"A build that turns bad {_detection_time(evidence)} stays live until an operator acts, because "
-        f"postPromotionAnalysis does not detect it.{window}"
+        f"A revision whose metrics turn bad {_detection_time(evidence)} stays live until an operator acts, because "
+        f"postPromotionAnalysis does not detect the problem.{window}"
     )
-    remedy = "raise count or interval so that the analysis runs for longer"
+    remedy = "raise the `count` or `interval` of the analysis's metrics, so that the analysis runs for longer"
     return BAD_BUILD.warning("nothing-would-notice", message, remedy, baseline)
 
 
@@ -131,9 +142,9 @@ def _late_failures(evidence: Evidence) -> Iterator[Answer]:
     before = max((after_s for after_s in known if after_s < late[0][0]), default=0.0)
     first_s, shown = late[0]
     message = (
-        f"A build that turns bad too late for the analysis stays live until an operator acts. A problem that "
-        f"appeared {span(before)} after going live was detected, but one at {span(first_s)} was not. Nothing is "
-        f"measured once the gates have passed."
+        f"If a revision's metrics turn bad too late for the analysis to notice, the revision stays live until an "
+        f"operator acts. A problem that appeared {span(before)} after going live was detected, but one at "
+        f"{span(first_s)} was not. Nothing is measured once the gates have passed."
     )
     rests_on = describe_evidence([result for _, result in turned_bad(evidence)])
     remedy = "run postPromotionAnalysis for longer, and set up your own alerts for later problems"
@@ -152,9 +163,9 @@ def _dying_builds(evidence: Evidence) -> Iterator[Answer]:
         return
     stays = [result for result in deaths if result.outcome.keeps_traffic]
     downtime = f"with at most {span(worst.outcome.dark_s)} of downtime" if worst.outcome.dark_s >= 1 else "at once"
-    message = f"A build that loses all its replicas is rolled back automatically, {downtime}"
+    message = f"A new revision that loses all its replicas is rolled back automatically, {downtime}"
     if stays:
-        message += ". Once the previous build is scaled down, there is nothing to roll back to"
+        message += ". Once the previous revision is scaled down, there is nothing to roll back to"
     yield BAD_BUILD.fine(f"{message}.", worst, describe_evidence(deaths))
 
 
@@ -166,13 +177,13 @@ def check_rollback_time(evidence: Evidence) -> Iterator[Answer]:
     aborts = [result for result in evidence.starting_with("abort-when-") if result.outcome.live_at_s is not None]
     worst = worst_of(aborts, rollback_s)
     if worst is not None and rollback_s(worst) == FOREVER:
-        message = "An abort does not return live traffic to the previous build."
+        message = "An abort does not return live traffic to the previous revision."
         yield ROLLBACK.fault("no-way-back", message, _REPLAY, worst, describe_evidence(aborts))
     elif worst is not None:
         decided_s = rollback_s(worst)
         propagation_s = evidence.assumptions.converge_s
         message = (
-            f"An abort takes at most {span(decided_s + propagation_s)} while the previous build is still running: "
+            f"An abort takes at most {span(decided_s + propagation_s)} while the previous revision is still running: "
             f"{span(decided_s)} to decide and update the routers, and {span(propagation_s)} for the change to "
             f"propagate."
         )
@@ -185,8 +196,9 @@ def _abort_with_faults(
 ) -> Answer:
     """Return the finding on how long an abort takes, both normally and during an outage or engine crash.
 
-    The caller supplies the normal case: `message` describes it, `aborts` holds its simulations, and `baseline` is the
-    slowest of those. This function appends a sentence on the slowest abort during an outage or crash.
+    `message` is the start of the finding's text, and says how long an abort normally takes. This function appends a
+    sentence on the slowest abort during an outage or crash. `aborts` holds the simulated aborts without such a
+    failure, and `baseline` is the slowest of them.
     """
     faulty = [result for result in evidence.starting_with("abort-despite-") if result.outcome.live_at_s is not None]
     worst = worst_of(faulty, rollback_s)
@@ -194,10 +206,10 @@ def _abort_with_faults(
         return ROLLBACK.fine(message, baseline, describe_evidence(aborts))
     rests_on = describe_evidence([*aborts, *faulty])
     if rollback_s(worst) == FOREVER:
-        message += " If another failure happens just before the abort, live traffic does not return."
+        message += " If an outage or engine crash happens just before the abort, live traffic is not rolled back."
         return ROLLBACK.warning("kept-by-a-fault", message, _REPLAY, worst, rests_on)
     later = span(rollback_s(worst) + evidence.assumptions.converge_s)
-    message += f" If another failure happens just before the abort, it takes at most {later}."
+    message += f" If an outage or engine crash happens just before the abort, the abort takes at most {later}."
     return ROLLBACK.fine(message, worst, rests_on)
 
 
@@ -207,16 +219,16 @@ def _after_scale_down(evidence: Evidence) -> Iterator[Answer]:
     if through is None or at_once is None:
         return
     if rollback_s(at_once) == FOREVER:
-        message = "Once the previous build is scaled down, deploying it again fails, even with promote --full."
+        message = "Once the previous revision is scaled down, deploying it again fails, even with `promote --full`."
         yield ROLLBACK.fault("no-way-back", message, _REPLAY, at_once, describe_evidence([through, at_once]))
         return
     with_gates = (
-        f"or {span(rollback_s(through))} through the gates"
+        f"or {span(rollback_s(through))} if the gates are not skipped"
         if rollback_s(through) < FOREVER
-        else "and never completes through the gates"
+        else "and never completes if the gates are not skipped"
     )
     message = (
-        f"Once the previous build is scaled down, a rollback is a full deployment. It takes "
+        f"Once the previous revision is scaled down, a rollback is a full deployment. It takes "
         f"{span(rollback_s(at_once))} with undo and promote --full, {with_gates}."
     )
     yield ROLLBACK.fine(message, at_once, describe_evidence([through, at_once]))
@@ -253,33 +265,37 @@ def _previous_build(evidence: Evidence, retained_s: float) -> Answer:
     if strategy.scale_down_delay_revision_limit == 0:
         delay = "scaleDownDelayRevisionLimit is 0"
     remedy = "raise scaleDownDelaySeconds, for example to 600, and do not set scaleDownDelayRevisionLimit to 0"
-    kept = f"The previous build is scaled down {span(retained_s)} after traffic moves ({delay})."
+    kept = f"The previous revision is scaled down {span(retained_s)} after losing live traffic ({delay})."
     at_once = strategy.scale_down_delay_seconds == 0 or strategy.scale_down_delay_revision_limit == 0
     if undetected and retained_s <= detect_s and assumptions.guessed("detect") and not at_once:
         message = (
-            f"{kept} No gate detects a bad build, and the time for one to show in metrics was not given. If that "
-            f"takes {span(retained_s)} or more, a rollback needs a full deployment."
+            f"{kept} No gate detects a bad revision, and you did not say how long problems take to show in metrics. "
+            f"If they take {span(retained_s)} or more, a rollback needs a full deployment."
         )
-        fix = f"{remedy}; or pass --assume detect=TIME, where detect={span(retained_s)} would be a fault"
+        fix = (
+            f"{remedy}; or give the real time with --assume detect=TIME ({span(retained_s)} or more makes this "
+            f"warning a fault)"
+        )
         return RETAINED.warning("retained-too-briefly", message, fix, baseline)
     if undetected and retained_s <= detect_s:
         message = (
-            f"No. {kept} A bad build shows in metrics only after {span(detect_s)}, and no gate detects it. By then a "
-            f"rollback needs a full deployment."
+            f"No. {kept} A bad revision's problems show in metrics only after {span(detect_s)}, and no gate detects "
+            f"them. By then a rollback needs a full deployment."
         )
         return RETAINED.fault("no-way-back", message, f"{remedy}; add a postPromotionAnalysis", baseline)
     abort_s = detect_s + assumptions.react_s
     if retained_s <= abort_s and (undetected or strategy.post_promotion_analysis is None):
         message = (
-            f"{kept} That is too early for an operator who aborts {span(assumptions.react_s)} after a bad build "
-            f"shows in metrics, which is {span(abort_s)} after traffic moves."
+            f"{kept} That is too early for a manual abort, which is assumed to come {span(abort_s)} after the traffic "
+            f"switch: {span(detect_s)} until problems show in metrics, plus {span(assumptions.react_s)} for an "
+            f"operator to react."
         )
         return RETAINED.warning("retained-too-briefly", message, remedy, evidence.results["good"])
     if at_once:
-        message = f"{kept} It is kept only until the gates have passed."
+        message = f"{kept} It keeps running only until the new revision has passed its gates."
         return RETAINED.warning("retained-too-briefly", message, remedy, evidence.results["good"])
     how_long = "indefinitely" if retained_s == FOREVER else f"for {span(retained_s)}"
-    message = f"Yes. The previous build keeps running {how_long} after traffic moves ({delay})."
+    message = f"Yes. The previous revision keeps running {how_long} after losing live traffic ({delay})."
     return RETAINED.fine(message, evidence.results["good"])
 
 
@@ -287,10 +303,11 @@ def _retention_settings(evidence: Evidence) -> Iterator[Answer]:
     rollout = evidence.rollout
     strategy = evidence.rollout.strategy
     if strategy.abort_scale_down_delay_seconds == 0:
-        message = "An aborted build keeps its replicas indefinitely, because abortScaleDownDelaySeconds is 0."
-        yield RETAINED.warning("kept-for-good", message, "set it to 1 or more, unless this is intended")
+        message = "An aborted revision keeps its replicas indefinitely, because abortScaleDownDelaySeconds is 0."
+        remedy = "set abortScaleDownDelaySeconds to 1 or more, unless this is intended"
+        yield RETAINED.warning("kept-for-good", message, remedy)
     if rollout.revision_history_limit == 0:
-        message = "undo cannot return to a build that has been scaled down, because revisionHistoryLimit is 0."
+        message = "`undo` cannot return to a revision that has been scaled down, because revisionHistoryLimit is 0."
         yield RETAINED.warning("no-history", message, "raise revisionHistoryLimit, for example to 10")
 
 
@@ -306,13 +323,16 @@ def check_router_disagreement(evidence: Evidence) -> Iterator[Answer]:
     worst = worst_of(results, lambda result: result.outcome.split_s)
     if worst is not None:
         message = (
-            f"Routers disagree for {span(evidence.good.split_s)} in a normal release, and for at most "
-            f"{span(worst.outcome.split_s)} in the simulated scenarios. A router that becomes unreachable after "
-            f"switching disagrees until it is reachable again."
+            f"The routers point to different revisions for {span(evidence.good.split_s)} in a normal release, and for "
+            f"at most {span(worst.outcome.split_s)} in the simulated scenarios. If a router becomes unreachable "
+            f"after switching, the difference lasts until that router is reachable again."
         )
         yield ROUTERS.fine(message, worst, describe_evidence(results))
     if unprobed := [router.name for router in routers if router.probe is None]:
         settle = span(evidence.rollout.policy.settle_seconds)
-        have = with_verb(unprobed, "has", "have")
-        message = f"{have} no probe. A change is assumed to have propagated after {settle}, but this is not verified."
+        routers_have = with_verb(unprobed, "has", "have")
+        message = (
+            f"{routers_have} no probe to confirm a traffic switch. The switch is assumed to have propagated after "
+            f"{settle}."
+        )
         yield ROUTERS.warning("no-probe", message, "add a probe to each router", rests_on=FROM_MANIFEST)

@@ -86,7 +86,8 @@ def _conflicts(options: Mapping[str, JSON], layer: RouterContext) -> Iterator[Pr
         yield Problem(("rootService",), message, remedy)
     if pools is not None and len(set(pools)) < max(2, len(pools)):
         message = "expected at least two Services, all different: one for live traffic and one for the next revision"
-        yield Problem(("pools",), message, "list three Services, so that one is left for a rollback")
+        remedy = "list three Services, so that the previous revision can keep a Service for a rollback"
+        yield Problem(("pools",), message, remedy)
     for key, names in (("rootService", [root_service]), ("pools", pools or ())):
         for name in switched_services(layer.rollout) & set(names):
             message = f"another router already switches the selector of Service {name}"
