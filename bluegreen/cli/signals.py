@@ -14,7 +14,10 @@ T = TypeVar("T")
 
 
 class StopSignal:
-    """A context manager that records SIGINT, SIGTERM or a timeout of `timeout_s` seconds. It cancels no task."""
+    """A context manager that catches SIGINT and SIGTERM, and notes when `timeout_s` seconds have passed.
+
+    It does not cancel any task. The command checks `received` and stops at a safe point.
+    """
 
     def __init__(self, timeout_s: float | None = None) -> None:
         self._timeout_s = timeout_s

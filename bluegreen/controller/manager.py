@@ -77,7 +77,7 @@ class LeaderOnlyWrites(RequestCounter):
     def sends(self, ask: ApiRequest) -> None:
         """Check the API request `ask` before it is sent. Raise `NotLeading` for a write if this is not the leader."""
         if ask.verb not in READS and not self.leads():
-            raise NotLeading(f"{ask.verb} {ask.what}: this controller is not the leader")
+            raise NotLeading(f"cannot {ask.verb} {ask.what}: this controller is not the leader")
 
 
 class ControllerObserver:
@@ -93,7 +93,10 @@ class ControllerObserver:
         self._trackers: LruDict[str, tuple[RolloutTracker, DurationTracker]] = LruDict(TRACKED_MAX)
 
     def on_event(self, declared: Object, event: Event) -> None:
-        """Handle an event from the engine of the Rollout object `declared`. Never blocks."""
+        """Pass an event from the engine of the Rollout object `declared` to the metrics, log and Kubernetes Events.
+
+        This method never blocks.
+        """
         metadata = declared["metadata"]
         uid = metadata["uid"]
         name = (metadata["namespace"], metadata["name"])

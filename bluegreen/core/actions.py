@@ -113,7 +113,7 @@ class RunHook:
 
 @frozen
 class Cancel:
-    """Stop the measurement or hook with this key, and report it as cancelled."""
+    """An action that stops the measurement or hook identified by `key`, and reports its result as cancelled."""
 
     key: Key
 

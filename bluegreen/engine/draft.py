@@ -18,8 +18,8 @@ class Draft:
     The engine may save the decision's record and run its scale-ups at once. Any other action runs only if an uncached
     read leads to exactly the same decision.
 
-    The caller must ensure that the cache is at least as recent as the observation from which the stored record was
-    computed. Otherwise a traffic switch or scale-down that is still in flight could be mistaken for a finished one.
+    Create a draft only if the cache is at least as recent as the data behind the stored record. With an older cache, a
+    traffic switch or scale-down that is still in progress could be mistaken for a finished one.
     """
 
     look: Observation

@@ -66,7 +66,7 @@ class Tasks:
         return self._task_group().create_task(work, name=name)
 
     def running(self) -> frozenset[Key]:
-        """Return the keys of the running tasks."""
+        """Return the keys that identify the running measurements and hooks."""
         return frozenset(self._running)
 
     def outcomes(self) -> tuple[Outcome, ...]:
@@ -98,7 +98,10 @@ class Tasks:
         return self._group
 
     async def cancel(self, cancel: Cancel) -> None:
-        """Stop the task with this key, even if another process started it, and report it as cancelled."""
+        """Stop the measurement or hook with the key `cancel.key`, and report its result as cancelled.
+
+        A hook is stopped even if another process started it.
+        """
         task = self._running.get(cancel.key)
         if task is not None:
             task.cancel()
@@ -152,7 +155,7 @@ class Tasks:
             raise LookupError(f"no metric provider named {task.provider!r}; available providers: {known}")
         query = filled(task.query, secrets)
         if missing := unfilled(query):
-            remedy = "check that the field or secret that this analysis argument refers to exists"
+            remedy = "this analysis argument takes its value from a field or a secret: check that the source exists"
             raise PermanentBackendError(f"the query was not sent: {{{{{missing}}}}} has no value", remedy=remedy)
         provider = self._backend.metrics[task.provider]
         read = self._secrets_read_by.setdefault(task.provider, {})

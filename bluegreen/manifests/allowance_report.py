@@ -31,5 +31,8 @@ def report_allowances(objects: Sequence[Field]) -> None:
                 message = f"a reason is required to suppress the lint rule {allowance.rule}"
                 obj.problems.warn(at.document.source, at.path, mark, message, f"write {allowance.rule}: REASON")
             elif not allowance.used:
-                message = f"line {mark.line + 1} suppresses lint rule {allowance.rule}, which reported nothing"
+                message = (
+                    f"line {mark.line + 1} suppresses lint rule {allowance.rule}, which reported nothing; "
+                    "you can remove this suppression"
+                )
                 obj.problems.note(at.document.source.name, message)

@@ -71,10 +71,11 @@ def _event_text(record: Record, event: str, reason: str, at: datetime) -> tuple[
 
 
 def _hook_succeeded(record: Record, gate: str, reason: str, at: datetime) -> bool:
-    """Return True if the hook `gate`, which passed at the time `at`, did so because it actually succeeded.
+    """Return True if a hook really succeeded, as opposed to being approved by a user or having its failure ignored.
 
-    A hook also passes if a user approves it, or if the policy ignores its failure. The record keeps hook results for
-    the current attempt only. For earlier attempts, the answer is inferred from `reason`, the text of the history entry.
+    `gate` is the hook's gate name. `at` and `reason` are the time and text of the history entry which says that the
+    gate passed. The record keeps hook results only for the current attempt, so for earlier attempts the answer is
+    inferred from `reason`.
     """
     hook = hooks_in(record).get(gate)
     if hook is not None and any(memory.gate == gate and memory.asked_at <= at for memory in record.gates):

@@ -124,7 +124,10 @@ def _backend(name: str, providers: Providers, common: CommonOptions) -> Backend:
 def _check_needs_no_release(declared: Analysis) -> None:
     for arg in declared.args:
         if arg.pod_template_hash or arg.field:
-            raise CommandError(f"argument {arg.name} takes its value from a release: pass --arg {arg.name}=VALUE")
+            raise CommandError(
+                f"argument {arg.name} takes its value from a Rollout, but this command runs without one: "
+                f"pass --arg {arg.name}=VALUE"
+            )
     for metric in declared.metrics:
         if metric.both:
             raise CommandError(

@@ -1,4 +1,4 @@
-"""The output formats."""
+"""The output formats that the `--output` option of a command can select."""
 
 from __future__ import annotations
 

@@ -96,7 +96,7 @@ class ManifestRelease:
     async def _declare(self, engine: Engine, rollout: Rollout) -> Goal:
         """Save the rollout's spec, and return the state that `bluegreen run` must then wait for.
 
-        If the spec has changed but its revision is one whose release has already failed, that release is retried.
+        If the spec has changed, but still describes a revision whose release has failed, retry that release.
         """
         before = await engine.backend.records.load()
         self._screen.attempt = before.record.attempt if before.record else 0

@@ -64,7 +64,10 @@ def run_from_status(body: Object, now: datetime) -> AnalysisRun:
 
 
 def phase_in(status: Mapping[str, Any]) -> AnalysisPhase:
-    """Return the phase of a status or of a metric result, or Pending if it has no valid phase."""
+    """Return the `phase` of an AnalysisRun's status or of one of its metric results.
+
+    A missing or invalid phase counts as Pending.
+    """
     phase = status.get("phase")
     return AnalysisPhase(phase) if phase in set(AnalysisPhase) else AnalysisPhase.PENDING
 
@@ -105,18 +108,20 @@ def _extra_state(result: MetricResult) -> dict[str, str]:
 
 
 def _implied_state(count: int, successful: int, error: int) -> dict[str, int]:
-    """Return the default values of bluegreen's extra counters for a metric, derived from Argo's counters.
+    """Return the defaults for the counters that bluegreen needs for a metric, but that Argo's status lacks.
 
-    `count`, `successful` and `error` come from the metric's result in the AnalysisRun status. The defaults are correct
-    if every measurement returned data. An extra counter is only stored in the status if it differs from its default.
+    One such counter is the number of measurements that returned data. The defaults assume that every measurement did.
+    They are computed from Argo's counters `count`, `successful` and `error`. A counter is stored in the AnalysisRun
+    status only if it differs from its default.
     """
     return {"taken": count + error, "samples": count, "passed": successful, "noData": 0}
 
 
 def _merge_measurements(previous: Sequence[Any], new: Sequence[Measurement], limit: int | None) -> list[Any]:
-    """Merge a metric's `previous` measurements, from the object's status, with `new` ones. Keep the last `limit`.
+    """Return a metric's `previous` measurements, from the AnalysisRun's status, followed by the `new` ones.
 
-    A previous measurement is kept only if it has finished and started before the first new one, so none appears twice.
+    To avoid duplicates, a previous measurement is dropped if it is unfinished, or if it did not start before the first
+    new one. Only the last `limit` measurements are returned.
     """
     limit = limit or max(RETENTION, len(previous))
     formatted = [_format_measurement(measurement) for measurement in new]

@@ -46,7 +46,7 @@ log = logging.getLogger("bluegreen")
 
 @frozen
 class DesiredRuns:
-    """The state that the AnalysisRun objects of one Rollout should show."""
+    """The inputs that determine which AnalysisRun objects one Rollout should have, and what they should contain."""
 
     declared: Object
     rollout: Rollout
@@ -56,12 +56,12 @@ class DesiredRuns:
 
     @property
     def current(self) -> dict[str, AnalysisRun]:
-        """The runs of the current attempt, by object name."""
+        """The analysis runs of the current attempt, keyed by the name of their AnalysisRun object."""
         return {run_name(self.rollout.name, gate.run): gate.run for gate in self.record.gates if gate.run}
 
     @property
     def all(self) -> dict[str, AnalysisRun]:
-        """The runs of the current and all earlier attempts, by object name."""
+        """The analysis runs of the current and all earlier attempts, keyed by the name of their AnalysisRun object."""
         return {run_name(self.rollout.name, run): run for run in self.record.runs} | self.current
 
     def analysis(self, run: AnalysisRun) -> Analysis | None:
@@ -128,7 +128,7 @@ class AnalysisRunSync:
             return None
         except Exception as error:  # users can write anything into these objects
             where = f"{rollout.namespace}/{rollout.name}"
-            text = "%s: cannot write its AnalysisRuns (the release is not blocked): %s"
+            text = "%s: cannot write the rollout's AnalysisRuns (the release is not blocked): %s"
             log.warning(text, where, error, exc_info=not isinstance(error, BackendError))
             self._retry_at_s = uptime_s + RETRY_S
             return RETRY_S
@@ -217,7 +217,7 @@ class AnalysisRunClient:
         return {name: body for name, body in owned.items() if body["metadata"]["uid"] not in self._deleted}
 
     async def create(self, namespace: str, body: Object) -> None:
-        """Create the object, unless one with the same name exists."""
+        """Create the AnalysisRun object `body`, unless one with the same name exists."""
         name = body["metadata"]["name"]
         with suppress(NotFound):
             await self._cache.get(ANALYSIS_RUN, namespace, name)
@@ -234,7 +234,7 @@ class AnalysisRunClient:
                 self._written[name] = await self._api.patch(ANALYSIS_RUN, namespace, name, {"status": patch})
 
     async def delete(self, body: Object) -> None:
-        """Delete the object."""
+        """Delete the AnalysisRun object `body`."""
         metadata = body["metadata"]
         with suppress(NotFound):
             await self._api.delete(ANALYSIS_RUN, metadata["namespace"], metadata["name"])

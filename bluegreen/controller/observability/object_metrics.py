@@ -1,4 +1,7 @@
-"""Per-object metrics for Rollouts, AnalysisRuns and templates: Argo's gauges, and counters."""
+"""Prometheus metrics for each Rollout, AnalysisRun and analysis template.
+
+These are the same gauges that Argo Rollouts exports, and counters for reconciles and Events.
+"""
 
 from __future__ import annotations
 
@@ -61,7 +64,7 @@ VALUES_MAX: Final = 100
 
 @define
 class ObjectCounters:
-    """The counters of one object."""
+    """The Prometheus metrics that accumulate for one Kubernetes object, such as its reconcile and Event counts."""
 
     reconciles: ReconcileHistogram = field(factory=ReconcileHistogram)
     errors: int = 0
@@ -117,7 +120,10 @@ class ObjectMetrics:
         return self._counters.keep(name, self._counters.get(name) or ObjectCounters())
 
     async def write(self, page: MetricsPage, objects: Iterable[CachedObject]) -> None:
-        """Write the metrics of `objects` to the page. Forget the stored metrics of objects that are not among them."""
+        """Add the metrics of `objects` to `page`, the response to a Prometheus scrape.
+
+        The stored metrics of all other objects are discarded.
+        """
         # Export each name once: Argo's API group and bluegreen's may both have a Rollout with the same name.
         by_name = {(cached.namespace, cached.name): cached for cached in objects}
         rows = dict[Name, tuple[CachedObject, Row]]()
@@ -216,7 +222,7 @@ def run_row(body: Object) -> Row:
 
 
 def template_row(body: Object) -> Row:
-    """Return the samples of an AnalysisTemplate or ClusterAnalysisTemplate for `TEMPLATE_GAUGES`."""
+    """Return the Prometheus samples of the analysis template `body`, for each gauge in `TEMPLATE_GAUGES`."""
     object_labels = _object_labels(body)
     metrics = (f"{{{object_labels},{format_labels(type=kind, metric=name)}}} 1" for name, kind in _metrics(body))
     return f"{{{object_labels}}} 1", join_samples("analysis_template_metric_info", metrics)

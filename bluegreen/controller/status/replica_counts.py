@@ -38,7 +38,10 @@ class ReplicaCounts:
 
     @staticmethod
     def of(declared: Object, rollout: Rollout, record: Record, snapshot: Snapshot | None) -> ReplicaCounts:
-        """Return the counts in this snapshot. Values that were not observed are taken from the status of `declared`."""
+        """Return the replica counts and selectors for a Rollout's status, computed from the snapshot.
+
+        A value that the snapshot lacks is copied from the current status of the Rollout object `declared`.
+        """
         counts = _previous(status_in(declared))
         if snapshot is None:
             return counts

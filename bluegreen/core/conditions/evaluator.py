@@ -83,7 +83,10 @@ def evaluate(text: str, variables: Mapping[str, JSON], *, not_finite: bool) -> V
 
 
 class _Evaluator(Evaluator):
-    """An evaluator that short-circuits from left to right and counts its steps. Errors are raised, never returned."""
+    """A CEL evaluator that short-circuits from left to right, and counts its steps to limit the work per condition.
+
+    It raises errors as exceptions. cel-python's own evaluator returns them as values.
+    """
 
     def __init__(self, ast: Tree[Token], activation: Activation, budget: Budget, variables: dict[str, Value]) -> None:
         super().__init__(ast, activation)
@@ -146,7 +149,7 @@ class _Evaluator(Evaluator):
         assert isinstance(selection, Tree)
         container = self._evaluate_child(selection, 0)
         if not isinstance(container, MapType):
-            raise EvaluationError(f"has expects a map, got {op.describe(container)}")
+            raise EvaluationError(f"has() expects a map, got {op.describe(container)}")
         return BoolType(StringType(str(selection.children[1])) in container)
 
     def member_dot_arg(self, tree: Tree[Token]) -> Value:
@@ -157,7 +160,7 @@ class _Evaluator(Evaluator):
         arguments = tree.children[2]
         assert isinstance(arguments, Tree)
         if not isinstance(collection, ListType | MapType):
-            raise EvaluationError(f"{name} expects a list, got {op.describe(collection)}")
+            raise EvaluationError(f"{name}() expects a list, got {op.describe(collection)}")
         variable, body = arguments.children
         assert isinstance(variable, Tree)
         assert isinstance(body, Tree)
@@ -238,7 +241,7 @@ def _is_member(budget: Budget, value: Value, container: Value) -> Value:
         if not isinstance(value, StringType):
             raise EvaluationError(f"map keys must be strings, got {op.describe(value)}")
         return BoolType(value in container)
-    raise EvaluationError(f"the in operator expects a list or a map, got {op.describe(container)}")
+    raise EvaluationError(f"the `in` operator expects a list or a map, got {op.describe(container)}")
 
 
 def _lookup(container: Value, key: Value) -> Value:
@@ -251,7 +254,7 @@ def _lookup(container: Value, key: Value) -> Value:
 
 def _size(value: Value) -> Value:
     if not isinstance(value, StringType | ListType | MapType):
-        raise EvaluationError(f"size expects a string, a list or a map, got {op.describe(value)}")
+        raise EvaluationError(f"size() expects a string, a list or a map, got {op.describe(value)}")
     return IntType(len(value))
 
 
@@ -261,7 +264,7 @@ def _string_predicate(
     def call(subject: Value, argument: Value) -> Value:
         for text in (subject, argument):
             if not isinstance(text, StringType):
-                raise EvaluationError(f"{name} expects a string, got {op.describe(text)}")
+                raise EvaluationError(f"{name}() expects a string, got {op.describe(text)}")
         budget.spend(1 + (len(subject) + len(argument)) // 16)
         return BoolType(predicate(str(subject), str(argument)))
 

@@ -1,4 +1,4 @@
-"""Parse the names in a condition: variables, functions, methods and expr-lang's predicate functions."""
+"""Parse the names in a metric condition: variables, functions, methods and list functions such as `all`."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def parse_variable(parser: TokenReader, token: Token) -> Node:
     if token.text in parser.names:
         return parser.node("name", token.at, value=token.text)
     if token.text in FUNCTIONS or token.text in ALIASES or token.text in CLOSURES:
-        raise parser.error(f"{token.text} is a function", token.at, f"write {token.text}(result)")
+        raise parser.error(f"{token.text} is a function, not a variable", token.at, f"write {token.text}(result)")
     remedy = _placeholder_remedy(parser, token) or REMEDIES.get(token.text) or _suggest(token.text, parser.names)
     raise parser.error(f"unknown variable {token.text[:40]}", token.at, remedy)
 
@@ -48,7 +48,7 @@ def parse_call(parser: TokenReader, token: Token) -> Node:
         return _parse_has(parser, token, arguments)
     if name == "dyn":
         if len(arguments) != 1:
-            raise parser.error("dyn takes 1 argument", token.at)
+            raise parser.error("dyn() takes 1 argument", token.at)
         return arguments[0]
     if FUNCTIONS[name].method:
         raise parser.error(f"{name} is a method, not a function", token.at, f'write result.{name}("text")')
@@ -94,12 +94,17 @@ def _check_argument_count(parser: TokenReader, token: Token, name: str, count: i
 
 def _parse_has(parser: TokenReader, token: Token, arguments: tuple[Node, ...]) -> Node:
     if len(arguments) != 1 or arguments[0].op != "field" or arguments[0].value in RESERVED:
-        raise parser.error("has expects a field selection", token.at, 'write has(result.x), or "x" in result')
+        raise parser.error(
+            "has() expects one argument of the form object.field", token.at, 'write has(result.x), or "x" in result'
+        )
     return parser.node("has", token.at, *arguments[0].args, value=arguments[0].value)
 
 
 def _parse_closure(parser: TokenReader, token: Token) -> Node:
-    """Parse an expr-lang predicate function, such as `all(list, {# > 0})`, into a CEL comprehension."""
+    """Parse a call that applies an expression to each list item, and convert it to the equivalent CEL macro.
+
+    The syntax is that of expr-lang, Argo's condition language. In `all(list, {# > 0})`, `#` stands for the item.
+    """
     kind = CLOSURES[token.text]
     at = token.at
     collection = parser.expression()
@@ -108,7 +113,7 @@ def _parse_closure(parser: TokenReader, token: Token) -> Node:
         return parser.node("call", at, collection, value="sum")
     if parser.next.text != ",":
         remedy = REMEDIES.get(token.text) or f"write {token.text}(result, {{# > 0}})"
-        raise parser.error(f"{token.text} expects a list and a condition", at, remedy)
+        raise parser.error(f"{token.text}() expects a list and a condition", at, remedy)
     parser.take()
     name = f"it{len(parser.pointers) + 1}" if parser.pointers else "it"
     with parser.naming(name, at, pointer=True):

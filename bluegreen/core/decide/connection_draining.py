@@ -28,9 +28,9 @@ def mark_unserved(plan: Plan, revision: RevisionId) -> None:
 
 
 def unmark_unserved(plan: Plan, served: Collection[RevisionId]) -> None:
-    """Clear the record's "has had no live traffic" flag wherever it may no longer be true or is no longer needed.
+    """Clear the record's "has had no live traffic" flag from revisions that should no longer have it.
 
-    A flagged revision is scaled down without connection draining. The flag is cleared for:
+    A revision with this flag is scaled down without connection draining. The flag is cleared for:
 
     - the revisions in `served`, which may now have traffic
     - old revisions that have no replicas left

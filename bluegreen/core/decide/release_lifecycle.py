@@ -61,11 +61,11 @@ def adopt(plan: Plan) -> bool:
 
 
 def follow_template(plan: Plan) -> bool:
-    """Start a new attempt if the pod template changed, or if a human operator requested one.
+    """Start a new attempt if the pod template changed, or if an operator requested one.
 
-    The new attempt must wait if a traffic switch that the last attempt requested could still be applied. In that case
-    this function adds actions to cancel the switch, and returns False to tell the caller to do nothing else in this
-    decision. In all other cases it returns True.
+    Return False if the new attempt has to wait, because a traffic switch that the last attempt requested could still
+    take effect. This function then adds actions to cancel that switch, and the caller must do nothing else in this
+    decision. Otherwise return True.
     """
     record = plan.record
     template = plan.workloads.template if plan.workloads else record.current
@@ -169,7 +169,8 @@ def _accept_frozen(plan: Plan, revision: RevisionId) -> None:
     frozen = isinstance(record.phase, Degraded) and record.phase.reason is Reason.FROZEN
     if frozen and revision not in (record.current, record.stable) and record.current:
         plan.remember(stable=record.current, previous=record.stable)
-        plan.note(stored_text.ACCEPTED, why=f"frozen with live traffic, and superseded by revision {revision}")
+        why = f"the failed revision still had the live traffic (onFailure: freeze) when revision {revision} started"
+        plan.note(stored_text.ACCEPTED, why=why)
 
 
 _SKIPPED = "gates and hooks are skipped"

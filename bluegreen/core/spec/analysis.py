@@ -51,7 +51,10 @@ class SecretKeyRef:
 
 
 class PodTemplateHash(StrEnum):
-    """Selects the revision whose pod template hash an analysis argument receives."""
+    """The values of `podTemplateHashValue`, which sets an analysis argument to a revision's pod template hash.
+
+    `Stable` selects the stable revision, and `Latest` selects the new one.
+    """
 
     STABLE = "Stable"
     LATEST = "Latest"

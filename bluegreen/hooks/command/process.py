@@ -1,4 +1,4 @@
-"""Starts and stops the runner process of a command hook, and reads the tail of the hook's output."""
+"""Starts and stops the background process that runs a hook's command, and reads the tail of the hook's output."""
 
 from __future__ import annotations
 
@@ -84,6 +84,9 @@ def _read_tail(path: Path) -> bytes:
 
 
 def _drop_partial_word(cut: str) -> str:
-    """Replace the first word of truncated output with "… ", because it may be cut. Return "" if it is the only word."""
+    """Replace the first word of `cut` with "… ". Return "" if `cut` has only one word.
+
+    `cut` is the tail of a program's output, so its first word may be incomplete.
+    """
     rest = "".join(cut.split(maxsplit=1)[1:]) if cut[:1].strip() else cut.lstrip()
     return f"{_TRUNCATION_MARK}{rest}" if rest else ""

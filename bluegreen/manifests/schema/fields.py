@@ -121,7 +121,7 @@ class Field:
     def limit(self, maximum: int, noun: str, remedy: str) -> None:
         """Report an error and raise `Unreadable` if this field is a list of more than `maximum` items."""
         if self.is_list and len(self.value) > maximum:
-            self.fail(f"more than {maximum} {noun}", remedy)
+            self.fail(f"this list has more than {maximum} {noun}, which is the limit", remedy)
 
 
 Reader = Callable[[Field], Any]
@@ -159,7 +159,7 @@ def fields(
 def items(at: Field, reader: Callable[[Field], T]) -> tuple[T, ...]:
     """Read each item of a list, and skip those that cannot be read. Raises `Unreadable` if it is not a list."""
     if not at.is_list:
-        at.type_error("a list", "write it as a list: [first, second]" if isinstance(at.value, str) else "")
+        at.type_error("a list", "write the value as a list: [first, second]" if isinstance(at.value, str) else "")
     values: list[T] = []
     for child in at.children():
         with suppress(Unreadable):
@@ -188,21 +188,22 @@ def report_unknown(
         return at.error("YAML comments cannot start with //", "use # instead", key=True)
     suggestion = nearest(key, known)
     if key in elsewhere:
-        remedy = f"it belongs in {elsewhere[key]}"
+        remedy = f"this setting belongs in {elsewhere[key]}"
     elif suggestion:
         remedy = f"did you mean {suggestion}?"
     else:
         misplaced = nearest(key, elsewhere)
-        remedy = f"did you mean {misplaced}? It belongs in {elsewhere[misplaced]}" if misplaced else "remove it"
+        remedy = f"did you mean {misplaced}? It belongs in {elsewhere[misplaced]}" if misplaced else "remove this field"
     at.error("unknown field", remedy, key=True)
     if suggestion and suggestion not in siblings:
         at.document.reported.add((*at.path[:-1], suggestion))  # do not also report the intended field as missing
 
 
 def meant_object(name: str, others: Iterable[str], otherwise: str = "") -> str:
-    """Return a "did you mean" hint with the name in `others` that is closest to `name`, or else `otherwise`.
+    """Return a "did you mean" hint for a misspelled object name, suggesting the closest name in `others`.
 
-    Names with different digits are never suggested: `shop-2` is another object than `shop-1`, not a typo.
+    Return the text `otherwise` if no name is close. Names with different digits are never suggested, because `shop-2`
+    is a different object from `shop-1`, not a typo.
     """
     digits = re.sub("[^0-9]", "", name)
     return did_you_mean(name, {other: other for other in others if re.sub("[^0-9]", "", other) == digits}, otherwise)

@@ -24,13 +24,15 @@ _TRANSIENT_STATUSES: Final = frozenset({404, 408, 409, 421, 422, 423, 424, 425, 
 on the current data."""
 _STATUS_REMEDIES: Final[Mapping[int, str]] = {
     401: "check the credentials and the secret that they come from",
-    403: "give these credentials read access, or use other credentials",
+    403: "give the metric's credentials read access, or use other credentials",
     407: "add the proxy's user name and password to HTTP_PROXY",
 }
 _FAILURE_REMEDIES: Final[Mapping[HttpFailureKind, str]] = {
-    HttpFailureKind.UNTRUSTED_CERTIFICATE: "set ca to the certificate of its CA, or set insecure: true",
+    HttpFailureKind.UNTRUSTED_CERTIFICATE: (
+        "set `ca` to the CA certificate that signed the server's certificate, or set insecure: true"
+    ),
     HttpFailureKind.INVALID_URL: "use a URL that starts with http:// or https://",
-    HttpFailureKind.TOO_LARGE: "request less data: aggregate, or shorten the range",
+    HttpFailureKind.TOO_LARGE: "request less data: aggregate in the query, or shorten its time range",
 }
 """The kinds of failure that are permanent for a metric query, each with its remedy."""
 

@@ -20,7 +20,10 @@ from types import ModuleType
 
 
 def _without_packages() -> None:
-    """Register empty parent packages, so that this directory's modules can be imported without running `__init__`."""
+    """Put empty stand-ins for this directory's parent packages into `sys.modules`.
+
+    This directory's modules can then be imported without running the packages' slow `__init__.py` files.
+    """
     folder = Path(__file__).parent
     for name, directory in (
         ("bluegreen", folder.parent.parent),

@@ -137,16 +137,16 @@ async def cancelled_after(
     await _must_stop(task, f"{what}, cancelled after {seconds:g} s,", limit_s)
 
 
-async def _must_stop(task: asyncio.Task[Any], what: str, limit_s: float) -> None:
+async def _must_stop(task: asyncio.Task[Any], cancelled_call: str, limit_s: float) -> None:
     done, _ = await asyncio.wait([task], timeout=limit_s)
     if not done:
         task.cancel()
-        raise ConformanceError(f"{what} was still running after {limit_s:g} s")
+        raise ConformanceError(f"{cancelled_call} was still running after {limit_s:g} s")
     with suppress(asyncio.CancelledError):
         if (error := task.exception()) is not None:
-            raise ConformanceError(f"{what} raised {error!r} instead of CancelledError") from error
+            raise ConformanceError(f"{cancelled_call} raised {error!r} instead of CancelledError") from error
         if task.cancelling():
-            raise ConformanceError(f"{what} ignored the cancellation")
+            raise ConformanceError(f"{cancelled_call} ignored the cancellation")
 
 
 @frozen

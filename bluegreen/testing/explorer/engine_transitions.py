@@ -1,4 +1,7 @@
-"""The steps that an engine can take in the model: decide and save, run an action, receive a result, or crash."""
+"""Generates an engine's possible next steps for the model checker, which explores every order of events.
+
+An engine can decide and save the record, run an action, receive a measurement or hook result, or crash.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +42,7 @@ LATE = "{late}"
 
 
 class EngineTransitions:
-    """Generates the steps that an engine can take from a given state of the model."""
+    """Generates, for the model checker, every step that an engine can take next from a given state."""
 
     def __init__(self, space: StateSpace) -> None:
         self._space = space
@@ -126,10 +129,11 @@ class EngineTransitions:
         inputs: DecisionInput,
         fresh: tuple[bool, ...],
     ) -> tuple[int, ...]:
-        """Return the flags that track unconfirmed writes to each router and revision, after a decision is saved.
+        """Return the model's flags for unconfirmed writes after a decision is saved, one value per router and revision.
 
-        `fresh` says, for each router and revision, whether it is unchanged since the engine read it. If it has changed,
-        a write that the decision adds carries an outdated concurrency token, and is flagged `STALE`.
+        A write is unconfirmed if it is noted in the record, but the engine has not observed its effect yet. `fresh`
+        says, for each router and revision, whether it is unchanged since the engine read it. A new write to one that
+        has changed is flagged `STALE`, because its concurrency token (like resourceVersion) is out of date.
         """
         before = engine.loaded.outstanding if engine.loaded else world.outstanding
         outstanding: list[int] = []
@@ -140,10 +144,10 @@ class EngineTransitions:
         return tuple(outstanding)
 
     def _may_land(self, action: PendingAction, fresh: tuple[bool, ...]) -> bool:
-        """Return True if the action would pass the backend's optimistic concurrency check.
+        """Return True if the simulated backend would accept the action's concurrency token (like resourceVersion).
 
-        `fresh` says, for each router and revision, whether it is unchanged since the engine read it. An action that
-        carries no concurrency token always passes, as does any action if the search has disabled the check.
+        `fresh` says, for each router and revision, whether it is unchanged since the engine read it. The result is
+        always True for an action without a token, or if the model checker is configured not to check tokens.
         """
         guards = self._scope.guards
         if action.kind in ("point", "preview"):
@@ -265,7 +269,10 @@ class EngineTransitions:
     # Time.
 
     def later(self, world: WorldState, engine: EngineState | None, seconds: float) -> WorldTransition:
-        """Return the step in which `seconds` pass: the record's timestamps get older and the engine's uptime grows."""
+        """Return the model checker's step in which `seconds` pass.
+
+        In the new state, the record's timestamps are that much older, and the engine's uptime is that much longer.
+        """
         after = world._replace(record_id=self._space.records.older(world.record_id, seconds))
         change = self._space.changes.intern(Change(TIME, seconds=seconds))
         older = -1
@@ -275,10 +282,10 @@ class EngineTransitions:
 
 
 def describe_action(action: PendingAction, space: StateSpace, *, call: bool = False) -> str:
-    """Return the text that describes an action in a counterexample's replay script.
+    """Return a short description of an action, for the test script that replays a bug found by the model checker.
 
-    For example, `point edge at v2` means that the router `edge` is switched to the revision `v2`. If `call` is set,
-    return only the name of the backend call (`point edge`), for the script command that makes a call fail.
+    For example, `point edge at v2` means that the router `edge` is switched to the revision `v2`. With `call=True`,
+    return only the name of the backend call (`point edge`). A script uses that name to make the call fail.
     """
     scope = space.scope
     match action.kind:

@@ -38,7 +38,7 @@ def check_abort_rolls_back(facts: Facts) -> Iterator[Broken]:
         for name, state in _routers_not_rolled_back(turn, record.stable):
             yield Broken(
                 turn.number,
-                f"{turn.who} left router {name} at {state.active} after an abort, although {record.stable}"
+                f"{turn.who} left router {name} routing to {state.active} after an abort, although {record.stable}"
                 f" had {available(turn, record.stable)} of {turn.look.rollout.replicas} replicas available",
             )
         if none_cached(turn):
@@ -52,8 +52,11 @@ def check_abort_rolls_back(facts: Facts) -> Iterator[Broken]:
     if has_failed(record) and record.stable is not None and truth.available(record.stable):
         for name, layer in truth.layers.items():
             if layer.active != record.stable:
-                problem = f"the attempt has failed, but router {name} still routes to {layer.active}"
-                yield Broken(facts.trace.moments[-1].number, f"{problem} at the end, instead of {record.stable}")
+                yield Broken(
+                    facts.trace.moments[-1].number,
+                    f"the attempt has failed, but at the end of the simulation router {name} still routes to"
+                    f" {layer.active} instead of the stable revision {record.stable}",
+                )
 
 
 def _check_aborted_not_stable(before: Record | None, moment: Moment) -> Iterator[Broken]:
@@ -63,7 +66,7 @@ def _check_aborted_not_stable(before: Record | None, moment: Moment) -> Iterator
         return
     aborted = before.phase.revision
     if has_failed(after) and after.phase.revision == aborted and after.stable == aborted:
-        yield Broken(moment.number, f"{aborted} was aborted while Healthy, but is still recorded as stable")
+        yield Broken(moment.number, f"revision {aborted} was aborted while Healthy, but is still recorded as stable")
 
 
 def _routers_not_rolled_back(turn: Turn, stable: RevisionId) -> Iterator[tuple[str, RouterState]]:
@@ -104,8 +107,8 @@ def _check_degraded_message(turn: Turn, stable: RevisionId) -> Iterator[Broken]:
     elif held and not superseded and all_live(turn) and not available(turn, stable) and "promote --full" not in message:
         yield Broken(
             turn.number,
-            f"{turn.who} leaves routers {', '.join(held)} unchanged because {stable} is unavailable,"
-            f" but the message suggests no remedy: {message}",
+            f"{turn.who} does not roll back routers {', '.join(held)} because the stable revision {stable} is"
+            f" unavailable, but the status message suggests no remedy: {message}",
         )
 
 
@@ -135,7 +138,8 @@ def check_routers_agree(facts: Facts) -> Iterator[Broken]:
                     )
         for name, state in _routers_not_rolled_back(turn, record.stable):
             yield Broken(
-                turn.number, f"{turn.who} is Healthy on {record.stable} but leaves router {name} at {state.active}"
+                turn.number,
+                f"{turn.who} reports {record.stable} as Healthy, but leaves router {name} routing to {state.active}",
             )
     end = _final_state(facts)
     if end is None:
@@ -148,7 +152,10 @@ def check_routers_agree(facts: Facts) -> Iterator[Broken]:
     if differ and record.stable is not None and not is_reported:
         routes = ", ".join(f"{name} routes to {layer.active}" for name, layer in truth.layers.items())
         number = facts.trace.moments[-1].number
-        yield Broken(number, f"the routers disagree at the end ({routes}), in phase {type(record.phase).__name__}")
+        yield Broken(
+            number,
+            f"the routers disagree at the end of the simulation ({routes}), in phase {type(record.phase).__name__}",
+        )
 
 
 def check_rollout_finishes(facts: Facts) -> Iterator[Broken]:
@@ -182,7 +189,7 @@ def check_rollout_finishes(facts: Facts) -> Iterator[Broken]:
 
 
 def _unsettled_reason(turn: Turn, truth: Truth, record: Record) -> str:
-    """Return why the rollout has not settled, or an empty string if it has."""
+    """Return why the rollout is not in a valid final state, such as an unfinished promotion, or "" if it is."""
     replicas = turn.look.rollout.replicas
     phase = record.phase
     frozen = isinstance(phase, Degraded) and phase.reason is Reason.FROZEN  # `onFailure: freeze` leaves traffic as is
@@ -199,7 +206,10 @@ def _unsettled_reason(turn: Turn, truth: Truth, record: Record) -> str:
             drifted = [name for name, layer in truth.layers.items() if layer.active != record.stable]
             requested = truth.replicas(record.stable) if record.stable else 0
             if (drifted and not _reports_stable_unavailable(truth, record)) or requested < replicas:
-                return f"the rollout is Healthy with {requested} of {replicas} replicas, and drifted routers {drifted}"
+                return (
+                    f"the rollout is Healthy, but is not fully on the stable revision: that revision is scaled to"
+                    f" {requested} of {replicas} replicas, and these routers route elsewhere: {drifted}"
+                )
             fully_available = truth.available(record.stable) >= replicas  # nothing is scaled down until then
             overdue = [
                 retained.revision
@@ -208,9 +218,9 @@ def _unsettled_reason(turn: Turn, truth: Truth, record: Record) -> str:
                 and retained.delay_s is not None
                 and (retained.since is None or (turn.look.at - retained.since).total_seconds() > retained.delay_s)
             ]
-            return f"the engine has not scaled down {', '.join(overdue)}" if overdue else ""
+            return f"these old revisions are overdue for scale-down: {', '.join(overdue)}" if overdue else ""
         case Degraded(reason=Reason.LAYER_DEADLINE | Reason.ABORTED) if phase.revision != record.current:
-            return f"the rollout is Degraded for {phase.revision}, but the current revision is {record.current}"
+            return f"the Degraded phase refers to revision {phase.revision}, but the current one is {record.current}"
         case _:
             return ""
 
@@ -226,10 +236,10 @@ def _reports_stable_unavailable(truth: Truth, record: Record) -> bool:
 
 
 def _final_state(facts: Facts) -> tuple[Truth, Record] | None:
-    """Return the actual state and the stored record at the end of the trace.
+    """Return the actual state of the routers and replicas, and the stored record, at the end of a simulation.
 
-    Return None if there is no record, or if `Trace.end_faults` was never called, because the rollout then need not have
-    finished.
+    Return None if there is no record. Also return None if fault injection was never stopped (`Trace.end_faults`),
+    because a rollout is not required to finish while faults continue.
     """
     truth = facts.trace.moments[-1].truth if facts.trace.moments else None
     if facts.trace.calm_at_s is None or truth is None or truth.record is None:

@@ -78,8 +78,12 @@ def _check_stays_settled(turn: Turn) -> Iterator[Broken]:
         later = decide(inputs.rollout, inputs.record, inputs.snapshot, max(at, inputs.at))
         if later.actions or not same_record(inputs.record, later.record):
             due = "never" if wake_at is None else f"in {(wake_at - inputs.at).total_seconds():.3f} s"
-            idle = f"{turn.who} is idle (next wake-up: {due}), but {(at - inputs.at).total_seconds():.3f} s later"
-            yield Broken(turn.number, f"{idle} it decides differently: {_difference(turn.decision, later)}")
+            yield Broken(
+                turn.number,
+                f"{turn.who} would miss work while idle (next wake-up: {due}): given the same snapshot"
+                f" {(at - inputs.at).total_seconds():.3f} s later it decides differently:"
+                f" {_difference(turn.decision, later)}",
+            )
             return
 
 

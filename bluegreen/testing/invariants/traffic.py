@@ -59,13 +59,16 @@ def _availability_problem(facts: Facts, turn: Turn, state: RouterState, action: 
     if count < 1:
         return observed
     if revision != turn.decision.record.stable:
-        return "" if count >= desired >= 1 else f"as a promotion, {observed}"
+        return "" if count >= desired >= 1 else f"which promoted that revision {observed}"
     if count >= IMMEDIATE_ROLLBACK_FRACTION * max(desired, 1) or not available_behind(turn, state.active, revision):
         return ""
     waited_s = _rollback_wait_s(facts, turn, action.layer, revision)
     if waited_s >= BACK_AFTER_S - SKEW_S:
         return ""
-    return f"{EARLY_ROLLBACK} {observed}, only {waited_s:.0f} s after the rollback from {state.active} became due"
+    return (
+        f"{EARLY_ROLLBACK} {observed}: the rollback from {state.active} had waited only {waited_s:.0f} s"
+        f" for more replicas, instead of {BACK_AFTER_S} s"
+    )
 
 
 def _rollback_wait_s(facts: Facts, turn: Turn, layer: str, revision: RevisionId) -> float:
@@ -100,7 +103,7 @@ def check_no_router_left_empty(facts: Facts) -> Iterator[Broken]:
             continue
         event = f"{landed.turn.who} moved router {action.layer} from {state.active} to {action.revision}"
         if not available(landed.turn, action.revision):
-            yield Broken(landed.number, f"{event}, for which it had observed no available replica")
+            yield Broken(landed.number, f"{event}, although it had observed no available replica of that revision")
         elif not has_address(landed.turn, state, action.revision):
             yield Broken(landed.number, f"{event}, for which the router had no address")
     for turn in facts.turns:
@@ -124,6 +127,7 @@ def _check_empty_routers(turn: Turn) -> Iterator[Broken]:
         if empty and has_address(turn, state, stable) and name not in pointed:
             yield Broken(
                 turn.number,
-                f"{turn.who} observed router {name} routing to {state.active}, which cannot serve, and did not fix it"
-                f" although {stable} had {available(turn, stable)} replicas available",
+                f"{turn.who} observed router {name} routing to {state.active}, which has no available replica,"
+                f" and did not fix it although the stable revision {stable}"
+                f" had {available(turn, stable)} replicas available",
             )

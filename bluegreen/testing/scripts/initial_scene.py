@@ -44,7 +44,10 @@ _NOT_SETTABLE: Final = {"name", "namespace", "strategy", "template", "policy", "
 
 @frozen
 class Scene:
-    """A script's initial state: the rollout, what is already deployed (`begin`), and when new pods become ready."""
+    """The state in which a test script starts.
+
+    It has the rollout, what is already deployed (`begin`), and when new pods become ready (`pods`).
+    """
 
     rollout: Rollout
     begin: str = BEGINNINGS[0]
@@ -211,8 +214,8 @@ def _parse_options(owner: type, source: str) -> tuple[str, dict[str, Any]]:
 def _parse_metric(source: str) -> Metric:
     """Parse a test script's definition of a metric, such as `errors < 0.05, count 3, intervalSeconds 10`.
 
-    By default, the metric's provider gets the metric's name (`errors`). A script can then make the calls for one metric
-    fail without affecting the others.
+    By default, each metric has its own metric provider, named after the metric (`errors`). This lets a script make one
+    metric's provider fail without affecting the other metrics.
     """
     head, options = _parse_options(Metric, source)
     name, _, condition = head.partition(" ")

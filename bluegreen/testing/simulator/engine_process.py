@@ -82,7 +82,7 @@ class EngineProcess:
             self.engine._driving.cancel()
 
     def mend(self) -> None:
-        """Clear all faults of this process."""
+        """Stop injecting faults into this simulated engine process."""
         self.proxy.mend()
         self.kills_after_events.clear()
         self.reader.stale_looks = self.reader.repeats = 0
@@ -152,5 +152,5 @@ class SimulatedReader(WorldReader):
 
 
 def not_live(observation: Any) -> Any:
-    """Return the observation marked as read from a cache."""
+    """Return a copy of an observed router or workload state, flagged as if it had been read from a cache."""
     return evolve(observation, live=False) if isinstance(observation, Observed) else observation

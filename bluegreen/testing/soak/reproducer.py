@@ -1,4 +1,7 @@
-"""Format a failing soak scenario as Python source for a regression test, and as a timeline."""
+"""Format a failed soak test (a long simulation with random faults) as Python source and as a timeline.
+
+The source can be pasted into a regression test.
+"""
 
 from __future__ import annotations
 

@@ -44,10 +44,11 @@ def seconds(most_s: float, least_s: float = 0.0) -> st.SearchStrategy[float]:
 
 @st.composite
 def _moments(draw: st.DrawFn, round_s: Sequence[float]) -> float:
-    """Draw a time in seconds, for a Hypothesis strategy that shrinks to round values.
+    """Draw a time in seconds, in such a way that Hypothesis shrinks it to a round value.
 
-    This picks one of the sorted round values in `round_s`, and sometimes subtracts a random offset. Shrinking removes
-    the offset, so 587.3 becomes 600. It rounds up so that a test which fails only for late times keeps failing.
+    The time is one of the sorted values in `round_s`, sometimes minus a random offset. Shrinking removes the offset, so
+    587.3 becomes 600. Shrinking therefore makes the time later, and a test that fails only for late times keeps
+    failing.
     """
     index = draw(st.integers(0, len(round_s) - 1))
     tenths = round((round_s[index] - round_s[index - 1]) * 10) if index else 0
@@ -62,7 +63,9 @@ def pinned(pins: Pins, **drawn: st.SearchStrategy[Any]) -> dict[str, st.SearchSt
     use instead. Raises `TypeError` if `pins` names a field that is not in `drawn`.
     """
     if unknown := sorted(set(pins) - set(drawn)):
-        raise TypeError(f"no such field: {', '.join(unknown)}; choose from: {', '.join(sorted(drawn))}")
+        raise TypeError(
+            f"cannot override unknown fields: {', '.join(unknown)}; choose from: {', '.join(sorted(drawn))}"
+        )
     return {name: as_strategy(pins[name]) if name in pins else strategy for name, strategy in drawn.items()}
 
 

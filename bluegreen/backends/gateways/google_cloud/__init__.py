@@ -106,7 +106,7 @@ class GoogleCloud:
         name = self._options.active if slot is Slot.ACTIVE else self._options.preview
         if not name:
             raise PermanentBackendError(
-                f"router {self.name} has no preview route", remedy="set previewPathMatcher: NAME"
+                f"router {self.name} has no preview route", remedy="set the router's previewPathMatcher option"
             )
         matcher = url_map.matcher(name)
         active = url_map.matcher(self._options.active)

@@ -45,7 +45,7 @@ class UrlMap:
         if match := next((matcher for matcher in self.matchers if matcher["name"] == name), None):
             return match
         names = [matcher["name"] for matcher in self.matchers]
-        remedy = f"create the path matcher with a host rule that routes to it, or use one of {names}"
+        remedy = f"add that path matcher and a host rule for it to the URL map, or use an existing one: {names}"
         raise PermanentBackendError(f"the URL map {self.name} has no path matcher {name}", remedy=remedy)
 
     def changed(self, *matchers: Matcher) -> dict[str, Any]:
@@ -70,7 +70,8 @@ def stored_revisions(matcher: Matcher) -> dict[str, RevisionId]:
 def with_stored_revisions(matcher: Matcher, services: Mapping[str, RevisionId]) -> Matcher:
     """Return a copy of the path matcher whose description records the revision of each backend service.
 
-    The description also gets a new random value, so that the URL map's fingerprint never repeats.
+    The description also gets a new random value. The URL map's fingerprint, a content hash that Google uses for
+    optimistic locking, therefore never returns to an earlier value.
     """
     pairs = "".join(f" {name}={revision}" for name, revision in sorted(services.items()))
     user_text = _STORED.sub("", matcher.get("description", ""))
@@ -81,7 +82,8 @@ def shown(matcher: Matcher, services: Mapping[str, RevisionId]) -> Shown:
     """Return the revision to which a URL map's path matcher sends requests by default.
 
     `services` maps each backend service to its revision. The result is `NOTHING` if the default route rejects all
-    requests. It is `Foreign` if the route does not lead to exactly one of those services.
+    requests. If the route does not use exactly one of those services, the result is a `Foreign` object that describes
+    where it routes instead.
     """
     action = matcher.get("defaultRouteAction", {})
     if action.get("faultInjectionPolicy", {}).get("abort", {}).get("percentage") == 100:

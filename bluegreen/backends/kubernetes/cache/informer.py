@@ -108,10 +108,10 @@ class Informer:
         return self._mark(namespace, f"/{name}")
 
     def has_strays(self, namespace: str, labels: Mapping[str, str]) -> bool:
-        """Return True if a cached object may have all of `labels`, but lacks the label by which the cache is indexed.
+        """Return True if the cache may hold an object that has all of `labels` but belongs to no rollout yet.
 
-        For ReplicaSets, the index label names their rollout, so this finds those that belong to no rollout yet. It
-        searches each object's JSON text for `labels`, which is quick but may give false positives.
+        Such an object lacks the label that the cache is indexed by, which for ReplicaSets holds the rollout's name. The
+        check only searches each object's JSON text for `labels`, so it is quick but may give false positives.
         """
         pairs = [f"{json.dumps(key)}:{json.dumps(value)}" for key, value in labels.items()]
         return any(all(pair in cached.text for pair in pairs) for cached in self._labelled.of(namespace, ""))
@@ -128,10 +128,10 @@ class Informer:
             self._unseen.add(key, version, (self.mark(*key), self._mark(key[0], ""), self._mark(key[0], f"={label}")))
 
     def lags(self, marks: Iterable[Mark]) -> bool:
-        """Return True if the cache is stale for any of `marks`.
+        """Return True if the cache is known to be out of date for any of the objects that `marks` select.
 
-        Each mark is a key that stands for one object, all objects with a label value, or a whole namespace. The cache
-        is stale if an API response had a newer version of such an object than the watch has delivered so far.
+        Each mark selects one object, all objects with a label value, or a whole namespace. The cache is out of date if
+        an API response had a newer version of such an object than the watch has delivered so far.
         """
         return self._unseen.any(marks)
 
@@ -168,14 +168,15 @@ class Informer:
     # The methods of `ReflectorStore`.
 
     def kept(self, one: Object) -> CachedObject:
-        """Convert an object to its cached form."""
+        """Convert a Kubernetes object from the API server to the `CachedObject` that the cache stores."""
         return CachedObject.of(self.kind, one, self._label)
 
     def listed(self, found: list[CachedObject], version: str) -> None:
         """Replace the cache's content with a complete list, and notify listeners of the differences.
 
-        Callers of `newer` are also woken if they wait on a resourceVersion that the cache had not reached. Their object
-        may have been created and deleted while the watch was down, which the list would not show.
+        This also wakes every task that is waiting for changes after a resourceVersion that the cache had not reached
+        yet. While the watch was down, that task's object may have been created and deleted again, and the list would
+        show no difference.
         """
         known = self.version
         self.refusal = None

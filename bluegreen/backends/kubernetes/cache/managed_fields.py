@@ -23,9 +23,10 @@ def written_by_argo(obj: Object) -> str:
 
 
 def last_controller(obj: Object) -> list[Any]:
-    """Return a minimal `managedFields` list to cache, which has only the Argo Rollouts controller's last write time.
+    """Return a reduced copy of the object's `managedFields`, to save memory in the cache.
 
-    The list is empty if Argo never wrote the object, or if bluegreen has written it since.
+    The list keeps only the time of the Argo Rollouts controller's last write. It is empty if Argo never wrote the
+    object, or if bluegreen has written it since.
     """
     at = written_by_argo(obj)
     return [{"manager": ARGO, "time": at}] if at else []

@@ -66,7 +66,7 @@ async def _wait_until(api: Api, replica_set: Object, holds: Callable[[Object], b
                 await asyncio.sleep(_POLL_S)
                 replica_set = await api.get(REPLICA_SET, namespace, name)
     except TimeoutError as error:
-        message = f"ReplicaSet {namespace}/{name} did not report the new labels on its template and pods in time"
+        message = f"timed out waiting for the status of ReplicaSet {namespace}/{name} to confirm the new pod labels"
         raise BackendError(message) from error
     return replica_set
 

@@ -1,4 +1,4 @@
-"""Keeps a rollout's ReplicaSets in sync with its spec. The engine that runs the rollout does this as it observes."""
+"""Keeps a rollout's ReplicaSets in sync with its spec, each time the rollout's engine reads them."""
 
 from __future__ import annotations
 

@@ -44,7 +44,10 @@ class OldProxies:
         return any(os.path.lexists(self._folder / name) for name in (LIVE, FRONT, *BACKS))
 
     def revision(self, slot: Slot) -> RevisionId | None:
-        """Return the revision that bluegreen 0.1's proxies last sent active or preview traffic (`slot`) to, or None."""
+        """Return the revision that the proxies left by bluegreen 0.1 last routed to, or None if it is not known.
+
+        `slot` selects the active route or the preview route.
+        """
         try:
             back = os.readlink(self._folder / LIVE).partition("/")[0]
             config = json.loads((self._folder / back / "caddy.json").read_text())

@@ -59,7 +59,10 @@ class ReplicaSupervisor:
         return self._store.replica(self._revision.id, self._number)
 
     async def run(self) -> None:
-        """Start the replica, or adopt it from an earlier supervisor, and supervise it until it exits or is removed."""
+        """Start the replica, and supervise it until it exits or is removed.
+
+        If an earlier bluegreen process left the replica running, take it over instead of starting it.
+        """
         with ExitStack() as port:
             while (row := self._row()) is not None:
                 running = await self._find(row)
@@ -119,8 +122,8 @@ class ReplicaSupervisor:
     async def _start(self, row: ReplicaRow, port: ExitStack) -> None:
         """Reserve a free TCP port and start the replica's process on it.
 
-        The reservation keeps other bluegreen processes from assigning the same port. The parameter `port` is not a
-        number but an exit stack: closing it releases the reservation.
+        The reservation keeps other bluegreen processes from assigning the same port. It is added to the `ExitStack`
+        named `port`, and is released when the caller closes that stack.
         """
         port.close()
         number, reserved = reserve_port(self._place, self._store)

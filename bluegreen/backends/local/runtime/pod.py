@@ -79,7 +79,9 @@ class LocalPod:
 def read_pod(
     template: Mapping[str, JSON], *, command: tuple[str, ...] = (), port: int | None = None
 ) -> tuple[LocalPod | None, Findings]:
-    """Parse a pod template. Return the pod, or None if it has errors, and the errors and warnings. Never raises.
+    """Parse a pod template, and return `(pod, findings)`. Never raises.
+
+    `findings` holds the errors and warnings. `pod` is None if there are errors.
 
     `command` is used if the container has no command. `port` is the container port that the Services target, and the
     only port that a probe may name. If `port` is None, a probe may name any port.
@@ -93,7 +95,7 @@ def read_pod(
     containers = spec.get("containers")
     containers = containers if isinstance(containers, list) else []
     if len(containers) != 1 or not isinstance(containers[0], Mapping):
-        message = f"the local backend runs exactly one container, got {len(containers)}"
+        message = f"the local backend runs exactly one container, but the pod has {len(containers)}"
         findings.refuse((*POD, "containers"), message, USE_A_CLUSTER)
         return None, findings
     reader = _ContainerReader(findings, containers[0], port)
@@ -127,8 +129,7 @@ class _ContainerReader:
             self.findings.refuse(
                 (*self.path, "command"),
                 "the container has no command, and the local backend cannot run an image",
-                "add to the RolloutPolicy's spec, with the program that the image would start: "
-                "local: {command: [python, app.py]}",
+                "name the program to run in the RolloutPolicy's spec, for example: local: {command: [python, app.py]}",
             )
         return (*(declared or default), *self.texts(self.container, "args", self.path))
 
@@ -170,7 +171,10 @@ class _ContainerReader:
         if not isinstance(value, Mapping):
             self.findings.refuse(path, "expected an object")
             return None
-        refused = {"postStart": "do this work in the program itself", "stopSignal": "replicas are stopped with SIGTERM"}
+        refused = {
+            "postStart": "run the startup steps in the container's own program instead",
+            "stopSignal": "replicas are always stopped with SIGTERM",
+        }
         self.findings.check_fields(value, path, FieldSupport({"preStop"}, refused))
         if value.get("preStop") is None:
             return None
@@ -180,7 +184,7 @@ class _ContainerReader:
         if not isinstance(value, Mapping):
             self.findings.refuse(path, "expected an object")
             return None
-        refused = {"grpc": "use httpGet, tcpSocket or exec", "tcpSocket": "it has no effect in a lifecycle hook"}
+        refused = {"grpc": "use httpGet, tcpSocket or exec", "tcpSocket": "tcpSocket has no effect in a lifecycle hook"}
         refused = {kind: reason for kind, reason in refused.items() if kind not in kinds}
         self.findings.check_fields(value, path, FieldSupport(kinds | others, refused))
         present = [kind for kind in sorted(kinds) if kind in value]
@@ -193,7 +197,9 @@ class _ContainerReader:
         if kind == "exec":
             command = self.texts(inner, "command", action_path)
             if not command:
-                self.findings.refuse((*action_path, "command"), "expected a command")
+                self.findings.refuse(
+                    (*action_path, "command"), "expected a command to run, as a non-empty list of strings"
+                )
             return Exec(command)
         if kind == "sleep":
             return Sleep(self.number(inner, "seconds", action_path, 0))

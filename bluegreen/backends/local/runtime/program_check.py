@@ -58,7 +58,8 @@ class CommandLine:
                 continue
             for match in _VARIABLE.finditer(argument):
                 if (name := match[1] or match[2]) in self.started.env:
-                    remedy = f"write $({name})" if self.owner == "a replica" else "write [sh, -c, 'PROGRAM ARGUMENT']"
+                    use_shell = "run the command in a shell: [sh, -c, 'PROGRAM ARGUMENT']"
+                    remedy = f"write $({name})" if self.owner == "a replica" else use_shell
                     yield Problem(path, f"{match[0]} is not expanded, because no shell runs this command", remedy)
                     break
 
@@ -69,18 +70,19 @@ class CommandLine:
         name = started.argv[0]
         program = _find(name, started)
         if program is None and "/" in name:
-            yield Problem(path, f"program {folder / name} not found", f"create it, or use a path relative to {folder}")
+            remedy = f"create the file, or use a path relative to {folder}"
+            yield Problem(path, f"program {folder / name} not found", remedy)
         elif program is None:
-            remedy = f"write ./{name}" if (folder / name).is_file() else "install it, or use its full path"
+            remedy = f"write ./{name}" if (folder / name).is_file() else "install the program, or use its full path"
             yield Problem(path, f"program {name} not found in the PATH of {self.owner}", remedy)
         elif not os.access(program, os.X_OK):
             yield Problem(path, f"{program} is not executable", f"run chmod +x {program}")
-        elif problem := _script_problem(program, started):
+        elif problem := _script_problem(program, started, self.owner):
             yield Problem(path, *problem)
         elif _INTERPRETER.fullmatch(program.name) and len(started.argv) > 1 and _SCRIPT.fullmatch(started.argv[1]):
             script = folder / started.argv[1]
             if not script.exists():
-                remedy = f"create it, or use a path relative to {folder}"
+                remedy = f"create the file, or use a path relative to {folder}"
                 yield Problem(self.paths[1], f"file {script} not found", remedy)
 
 
@@ -93,7 +95,8 @@ def program_warnings(rollout: Rollout, pod: LocalPod) -> Iterator[Problem]:
         yield from _exec_action_warnings(pod, started)
     else:
         message = f"working directory {started.folder} does not exist, so no replica can start"
-        yield Problem((*_CONTAINER, "workingDir"), message, f"create it, or use another path, relative to {home}")
+        remedy = f"create the directory, or use a path relative to {home}"
+        yield Problem((*_CONTAINER, "workingDir"), message, remedy)
     yield from _hook_warnings(rollout, home)
 
 
@@ -142,8 +145,11 @@ def _find(name: str, started: Launch) -> Path | None:
     return next((file for file in files if os.access(file, os.X_OK)), next(iter(files), None))
 
 
-def _script_problem(path: Path, started: Launch) -> tuple[str, str] | None:
-    """Return why the kernel cannot run this script, and the remedy. Return None for a binary or a valid script."""
+def _script_problem(path: Path, started: Launch, owner: str) -> tuple[str, str] | None:
+    """Return why the kernel cannot run this script, and the remedy. Return None for a binary or a valid script.
+
+    `owner` names the replica or hook that runs the script, for use in the message.
+    """
     try:
         with path.open("rb") as file:
             head = file.read(_FIRST_LINE_MAX)
@@ -156,7 +162,7 @@ def _script_problem(path: Path, started: Launch) -> tuple[str, str] | None:
     line = head[2:].split(b"\n")[0].decode(errors="replace")
     if line.endswith("\r"):
         message = f"{path} has Windows line endings, so the carriage return becomes part of its #! line"
-        return message, "save it with Unix line endings (LF)"
+        return message, "save the file with Unix line endings (LF)"
     arguments = line.split()
     if not arguments or not Path(started.folder, arguments[0]).exists():
         if not arguments:
@@ -167,6 +173,6 @@ def _script_problem(path: Path, started: Launch) -> tuple[str, str] | None:
             (argument for argument in arguments[1:] if not argument.startswith("-") and "=" not in argument), ""
         )
         if interpreter and _find(interpreter, started) is None:
-            message = f"{path} needs the interpreter {interpreter}, which is not in the PATH of a replica"
-            return message, "install it, or use its full path in the #! line"
+            message = f"{path} needs the interpreter {interpreter}, which is not in the PATH of {owner}"
+            return message, "install the interpreter, or use its full path in the #! line"
     return None

@@ -1,6 +1,7 @@
-"""Writes the status of a Rollout object, including the record.
+"""Writes the status of a Rollout object, which includes the record.
 
-A single write saves the record, updates the status for clients, and acknowledges their requests.
+A single write saves the record, updates the fields that clients such as kubectl read, and acknowledges user requests
+such as promote or abort.
 """
 
 from __future__ import annotations
@@ -94,7 +95,10 @@ class StatusStore:
         self._object = {}
 
     def stored_record(self, body: Object) -> Record | None:
-        """Return the record in the status of `body`, or None. Raises the same errors as `load_record`."""
+        """Return the record in the status of the Rollout object `body`, or None if it has none.
+
+        Raises `RecordDamaged` if the record cannot be parsed, or `RecordFromTheFuture` if its schema is too new.
+        """
         if (text := record_text(body)) != self._parsed[0]:
             self._parsed = text, record_in(body)
         return self._parsed[1]
@@ -115,7 +119,10 @@ class StatusStore:
     def build_status(
         self, body: Object, spec: ResolvedSpec, record: Record, snapshot: Snapshot | None
     ) -> dict[str, Any]:
-        """Return the new status for the Rollout `body`, with the spec's errors, warnings and default policies."""
+        """Return the new status for the Rollout object `body`, built from the record and the snapshot.
+
+        The status also reports the spec's errors and warnings, and which default RolloutPolicies apply.
+        """
         now = self._now()
         status = status_of(body, spec.rollout, record, snapshot, now, wrong=spec.problems, warnings=spec.warnings)
         status["conditions"] = spec.defaults.update_conditions(status["conditions"], record, now)
@@ -141,7 +148,7 @@ class StatusStore:
         return self.version
 
     async def write_status(self, body: Object, status: dict[str, Any]) -> None:
-        """Write a new status together with the current record of `body`."""
+        """Write `status` to the Rollout object `body`, and include the rollout's current record in the same write."""
         self.track(body)
         await self._write(status, self.current_record(body), self.version)
 

@@ -1,6 +1,6 @@
-"""Throttles the writes that no client waits for: replica counts in the status, and annotations.
+"""Throttles low-priority writes to a Rollout object: replica counts in the status, and annotations.
 
-Each of these writes costs the API server as much as a write that advances a release.
+No client waits for these writes, but each costs the API server as much as a write that advances a release.
 """
 
 from __future__ import annotations
@@ -48,11 +48,11 @@ class WritePace:
         return min(YIELD_S / 2, self._yields_since_s + YIELD_S - self._clock.uptime_s())
 
     def wrote_status(self) -> None:
-        """Note that the status is being written now."""
+        """Remember that the Rollout's status is being written now, so that low-priority writes are postponed."""
         self._written_s = self._clock.uptime_s()
 
     def stepped(self) -> None:
-        """Note that an engine step has just written the status. This restarts the timers that throttle other writes."""
+        """Restart the timers that throttle low-priority writes. Call this after the engine has written the status."""
         self.wrote_status()
         self._yields_since_s = None
 
@@ -65,7 +65,7 @@ class WritePace:
         return self._clock.uptime_s() < self._written_s + COUNTS_S or self.yields()
 
     def yields(self) -> bool:
-        """Return True if a low-priority write should be postponed because other objects are waiting for a worker."""
+        """Return True if a low-priority write should be postponed, because the controller has a backlog of work."""
         if not self._busy():
             self._yields_since_s = None
             return False

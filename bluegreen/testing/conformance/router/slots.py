@@ -14,7 +14,10 @@ async def observe_changes_nothing(harness: RouterHarness) -> None:
     before = _slots_and_versions(await harness.observe())
     for _ in range(3):
         after = _slots_and_versions(await harness.observe())
-        must(after == before, f"observe changed the routes or their concurrency tokens from {before} to {after}")
+        must(
+            after == before,
+            f"observe() must be read-only, but the routes or their concurrency tokens went from {before} to {after}",
+        )
 
 
 def _slots_and_versions(state: RouterState) -> tuple[object, ...]:
@@ -26,7 +29,7 @@ async def the_other_slot_stays(harness: RouterHarness) -> None:
     for slot in (slots := await harness.begin()):
         state = await harness.point(slot, harness.b)
         if len(slots) > 1:
-            must_route_to(state, other_slot(slot), harness.a, f"after only {slot} was changed")
+            must_route_to(state, other_slot(slot), harness.a, f"after only the {slot} route was changed")
         await harness.point(slot, harness.a)
 
 
@@ -37,7 +40,7 @@ async def own_writes_are_seen(harness: RouterHarness) -> None:
             await harness.point(slot, revision)
             if harness.stage.another is not None:
                 state = await harness.observe(harness.stage.another)
-                must_route_to(state, slot, revision, "on a second adapter, right after a write")
+                must_route_to(state, slot, revision, "when read through a second adapter right after a write")
 
 
 async def versions_are_new(harness: RouterHarness) -> None:
@@ -75,12 +78,12 @@ async def old_versions_are_refused(harness: RouterHarness) -> None:
 
 async def _must_reject(harness: RouterHarness, slot: Slot, revision: RevisionId, version: str) -> None:
     before = await harness.observe()
-    what = f"switching the {slot} route with a stale or unknown concurrency token"
-    await harness.calls.refused(harness.adapter.point(slot, revision, if_version=version), what)
+    stale_write = f"switching the {slot} route with a stale or unknown concurrency token"
+    await harness.calls.refused(harness.adapter.point(slot, revision, if_version=version), stale_write)
     after = await harness.observe()
     for checked_slot in Slot:
-        must_route_to(after, checked_slot, revision_at(before, checked_slot), f"after {what} was rejected")
-    must(after.token(slot) == before.token(slot), f"{what} was rejected, but changed the concurrency token")
+        must_route_to(after, checked_slot, revision_at(before, checked_slot), f"after {stale_write} was rejected")
+    must(after.token(slot) == before.token(slot), f"{stale_write} was rejected, but changed the concurrency token")
 
 
 async def edits_are_seen(harness: RouterHarness) -> None:

@@ -26,7 +26,7 @@ async def revision_ids_are_stable(harness: WorkloadsHarness) -> None:
     It must not depend on the adapter instance, on which other revisions exist, or on other fields of the rollout.
     """
     names = [await harness.name(rollout) for rollout in (harness.a, harness.b, harness.c)]
-    must(len(set(names)) == len(names), f"three different templates must have three revision ids, got {names}")
+    must(len(set(names)) == len(names), f"three different pod templates must get different revision ids, got {names}")
     await harness.ensure(harness.a, 1)
     await harness.ensure(harness.b, 1)
     again = [await harness.name(rollout) for rollout in (harness.a, harness.b, harness.c)]
@@ -41,12 +41,12 @@ async def revision_ids_are_stable(harness: WorkloadsHarness) -> None:
 
 
 async def observe_changes_nothing(harness: WorkloadsHarness) -> None:
-    """Check that `observe` is read-only, even for a rollout whose pod template has no revision yet."""
+    """Check that the adapter's `observe` changes nothing, even if the rollout's pod template has no revision yet."""
     await harness.ensure(harness.a, 2)
     before = _revision_summary(await harness.observe())
     for rollout in (harness.a, harness.b, harness.a):
         after = _revision_summary(await harness.observe(rollout))
-        must(after == before, f"observe changed the revisions from {before} to {after}")
+        must(after == before, f"observe() must be read-only, but the revisions changed from {before} to {after}")
 
 
 async def ensure_creates_only_its_template(harness: WorkloadsHarness) -> None:
@@ -59,12 +59,12 @@ async def ensure_creates_only_its_template(harness: WorkloadsHarness) -> None:
     b = await harness.name(harness.b)
     await harness.calls.refused(
         harness.adapter.ensure(harness.a, b, 1),
-        "ensure() of a new revision that does not match the rollout's pod template",
+        "calling ensure() for a new revision that does not match the rollout's pod template",
     )
-    must(not (await harness.observe()).revisions, "ensure was rejected, but still created a revision")
+    must(not (await harness.observe()).revisions, "ensure() raised an error, but still created a revision")
     created = await harness.ensure(harness.a, 1)
     must(created.id == a, f"ensure() created revision {created.id} instead of the requested revision {a}")
-    what = "ensure of an existing revision after the template changed"
+    what = "calling ensure() for an existing revision after the template changed"
     await harness.calls.done(harness.adapter.ensure(harness.b, a, 2), what)
     state = await harness.observe()
     ids = [revision.id for revision in state.revisions]
@@ -76,7 +76,7 @@ async def ensure_never_scales_down(harness: WorkloadsHarness) -> None:
     """Check that the adapter's `ensure`, which creates or scales up a revision, never reduces the replica count."""
     for requested, expected in ((2, 2), (1, 2), (0, 2), (3, 3), (2, 3)):
         revision = await harness.ensure(harness.a, requested)
-        must_have_replicas(revision, expected, f"after ensure {requested}, which must never scale down")
+        must_have_replicas(revision, expected, f"after ensure(replicas={requested}), which must never scale down")
 
 
 async def retire_never_scales_up(harness: WorkloadsHarness) -> None:
@@ -84,7 +84,7 @@ async def retire_never_scales_up(harness: WorkloadsHarness) -> None:
     await harness.ensure(harness.a, 2)
     for requested, expected in ((3, 2), (1, 1), (2, 1), (0, 0), (1, 0)):
         revision = await harness.retire(harness.a, requested)
-        must_have_replicas(revision, expected, f"after retire to {requested}, which must never scale up")
+        must_have_replicas(revision, expected, f"after retire(replicas={requested}), which must never scale up")
 
 
 async def forget_requires_zero_replicas(harness: WorkloadsHarness) -> None:
@@ -94,9 +94,10 @@ async def forget_requires_zero_replicas(harness: WorkloadsHarness) -> None:
     """
     first = await harness.ensure(harness.a, 1)
     await harness.calls.refused(
-        harness.adapter.forget(first.id, if_version=first.version), "forget of a revision with replicas"
+        harness.adapter.forget(first.id, if_version=first.version),
+        "calling forget() for a revision that still has replicas",
     )
-    must_have_replicas(await harness.revision(harness.a), 1, "after a rejected forget")
+    must_have_replicas(await harness.revision(harness.a), 1, "after forget() refused to delete the revision")
     await harness.ensure(harness.b, 1)
     await harness.remove(harness.a)
     left = [revision.id for revision in (await harness.observe()).revisions]
@@ -104,14 +105,19 @@ async def forget_requires_zero_replicas(harness: WorkloadsHarness) -> None:
         left == [await harness.name(harness.b)],
         f"deleting one of two revisions must leave only the other, but left {left}",
     )
-    await harness.calls.done(harness.adapter.forget(first.id, if_version=first.version), "forget of a deleted revision")
-    must_have_replicas(await harness.revision(harness.b), 1, "after forget of another revision")
+    await harness.calls.done(
+        harness.adapter.forget(first.id, if_version=first.version), "calling forget() for an already deleted revision"
+    )
+    must_have_replicas(await harness.revision(harness.b), 1, "after forget() deleted another revision")
 
 
 async def ordinals_grow(harness: WorkloadsHarness) -> None:
     """Check that a revision's sequence number (`ordinal`) never changes, and that a new revision gets the highest."""
     before = [(await harness.ensure(rollout, 1)).ordinal for rollout in (harness.a, harness.b)]
-    must(before[0] < before[1], f"revision ordinals must increase, but {before[0]} was followed by {before[1]}")
+    must(
+        before[0] < before[1],
+        f"revision sequence numbers (ordinals) must increase, but {before[0]} was followed by {before[1]}",
+    )
     await harness.ensure(harness.a, 2)
     await harness.retire(harness.a, 0)
     after = [(await harness.revision(rollout)).ordinal for rollout in (harness.a, harness.b)]
@@ -121,7 +127,10 @@ async def ordinals_grow(harness: WorkloadsHarness) -> None:
     )
     await harness.remove(harness.a)
     again = (await harness.ensure(harness.a, 1)).ordinal
-    must(again > after[1], f"a recreated revision must get the highest ordinal: got {again}, but {after[1]} exists")
+    must(
+        again > after[1],
+        f"a recreated revision must get the highest sequence number (ordinal): got {again}, but {after[1]} is in use",
+    )
     must(
         (await harness.revision(harness.b)).ordinal == after[1],
         "creating a revision changed another revision's sequence number (ordinal)",
@@ -137,10 +146,15 @@ async def observe_reports_availability(harness: WorkloadsHarness) -> None:
     )
     first = await harness.until_available(harness.a, 2)
     addresses = first.addresses
-    must(addresses == tuple(sorted(set(addresses))), f"addresses must be sorted and unique, got {addresses}")
-    must(len(addresses) in (0, 2), f"two available replicas must have two addresses or none, got {addresses}")
+    must(
+        addresses == tuple(sorted(set(addresses))), f"a revision's addresses must be sorted and unique, got {addresses}"
+    )
+    must(
+        len(addresses) in (0, 2),
+        f"a revision with two available replicas must report two addresses or none, got {addresses}",
+    )
     have_ports = all(address.rpartition(":")[2].isdigit() for address in addresses)
-    must(have_ports, f"addresses must have the form host:port, got {addresses}")
+    must(have_ports, f"a revision's addresses must have the form host:port, got {addresses}")
     await harness.ensure(harness.b, 1)
     other = await harness.until_available(harness.b, 1)
     must(other.template == harness.b.template, f"revision {other.id} reports the wrong template: {other.template!r}")

@@ -63,7 +63,8 @@ def _stuck_by_declaration(evidence: Evidence) -> Iterator[Answer]:
         ready = span(evidence.assumptions.ready_s + rollout.min_ready_seconds)
         deadline = span(rollout.progress_deadline_seconds)
         message = (
-            f"No build can be available in time: a replica takes {ready}, and the progress deadline is {deadline}."
+            f"No new revision can become available in time: a replica takes {ready}, "
+            f"and the progress deadline is {deadline}."
         )
         yield STUCK.fault("too-slow", message, "raise spec.progressDeadlineSeconds", evidence.get("good"))
     yield from _shortened_guesses(evidence)
@@ -87,10 +88,10 @@ def _shortened_guesses(evidence: Evidence) -> Iterator[Answer]:
         if name in assumed.fitted:
             limit = span(limit_s, exactly=True)
             message = (
-                f"{_GUESSED[name]} was not given, so {assumed.written(name)} is assumed. At {limit} or more, "
-                f"{field_name} would expire and no build could be promoted."
+                f"{_GUESSED[name]} was not given, so {assumed.written(name)} is assumed. If the real time is {limit} "
+                f"or more, {field_name} expires and no revision can be promoted."
             )
-            remedy = f"measure the real time and pass --assume {name}=TIME; {name}={limit} would be a fault"
+            remedy = f"measure the real time and pass --assume {name}=TIME; {name}={limit} would be reported as a fault"
             yield STUCK.warning("too-slow", message, remedy)
 
 
@@ -105,7 +106,10 @@ def _good_build(evidence: Evidence) -> Iterator[Answer]:
     last = evidence.good.last
     if evidence.good.healthy_at_s is None and not too_slow(evidence.rollout, evidence.assumptions):
         phase = f"{last.phase} ({last.reason})" if last.reason else last.phase
-        message = f"A good build is never promoted: the release ends in phase {phase}. {_as_sentence(last.message)}"
+        message = (
+            f"Even a healthy revision is never promoted: the release ends in phase {phase}. "
+            f"{_as_sentence(last.message)}"
+        )
         yield STUCK.fault("never-promoted", message, "replay the scenario to see what the release is waiting for", good)
 
 
@@ -124,12 +128,15 @@ def _waits_for_operator(evidence: Evidence) -> Iterator[Answer]:
         return
     remedy = "set autoPromotionSeconds to promote automatically after a delay"
     if assumptions.promote_s is None:
-        message = "A release waits indefinitely: autoPromotionEnabled is false, and no operator is assumed to promote."
+        message = (
+            "A release waits indefinitely: autoPromotionEnabled is false, and this check assumes that no operator "
+            "promotes it manually."
+        )
         yield STUCK.fault("gate-without-deadline", message, remedy, unattended)
     else:
         message = (
             f"A release waits indefinitely until an operator promotes it (assumed to take "
-            f"{span(assumptions.promote_s)}). Both builds keep running in the meantime."
+            f"{span(assumptions.promote_s)}). The old and new revisions both keep running in the meantime."
         )
         yield STUCK.warning("waits-for-a-person", message, remedy, unattended)
 
@@ -146,7 +153,10 @@ def _held_by_hooks(evidence: Evidence) -> Iterator[Answer]:
     if never is not None and never.outcome.last.phase not in ("Paused", "Promoting"):
         never = None  # Another hook aborted the release first.
     if held:
-        message = f"{_hook_names(held)} can block the release indefinitely: with onDeadline: hold, no deadline ends it."
+        message = (
+            f"{_hook_names(held)} can block the release indefinitely, because with onDeadline: hold the release "
+            "keeps waiting after the hook's deadline."
+        )
         remedy = "set onDeadline: abort, or onDeadline: continue if the hook is optional"
         yield STUCK.fault("gate-without-deadline", message, remedy, never)
     patience_s = evidence.assumptions.patience_s
@@ -161,13 +171,16 @@ def _deadline_too_long(
 ) -> Answer:
     """Return the finding for a deadline that is longer than the acceptable wait (`--assume patience=TIME`).
 
-    The finding is a FAULT if the user set `patience`, or if `deadline_s` is over 24 hours, the maximum for `patience`.
-    Otherwise it is only a WARNING. `name` is the finding's id, and `shown` is a simulation that demonstrates it.
+    The finding is a FAULT if the user set `patience`. It is also a FAULT if `deadline_s` is over 24 hours, because
+    `patience` cannot be set higher than that. Otherwise it is a WARNING.
+
+    `name` is the finding's id, and `shown` is a simulation that demonstrates the problem.
     """
     if evidence.assumptions.guessed("patience") and deadline_s <= LONGEST_S:
         patience = evidence.assumptions.written("patience")
         message += (
-            f" The {patience} limit on waiting is only a default: with --assume patience={patience} this is a fault."
+            f" This is only a warning, because the longest acceptable wait ({patience}) is a default. "
+            f"Pass --assume patience={patience} to report it as a fault."
         )
         return STUCK.warning(name, message, remedy, shown)
     return STUCK.fault(name, message, remedy, shown)
@@ -188,15 +201,16 @@ def _without_progress(evidence: Evidence) -> Iterator[Answer]:
         years = deadline_s // (365 * 86400)
         deadline = counted(years, "year") if years else span(deadline_s)
         message = (
-            f"A build that never becomes ready stays Progressing, because the progress deadline is {deadline}. "
-            f"No problem is reported in that time."
+            f"If a new revision never becomes ready, the rollout stays Progressing and reports no problem until the "
+            f"progress deadline, which is {deadline}."
         )
         remedy = "set a shorter deadline, for example progressDeadlineSeconds: 600"
         yield _deadline_too_long(evidence, deadline_s, "no-progress-deadline", message, remedy, never)
     elif not rollout.progress_deadline_abort:
         message = (
-            f"A build that never becomes ready is marked Degraded after {span(deadline_s)}, but is not aborted. The "
-            f"release continues if the build recovers, or ends when an operator aborts it. Live traffic is unaffected."
+            f"If a new revision never becomes ready, the release is marked Degraded after {span(deadline_s)}, but is "
+            "not aborted. The release continues if the revision recovers, or ends when an operator aborts it. "
+            "Live traffic is unaffected."
         )
         yield STUCK.warning(
             "held-not-aborted", message, "set progressDeadlineAbort: true to abort automatically", never
@@ -217,10 +231,10 @@ def _without_verdict(evidence: Evidence) -> Iterator[Answer]:
         return
     names = [result.outcome.last.gate for result in waits]
     live = [result for result in waits if result.outcome.keeps_traffic]
-    are = with_verb(names, "is inconclusive and waits", "are inconclusive and wait")
-    message = f"When there is no metric data, {are} indefinitely for an operator."
+    gates_wait = with_verb(names, "is inconclusive and waits", "are inconclusive and wait")
+    message = f"When there is no metric data, {gates_wait} indefinitely for an operator."
     if live:
-        message += " If that happens after traffic has moved, the unverified build stays live in the meantime."
+        message += " If that happens after traffic has moved, the unverified revision stays live in the meantime."
     shown = (live or waits)[0]
     remedy = "set onNoData: fail in policy.metrics to abort automatically"
     yield STUCK.warning("no-verdict", message, remedy, shown, describe_evidence(waits))
@@ -229,7 +243,10 @@ def _without_verdict(evidence: Evidence) -> Iterator[Answer]:
 def _frozen_releases(evidence: Evidence) -> Iterator[Answer]:
     if evidence.rollout.policy.on_failure is OnFailure.FREEZE:
         frozen = [result for result in evidence.results.values() if result.outcome.last.reason == "Frozen"]
-        message = "A failure after the promotion freezes the release. A bad build stays live until an operator acts."
+        message = (
+            "With onFailure: freeze, a failure after the promotion is not rolled back. "
+            "A faulty revision stays live until an operator acts."
+        )
         remedy = "set onFailure: rollback to roll back automatically"
         yield STUCK.warning("freezes", message, remedy, frozen[0] if frozen else None)
 
@@ -264,7 +281,7 @@ def _load_per_replica(evidence: Evidence, name: str, load: LoadPlan, preview: in
     )
     enough = f"previewReplicaCount: {math.ceil(load.rate / capacity)}" if capacity else ""
     if capacity is not None and rate > capacity:
-        message = f"{summary}, but a replica can handle only {capacity:g}. Even a good build fails the load test."
+        message = f"{summary}, but a replica can handle only {capacity:g}. Even a healthy revision fails the load test."
         remedy = f"set {enough}, or lower the rate to {capacity * preview:g} or less"
         return PREVIEW.fault("preview-too-small", message, remedy, evidence.get("preview-overloaded"))
     if capacity is not None:
@@ -274,11 +291,12 @@ def _load_per_replica(evidence: Evidence, name: str, load: LoadPlan, preview: in
     live_rate = load.rate / replicas
     equivalent_rate = load.rate * replicas / preview
     message = (
-        f"{summary}. The {replicas} live replicas would get {live_rate:.3g} each, so the test corresponds to a live "
-        f"load of {equivalent_rate:g} per second. If a replica cannot handle {rate:.3g}, even a good build fails."
+        f"{summary}. The {replicas} live replicas would get {live_rate:.3g} each at that rate, so the test is as "
+        f"demanding as {equivalent_rate:g} live requests per second. If a replica cannot handle {rate:.3g} per "
+        "second, even a healthy revision fails the test."
     )
     remedy = (
-        f"set previewReplicaCount: {replicas}, or choose a rate for {counted(preview, 'replica')}; "
+        f"set previewReplicaCount: {replicas}, or lower the rate to suit {counted(preview, 'replica')}; "
         f"pass --assume capacity=RPS to state what one replica can handle"
     )
     return PREVIEW.warning("preview-smaller", message, remedy, evidence.get("preview-overloaded"))

@@ -53,7 +53,7 @@ class Root:
         return _named(service.removeprefix(own)) if service.startswith(own) and not self.subsets else None
 
     def pointed(self, destination: Object, revision: RevisionId | Nothing) -> Object:
-        """Return the destination changed to route to this revision, or to no pods."""
+        """Return a copy of a VirtualService destination that routes to `revision`, or to no pods for `NOTHING`."""
         name = NO_REVISION if isinstance(revision, Nothing) else revision
         if self.subsets:
             return {**destination, "subset": name}
@@ -61,7 +61,7 @@ class Root:
         return {**destination, "host": f"{self.service}-{name}{dot}{domain}"}
 
     def whole(self, destination: Object) -> Object:
-        """Return the destination changed to route to all revisions."""
+        """Return a copy of a VirtualService destination that routes to the pods of all revisions."""
         if self.subsets:
             return {key: value for key, value in destination.items() if key != "subset"}
         _, dot, domain = destination["host"].partition(".")
@@ -112,18 +112,18 @@ def _age(rule: Object) -> tuple[str, str]:
 
 
 class RevisionDestinations(Protocol):
-    """Creates a route destination for each revision."""
+    """Manages the Istio destinations through which routes reach each revision: one subset or Service per revision."""
 
     async def read(self) -> Root:
-        """Read the existing destinations."""
+        """Return a summary of the existing destinations, including which revisions have a subset or Service."""
         ...
 
     async def ensure_only(self, revisions: Collection[RevisionId]) -> None:
-        """Create destinations for these revisions, and remove those of all others."""
+        """Create a subset or Service for each of these revisions, and remove those of all other revisions."""
         ...
 
     async def changed(self, caches: Informers, version: str) -> None:
-        """Wait until the destinations may have changed after this resourceVersion."""
+        """Wait until the revisions' subsets or Services may have changed after the resourceVersion `version`."""
         ...
 
 
@@ -152,9 +152,9 @@ class SubsetDestinations:
         namespace = self._client.namespace
         if names := hiding_rules(rule, await self._client.all(DESTINATION_RULE), namespace):
             raise PermanentBackendError(
-                f"no proxy would receive the subsets of DestinationRule {namespace}/{self._rule}: {', '.join(names)} "
-                "is newer, and has the same host but a different exportTo",
-                remedy="give both the same exportTo, so that Istio merges them",
+                f"Istio would ignore the subsets of DestinationRule {namespace}/{self._rule}, because a newer "
+                f"DestinationRule has the same host but a different exportTo: {', '.join(names)}",
+                remedy="give these DestinationRules the same exportTo, so that Istio merges them",
             )
 
     async def changed(self, caches: Informers, version: str) -> None:
@@ -165,5 +165,5 @@ class ServiceDestinations(RevisionServices):
     """Gives each revision its own Service for Istio to route to, as an alternative to DestinationRule subsets."""
 
     async def read(self) -> Root:
-        """Read the existing destinations."""
+        """Return a summary of the existing destinations, including which revisions have their own Service."""
         return Root(self._root, self._namespace, subsets=False, revisions=await self.revisions())

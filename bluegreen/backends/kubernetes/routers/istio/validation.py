@@ -1,4 +1,4 @@
-"""Finds why a VirtualService cannot be switched.
+"""Finds the reasons why the `istio` router cannot use a VirtualService to switch traffic between revisions.
 
 For example, a route is missing, is delegated, or points to a Service that another router switches.
 """
@@ -27,7 +27,10 @@ def problems(virtual_service: Object, rollout: Rollout, options: Options, root: 
     switched = switched_services(rollout)
     errors = list(_missing_route_problems(virtual_service, options))
     if root is not None and root.service in switched:
-        message = f"the subsets belong to Service {root.service}, whose selector the `service` router switches"
+        message = (
+            f"the subsets belong to Service {root.service}, whose selector the `service` router switches, "
+            "so Istio could reach only one revision at a time"
+        )
         errors.append(Problem((), message, "set the DestinationRule's host to a Service that selects all revisions"))
         root = None
 
@@ -63,11 +66,11 @@ def _missing_route_problems(virtual_service: Object, options: Options) -> Iterat
     for kind, matches in (("tls", options.tls_routes), ("tcp", options.tcp_routes)):
         for match in matches:
             if not any(picks(match, route) for route in routes if route.kind == kind):
-                what = f"port {match.port}" if match.port else ", ".join(sorted(match.sni_hosts))
+                port_or_hosts = f"port {match.port}" if match.port else ", ".join(sorted(match.sni_hosts))
                 yield Problem(
                     ("spec", kind),
-                    f"no route has a match for {what}",
-                    "select an existing route, or remove this entry from the router's options",
+                    f"no route has a match for {port_or_hosts}",
+                    f"correct or remove that entry in the `istio` router's {kind}Routes option",
                 )
 
 
@@ -82,8 +85,8 @@ def _in_series_problems(route: Route, rollout: Rollout, root: Root | None) -> li
             unswitched = root.service if root else f"{service}-all"
             message = f"this route points to Service {service}, whose selector the `service` router already switches"
             remedy = (
-                "remove the `istio` router, which this VirtualService does not need; or, to let Istio switch, "
-                f"write `host: {unswitched}`, a Service that selects all revisions"
+                "only one router may switch this traffic: remove the `istio` router, "
+                f"or write `host: {unswitched}`, a Service that selects all revisions"
             )
             return [Problem(("spec", route.kind, route.index), message, remedy)]
     return []
@@ -106,4 +109,5 @@ def _no_route_problems(route: Route, root: Root | None) -> list[Problem]:
         return [Problem(path, f"this route is delegated to VirtualService {route.delegate}", remedy)]
     if root is None or any(root.shown(destination) is not None for destination in route.live):
         return []
-    return [Problem(path, f"it routes no traffic to Service {root.service}", f"write `host: {root.service}` in it")]
+    remedy = f"write `host: {root.service}` in the route's destination"
+    return [Problem(path, f"this route sends no traffic to Service {root.service}", remedy)]
