@@ -32,10 +32,10 @@ def installed(group: str) -> tuple[str, ...]:
 
 
 def check_of(plugin: Any) -> Callable[[Mapping[str, Any]], Iterable[Any]] | None:
-    """Return the function with which a metric provider plugin validates a query, or None if it has none.
+    """Return the `check` method with which a metric provider plugin validates a query, or None if it has none.
 
-    Queries are validated before any provider is constructed, so plugins should define it as a static or class method.
-    If a plugin defines an instance method, its `self` is an object whose `__init__` has not run.
+    Queries are validated before any provider is constructed, so `check` should be a static or class method. If it is an
+    instance method, it is called on an instance whose `__init__` has not run.
     """
     method = getattr_static(plugin, "check", None)
     if isinstance(plugin, type) and isfunction(method):
@@ -44,7 +44,7 @@ def check_of(plugin: Any) -> Callable[[Mapping[str, Any]], Iterable[Any]] | None
 
 
 def secret_refs_of(plugin: Any, query: Mapping[str, Any]) -> Mapping[SecretKeyRef, bool]:
-    """Return the Secret keys that a metric provider plugin reads for `query` without the query naming them.
+    """Return the Secret keys that a metric provider plugin needs for `query`, but that the query does not name.
 
     An example is a default Secret that holds the provider's API token. The result maps each key to True if it is
     required, and to False if it is optional.
@@ -85,11 +85,13 @@ def make_gate(spec: GateSpec) -> Gate:
     except NoSuchPlugin as error:
         raise SpecError([Problem((), str(error), "install the plugin's dependencies")]) from error
     except KeyError as error:
-        raise SpecError([Problem((), f"{error.args[0]!r} is missing", "check this gate's options")]) from error
+        message = f"the option {error.args[0]!r} is missing"
+        raise SpecError([Problem((), message, "add the missing option to this gate")]) from error
     except (TypeError, ValueError) as error:
-        raise SpecError([Problem((), str(error), "check this gate's options")]) from error
+        remedy = f"correct this gate's options, which the {spec.kind} plugin rejected"
+        raise SpecError([Problem((), str(error), remedy)]) from error
     if gate.name != spec.name:
-        message = f"the plugin named its gate {gate.name!r} instead of {spec.name!r}"
+        message = f"the {spec.kind} plugin returned a gate named {gate.name!r}, but the declared name is {spec.name!r}"
         raise SpecError([Problem((), message, "report this to the plugin's authors")])
     return gate
 

@@ -76,9 +76,11 @@ class Actor:
     async def carry_out(self, rollout: Rollout, actions: tuple[Action, ...], saved_at_s: float) -> bool:
         """Run the actions of a decision, concurrently if they affect different objects.
 
-        Return True if the caller must observe again, because an action hit a write conflict or was dropped as stale.
-        `saved_at_s` is when the decision was saved, in seconds of engine uptime, and determines whether an action is
-        stale. Failures are never raised. Call `troubles` to list them.
+        `saved_at_s` is when the decision was saved, in seconds of engine uptime. An action is skipped if the decision
+        is too old by the time the action would start.
+
+        Return True if the caller must take a new snapshot, because an action was skipped for that reason or hit a write
+        conflict. Failed actions never raise. Call `troubles` to list them.
         """
         groups: dict[str, list[Action]] = {}
         for action in actions:

@@ -43,7 +43,8 @@ def with_uptime(clock: Any) -> Clock:
     A custom clock that still uses the method's deprecated name, `lived_s`, is wrapped in an adapter.
     """
     if not hasattr(clock, "uptime_s"):
-        warnings.warn("Clock.lived_s is now Clock.uptime_s", DeprecationWarning, stacklevel=3)
+        message = "Clock.lived_s is now Clock.uptime_s: rename the method in your clock class"
+        warnings.warn(message, DeprecationWarning, stacklevel=3)
         clock = SimpleNamespace(started_at=clock.started_at, now=clock.now, uptime_s=clock.lived_s)
     return cast(Clock, clock)
 

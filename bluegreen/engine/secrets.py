@@ -40,7 +40,9 @@ async def secrets_of(backend: Backend, wanted: Mapping[str, SecretKeyRef]) -> di
     if backend.secrets is None:
         names = ", ".join(f"{ref.name}/{ref.key}" for ref in wanted.values())
         remedy = "pass --secrets DIRECTORY, or use a backend that has secrets"
-        raise PermanentBackendError(f"cannot read {names}: no source of secrets is configured", remedy=remedy)
+        raise PermanentBackendError(
+            f"cannot read the secret {names}: no source of secrets is configured", remedy=remedy
+        )
     return {f"args.{name}": await backend.secrets.read(ref.name, ref.key) for name, ref in wanted.items()}
 
 
@@ -108,8 +110,9 @@ def _base64(secret: str) -> set[str]:
 def _fragments(secret: str) -> set[str]:
     """Return the parts of a secret that could remain in truncated output, so that they can be masked too.
 
-    If only the end of a command's output is kept, the cut may fall inside a secret. The parts are therefore the
-    secret's lines, and each line with one or more leading words removed.
+    If only the end of a command's output is kept, the cut may fall inside a secret, between two lines or words. Each
+    line of the secret is therefore a part, and so is each ending of a line. For example, the line `one two three` has
+    the endings `two three` and `three`. A very short part counts only if it directly follows the truncation mark.
     """
     forms: set[str] = set()
     for line in secret.splitlines():

@@ -11,10 +11,11 @@ Guarantees
     - Secrets are passed to a program in its environment and to a server in headers. bluegreen never writes them to a
       file or an error message.
 
-How a hook runs The engine calls `start`, then calls `poll` until the hook has succeeded or failed. A command hook
-creates a folder for the key and starts the runner, a separate process that outlives the engine. The runner atomically
-creates a marker file, which prevents a second start. It then runs the program and writes the result, which `poll`
-reads. A webhook sends requests from a task in this process until the server gives a final response.
+How a hook runs
+    The engine calls `start`, then calls `poll` until the hook has succeeded or failed. A command hook creates a folder
+    for the key and starts the runner, a separate process that outlives the engine. The runner atomically creates a
+    marker file, which prevents a second start. It then runs the program and writes the result, which `poll` reads.
+    A webhook sends requests from a task in this process until the server gives a final response.
 
 See `command`, `command.runner` and `webhook`. `command.process` starts and stops the runner, and reads the tail of a
 program's output.
@@ -70,7 +71,7 @@ class HooksByKind:
             await hooks.cancel(key)
 
     async def close(self) -> None:
-        """Cancel in-flight webhook requests. Programs and Jobs keep running."""
+        """Cancel in-flight webhook requests. Hooks that run as local programs or Kubernetes Jobs keep running."""
         for hooks in self._kinds.values():
             if isinstance(hooks, WebhookHooks):
                 await hooks.close()

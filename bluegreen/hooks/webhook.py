@@ -63,11 +63,11 @@ class _Call:
 
 
 class WebhookHooks:
-    """Runs webhook hooks. After a crash, a request is repeated with the same `Idempotency-Key` header.
+    """Runs hooks of the kind `webhook`. After a crash, a request is repeated with the same `Idempotency-Key` header.
 
-    The IETF draft for this header requires its value to be in quotes, but the value is first sent without them. It is
-    resent in quotes only if the server rejects the unquoted value, which it does before doing any work. In any other
-    case, adding quotes is unsafe: most servers would see a new key, and would run the hook a second time.
+    The header's value is first sent without quotes, although the IETF draft for this header requires them. If the
+    server rejects the unquoted value, it has done no work, so the request is sent again with quotes. Quotes are never
+    added in any other case: most servers would see a new key, and would run the hook a second time.
     """
 
     def __init__(self) -> None:
@@ -197,20 +197,29 @@ def _check_status(status: int, call: _Call, *, repeated: bool) -> JSON:
         return {"status": status}
     message = f"{call.where} returned HTTP {status}"
     if 300 <= status < 400:
-        remedy = "use the address that it redirects to"
+        remedy = "set the hook's url to the target of the redirect"
         raise PermanentBackendError(f"{message}, and redirects are not followed", remedy=remedy)
     if status == 407:
         raise PermanentBackendError(message, remedy=PROXY_LOGIN)
     if status == 422 and repeated:
-        remedy = "if you edited the hook's body after it started, retry the release to get a new Idempotency-Key"
+        remedy = (
+            "the server may have seen this Idempotency-Key with a different body; "
+            "if you edited the hook, retry the release to get a new Idempotency-Key"
+        )
         raise PermanentBackendError(message, remedy=remedy)
     if 400 <= status < 500 and status not in _TRANSIENT_STATUSES:
-        raise PermanentBackendError(message, remedy="fix the hook or the server, then retry")
+        raise PermanentBackendError(
+            message, remedy="check the hook's url, headers and body, or fix the server, then retry the release"
+        )
     raise BackendError(message)
 
 
 def _same_origin_url(url: URL, location: str) -> URL | None:
-    """Resolve a `Location` header. Return None for another origin, which must not get the hook's secret headers."""
+    """Return the absolute URL of a `Location` header, resolved against `url`.
+
+    Return None if the header is empty or invalid. Also return None if it points to another scheme, host or port,
+    because the hook's headers may hold secrets that must not be sent there.
+    """
     try:
         target = url.join(URL(location)) if location else None
         return target if target is not None and target.origin() == url.origin() else None
@@ -239,7 +248,9 @@ def _parse_call(hook: Mapping[str, JSON]) -> _Call:
     if url.scheme not in ("http", "https") or not url.host:
         raise PermanentBackendError("the webhook has no valid URL", remedy="set url to http://... or https://...")
     if not isinstance(headers, Mapping):
-        raise PermanentBackendError("the webhook's headers must be a mapping", remedy="write each as NAME: value")
+        raise PermanentBackendError(
+            "the webhook's headers must be a mapping", remedy="write each header as NAME: value"
+        )
     if hook.get("method", "POST") != "POST":
         raise PermanentBackendError("a webhook is always sent with POST", remedy="remove the method field")
     fixed_headers = {"Content-Type": "application/json", "User-Agent": "bluegreen"}
@@ -250,5 +261,7 @@ def _parse_call(hook: Mapping[str, JSON]) -> _Call:
         payload = {**{name: release.get(name) for name in _RELEASE_FIELDS}, **custom_fields}
         text = json.dumps(payload, allow_nan=False)
     except (TypeError, ValueError):
-        raise PermanentBackendError("the webhook's body is not valid JSON", remedy="remove NaN and infinity") from None
+        raise PermanentBackendError(
+            "the webhook's body is not valid JSON", remedy="remove NaN and infinite numbers from the body"
+        ) from None
     return _Call(url, {**custom_headers, **fixed_headers}, text.encode(), idempotency_key(release))

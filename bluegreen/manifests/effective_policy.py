@@ -1,4 +1,7 @@
-"""Merge the RolloutPolicies for a rollout. Its own overrides the namespace default, which overrides the cluster's."""
+"""Merge the RolloutPolicies that apply to a rollout.
+
+The rollout's own policy overrides the namespace's default policy, which overrides the cluster's default policy.
+"""
 
 from __future__ import annotations
 
@@ -34,12 +37,12 @@ class EffectivePolicy:
 
     @property
     def own(self) -> DeclaredPolicy | None:
-        """The rollout's own policy, if it has one."""
+        """The policy that was declared specifically for this rollout, or None if there is none."""
         return self.declared.get(PolicySource.ROLLOUT)
 
     @property
     def metrics(self) -> SettingsBySource:
-        """The metric settings of each policy, keyed by scope."""
+        """The per-metric settings (`metrics`) of each policy, keyed by its scope: rollout, namespace or cluster."""
         return {source: policy.metrics for source, policy in self.declared.items()}
 
     def resolve(self, metrics: Mapping[str, Sequence[ResolvedMetric]]) -> RolloutPolicy:
@@ -66,7 +69,8 @@ class EffectivePolicy:
     def place(self, path: Path) -> Field | None:
         """Return the manifest field that sets the policy value at `path`, so that an error can point at it.
 
-        If no policy sets the value, return that path in the rollout's own policy, or None if the rollout has no policy.
+        If no policy sets the value, return the place where it would be in the rollout's own policy. If the rollout has
+        no policy of its own either, return None.
         """
         setting = path[:2] if path[:1] == ("drain",) else path[:1]
         policies = (self.declared[source] for source in PolicySource if source in self.declared)
@@ -84,7 +88,10 @@ def _values(policy: DeclaredPolicy) -> Iterator[tuple[str, Any]]:
 
 
 def effective_policy(rollout: DeclaredRollout, policies: Sequence[DeclaredPolicy]) -> EffectivePolicy:
-    """Select the policies that apply to a rollout. Report an error if it has more than one policy of its own."""
+    """Return the policies that apply to a rollout: its own, and the defaults for its namespace and for the cluster.
+
+    Reports a manifest error if more than one policy is declared specifically for this rollout.
+    """
     policies_by_source = dict[PolicySource, DeclaredPolicy]()
     for policy in policies:
         if policy.default_for is DefaultFor.CLUSTER or (policy.default_for and policy.namespace == rollout.namespace):
@@ -129,8 +136,10 @@ def check_defaults(policies: Sequence[DeclaredPolicy]) -> None:
         if other is not policy:
             scope = f"namespace {namespace}" if namespace else "the cluster"
             names = " and ".join(f"{duplicate.namespace}/{duplicate.name}" for duplicate in (other, policy))
-            remedy = "remove one of them" if namespace else "keep only the one in the controller's namespace"
-            policy.at.child("defaultFor").error(f"two defaults for {scope}: RolloutPolicies {names}", remedy)
+            remedy = (
+                "remove one of these policies" if namespace else "keep only the policy in the controller's namespace"
+            )
+            policy.at.child("defaultFor").error(f"two RolloutPolicies are the default for {scope}: {names}", remedy)
 
 
 def _check_values(declared: DeclaredPolicy) -> None:
@@ -138,7 +147,7 @@ def _check_values(declared: DeclaredPolicy) -> None:
     if length > BYTES_MAX:
         declared.at.error(
             f"the default policy is too large ({length} bytes)",
-            f"the maximum is {BYTES_MAX}, because every Rollout stores a copy",
+            f"shorten the policy to at most {BYTES_MAX} bytes, because every Rollout stores a copy of it",
         )
     policy = EffectivePolicy({PolicySource.ROLLOUT: declared}).resolve({})
     try:

@@ -218,14 +218,15 @@ def _safe_code(code: str) -> str:
 def _botocore_error(kind: str) -> BackendError:
     """Return the error for a botocore exception. `kind` is the name of its class."""
     if "Credential" in kind or "Token" in kind or "Profile" in kind:
-        remedy = "give this process a role, a profile, or AWS_ACCESS_KEY_ID and the related variables"
+        remedy = "run bluegreen with an IAM role or an AWS profile, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
         return PermanentBackendError(f"no usable AWS credentials were found for CloudWatch: {kind}", remedy=remedy)
     if "Region" in kind:
         remedy = "set region in the query, or set AWS_REGION"
-        return PermanentBackendError(f"CloudWatch needs a region: {kind}", remedy=remedy)
+        return PermanentBackendError(f"no valid AWS region is configured for CloudWatch: {kind}", remedy=remedy)
     if "Validation" in kind:
         return PermanentBackendError(
-            "this query cannot be sent to CloudWatch", remedy="fix the query in the AnalysisTemplate"
+            "the query cannot be sent to CloudWatch: the AWS client found invalid parameters",
+            remedy="fix the query in the AnalysisTemplate",
         )
     return BackendError(f"the request to CloudWatch failed: {kind}")
 
@@ -234,7 +235,7 @@ def _read(fields: Fields) -> _CloudWatchQuery:
     interval_s = fields.seconds("interval", 300, least=1, most=INTERVAL_MAX_S)
     region = fields.text("region")
     if region and not re.fullmatch(r"[a-z0-9-]{1,40}", region):
-        fields.wrong("expected the name of a region", "for example, eu-central-1", "region")
+        fields.wrong("expected the name of an AWS region", "for example, eu-central-1", "region")
     if "metricDataQueries" not in fields:
         fields.wrong("required field is missing", "add at least one query", "metricDataQueries")
     queries = tuple(_data_query(entry) for entry in fields.mappings("metricDataQueries", most=QUERIES_MAX))
@@ -269,12 +270,18 @@ def _data_query(fields: Fields) -> Mapping[str, JSON]:
 
 
 def _account_id(fields: Fields) -> str:
-    """Read the 12-digit `accountId`. YAML reads an unquoted ID as a number, and misreads one that starts with 0."""
+    """Read the 12-digit `accountId`, and return it as a string.
+
+    YAML reads an unquoted ID as a number, which changes an ID that starts with 0. A number is therefore reported as an
+    error unless it has 12 digits.
+    """
     value = fields.json("accountId")
     if isinstance(value, int) and 10**11 <= value < 10**12:
         return str(value)
     if isinstance(value, int | float):
-        fields.wrong("an account ID must be a string of twelve digits", 'put it in quotes: "012345678901"', "accountId")
+        fields.wrong(
+            "an account ID must be a string of twelve digits", 'put the ID in quotes: "012345678901"', "accountId"
+        )
         return ""
     return fields.text("accountId")
 

@@ -51,7 +51,7 @@ class ProviderSecrets:
             message = f"a metric provider needs the secret {name}/{key}, but no source of secrets is configured"
             raise PermanentBackendError(message, remedy="pass --secrets DIRECTORY, or use a backend that has secrets")
         if scope and self._own is None and SecretKeyRef(name, key) not in scope.named:
-            remedy = "add secretKeyRef: {name: NAME, key: KEY} to its query"
+            remedy = "add secretKeyRef: {name: NAME, key: KEY} to the metric's query"
             raise PermanentBackendError(f"the metric does not reference the secret {name}/{key}", remedy=remedy)
         value = await source.read(name, key)
         if scope:

@@ -37,7 +37,7 @@ def pytest_runtest_makereport(
     """
     report = yield
     if call.excinfo is not None and report.failed:
-        report.sections += [(f"time line of {name}", text.lstrip("\n")) for name, text in _named_traces(call.excinfo)]
+        report.sections += [(f"timeline of {name}", text.lstrip("\n")) for name, text in _named_traces(call.excinfo)]
     return report
 
 

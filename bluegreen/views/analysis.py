@@ -1,4 +1,4 @@
-"""Display models of gates and analysis runs, for `get` and `history`."""
+"""Prepares gates and analysis runs for display by the `bluegreen get` and `bluegreen history` commands."""
 
 from __future__ import annotations
 

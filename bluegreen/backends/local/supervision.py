@@ -1,4 +1,7 @@
-"""The supervisor's tasks for a local rollout: keep the proxy and the replicas running, and probe live traffic."""
+"""Keeps a local rollout's proxy and replicas running, and probes its live traffic.
+
+These tasks run in the process that reconciles the rollout, such as `bluegreen run` or `bluegreen serve`.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,7 @@ log = logging.getLogger("bluegreen")
 async def supervised(
     place: Place, store: StateStore, proxy: Proxy, listen: Mapping[Slot, str], trusted_proxies: Sequence[str]
 ) -> AsyncGenerator[None]:
-    """Start the proxy, then supervise it and the replicas until the block exits."""
+    """Start the local reverse proxy. Until the block exits, restart the proxy and the replicas if they crash."""
     taken = await proxy.listens_on()
     _check_free({slot: address for slot, address in listen.items() if address not in taken})
     await proxy.start(listen, trusted_proxies)
@@ -49,7 +52,11 @@ async def supervised(
 
 def _log_failure(task: asyncio.Task[None]) -> None:
     if not task.cancelled() and (error := task.exception()):
-        log.critical("supervision failed: crashed replicas will not be restarted", exc_info=error)
+        log.critical(
+            "the task that monitors the replicas and the proxy failed, so crashed replicas will not be restarted; "
+            "restart this bluegreen process",
+            exc_info=error,
+        )
 
 
 def _check_free(listen: Mapping[Slot, str]) -> None:

@@ -33,7 +33,10 @@ class MemoryWorkloads:
         return WorkloadsState(self._cached_revision[1], states)
 
     async def ensure(self, rollout: Rollout, revision: RevisionId, replicas: int) -> None:
-        """Scale the revision up to at least `replicas`, creating it if needed. Always changes its concurrency token."""
+        """Scale the revision up to at least `replicas`, creating it if needed.
+
+        The revision's concurrency token (like resourceVersion) changes on every call, even if its size stays the same.
+        """
         await self._world.call("workloads ensure")
         world = self._world
         existing = world.revisions.get(revision)
@@ -105,7 +108,10 @@ class MemoryRouter:
         )
 
     async def prepare(self, targets: Collection[Target]) -> None:
-        """Configure backends for these revisions. Remove the others, unless the active or preview route uses them."""
+        """Make the revisions in `targets` available as destinations of the router, without switching traffic.
+
+        Other destinations are removed, unless the active or preview route uses them.
+        """
         await self._world.call(f"layer {self.name} prepare")
         layer = self._world.layers[self.name]
         if not layer.needs_preparing:

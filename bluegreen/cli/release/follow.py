@@ -107,7 +107,7 @@ class ProgressObserver:
             self._conclude(ending, release_failed(decision.record, observation.snapshot))
 
     def on_state(self, state: RolloutState) -> None:
-        """Handle an observation of a rollout that another process supervises."""
+        """Print the state of a rollout that another process is reconciling, and check whether the command can exit."""
         ending = state.ending(self._goal) if self._goal is not None else NOT_DONE
         self._screen.show(state.view(ending))
         if state.decision is not None:
@@ -129,7 +129,10 @@ class ProgressObserver:
 
 
 def _settings(rollout: Rollout) -> object:
-    """Return the settings that are fixed when the backend connects. A change to them requires a new connection."""
+    """Return the parts of the rollout's spec that a backend reads only once, when it connects.
+
+    If they change, the command must connect to the backend again.
+    """
     strategy = rollout.strategy
     return (rollout.policy, rollout.services, strategy.active_service, strategy.preview_service)
 
@@ -187,12 +190,12 @@ class CommandSession:
     async def reconcile(self, rollout: Rollout) -> ProgressObserver:
         """Run the engine until the command is done or stopped, or the rollout is being deleted.
 
-        Raises `DriverBusy` if another supervisor is running.
+        Raises `DriverBusy` if another process is already reconciling the rollout.
         """
         async with self.handle.connect_as_driver(rollout) as backend:
             if self.followed is not None:
                 previous = driver_words(self.followed)
-                self.screen.echo(f"The supervisor of {self.handle.name} ({previous}) stopped. This command takes over.")
+                self.screen.echo(f"{self.handle.name} is no longer run by {previous}. This command takes over.")
                 self.followed = None
             watch = await self._begin(rollout, backend)
             async with Engine(rollout, backend, observers=[watch]) as engine:
@@ -209,7 +212,9 @@ class CommandSession:
         Returns when that process exits, this command is done or stopped, or the rollout is being deleted.
         """
         if driver != self.followed:
-            self.screen.echo(f"Following the supervisor of {self.handle.name} ({driver_words(driver)})")
+            self.screen.echo(
+                f"{self.handle.name} is already run by {driver_words(driver)}. This command shows its progress."
+            )
             self.followed = driver
         async with self.handle.connect(rollout) as backend:
             watch = await self._begin(rollout, backend)

@@ -1,7 +1,8 @@
 """Hands a Rollout over to another controller after its strategy has changed from blue-green to canary.
 
-bluegreen pins the Rollout's Services to one revision with a selector label that the other controller does not know. The
-label must be removed, but only once a single revision has pods. Otherwise the Services would select both revisions.
+bluegreen adds a label to the selectors of the Rollout's Services, so that each selects one revision. The other
+controller does not know this label, so bluegreen must remove it. It does so only when just one revision has pods,
+because a Service without the label selects the pods of every revision.
 """
 
 from __future__ import annotations

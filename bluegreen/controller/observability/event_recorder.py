@@ -69,10 +69,10 @@ class _QueuedEvent:
 
 
 class EventRecorder:
-    """Writes Events in the background while its `async with` block is open. It never delays or fails a release.
+    """Writes Kubernetes Events in the background during its `async with` block, so they never delay or fail a release.
 
-    `api` should be a separate connection. Events must not use up the rate limit for releases, and they are still
-    written after another controller has become the leader.
+    `api` should not be the API connection that releases use, for two reasons. Events must not use up that connection's
+    rate limit. And queued Events must still be written after this controller has lost the leader election.
     """
 
     def __init__(self, api: Api) -> None:
@@ -107,7 +107,7 @@ class EventRecorder:
         entry = entry or _QueuedEvent(name, _involved_object(declared), event, now, now)
         if name not in self._queue:
             if len(self._queue) >= QUEUED_MAX:
-                self._warn(f"the queue is full ({QUEUED_MAX} Events)")
+                self._warn(f"{QUEUED_MAX} Events are already waiting to be written, so new ones are dropped")
                 return
             self._queue[name] = entry
             entry.queued_at_s = now_s
@@ -176,7 +176,7 @@ class EventRecorder:
         now_s = asyncio.get_running_loop().time()
         if now_s - self._warned_at_s >= WARN_EVERY_S:
             self._warned_at_s = now_s
-            log.warning("cannot write Events: %s", reason)
+            log.warning("cannot write Kubernetes Events (releases are not affected): %s", reason)
 
 
 def _event_name(declared: Object, event: RolloutEvent) -> str:

@@ -40,16 +40,19 @@ class MetricsPage:
         self._since_s = monotonic()
 
     async def pause(self) -> None:
-        """Let other asyncio tasks run if the page has been built for `SLICE_S` seconds without a break.
+        """Yield to other asyncio tasks if building the `/metrics` page has held the event loop for `SLICE_S` seconds.
 
-        Call this once for each exported object, so that a large `/metrics` page does not block the event loop.
+        Call this once for each exported object, so that a large page does not block the event loop.
         """
         if monotonic() - self._since_s > SLICE_S:
             await asyncio.sleep(0)
             self._since_s = monotonic()
 
     async def write(self, name: str, kind: str, help_text: str, samples: Iterable[str]) -> None:
-        """Write a metric's help, type and samples, such as `{namespace="default"} 1`. Skip it if it has no samples."""
+        """Write one Prometheus metric: its HELP and TYPE lines, then its samples. Write nothing if it has no samples.
+
+        Each sample is given without the metric name, as in `{namespace="default"} 1`.
+        """
         empty = True
         for sample in filter(None, samples):
             if empty:
@@ -65,9 +68,10 @@ class MetricsPage:
 
 
 def join_samples(name: str, samples: Iterable[str]) -> str:
-    """Join several samples of the metric `name` into one multi-line string, to pass to `MetricsPage.write` as a sample.
+    """Join several samples of the Prometheus metric `name` into one string, with one sample on each line.
 
-    Every line except the first starts with `name`. `write` adds the name to the first line.
+    Each sample is given without the metric name, as in `_count{app="shop"} 3`. This function puts `name` in front of
+    all samples but the first, because `MetricsPage.write` later puts it in front of the whole string.
     """
     return f"\n{name}".join(samples)
 
@@ -85,7 +89,10 @@ class ReconcileHistogram:
         self.sum_s += seconds
 
     def samples(self, name: str, labels: str) -> str:
-        """Return the samples of the metric `name`, with the already formatted `labels`."""
+        """Return the histogram's bucket, sum and count lines for the Prometheus metric `name`.
+
+        `labels` is already formatted, as in `namespace="default",name="shop"`.
+        """
         totals = tuple(accumulate(self.counts))
         values = [part for total in totals for part in (labels, total)]
         return _histogram(name) % (*values, labels, self.sum_s, labels, totals[-1])

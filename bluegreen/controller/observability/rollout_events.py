@@ -32,8 +32,8 @@ LIMIT_S = 10.0
 class RolloutEvent:
     """The content of a Kubernetes Event on a Rollout.
 
-    `about` distinguishes Events with the same `reason`, for example `attempt 3`. If both are equal, an Event counts as
-    a repeat of the earlier one.
+    `about` distinguishes Events that have the same `reason`, and is for example `attempt 3`. An Event with the same
+    `reason` and `about` as an earlier one counts as a repeat of it.
     """
 
     reason: str
@@ -57,11 +57,10 @@ class _Reported:
 
     @staticmethod
     def of(record: Record, *, all_reported: bool) -> _Reported:
-        """Return a marker that says that Kubernetes Events were already emitted for the contents of `record`.
+        """Return a `_Reported` that marks the contents of `record` as already reported in Kubernetes Events.
 
-        By default the marker leaves out history entries that are newer than `record.saved_at`, so they still get their
-        Events. Those entries are user commands, such as an abort, that have not been saved yet. With `all_reported`,
-        the marker covers them too.
+        History entries that are newer than `record.saved_at` are user commands, such as an abort, that have not been
+        saved yet. They are marked only if `all_reported` is true. Otherwise they will still get their Events.
         """
         entries = [
             entry for entry in record.history if all_reported or (record.saved_at and entry.at <= record.saved_at)
@@ -129,7 +128,7 @@ class RolloutTracker:
                 yield from _analysis_events(memory.run, record, self._observation)
         for entry in self.new_entries:
             if entry == record.history[0] and entry.what == stored_text.STARTED:
-                yield RolloutEvent("RolloutAddedToInformer", "Rollout seen for the first time")
+                yield RolloutEvent("RolloutAddedToInformer", "The controller saw this Rollout for the first time")
             if event := _entry_event(entry, record, self._observation):
                 yield event
             if entry.what == stored_text.COMPLETED:
@@ -149,7 +148,10 @@ def is_takeover(entry: Entry, history: tuple[Entry, ...]) -> bool:
 
 
 def is_persistent(event: Failed) -> bool:
-    """Return True if a failure should be reported. A transient error that is retried within 2 seconds is not."""
+    """Return True if an engine failure is serious enough to report.
+
+    That is the case if the error is permanent, or if the next retry is at least 2 seconds away.
+    """
     return is_permanent(event.error) or event.retry_in_s >= PERSISTENT_S
 
 
@@ -173,7 +175,11 @@ def _entry_event(entry: Entry, record: Record, observation: SnapshotTaken | None
         case stored_text.ABORTED:
             return RolloutEvent("RolloutAborted", f"Rollout aborted update to {revision}{because}{by}", warning=True)
         case "Frozen":
-            return RolloutEvent("RolloutFrozen", f"Rollout froze the update to {revision}{because}", warning=True)
+            return RolloutEvent(
+                "RolloutFrozen",
+                f"Rollout froze the failed update to {revision} instead of rolling back{because}",
+                warning=True,
+            )
         case stored_text.RETRIED:
             return RolloutEvent("RolloutRetry", f"Rollout is retrying {revision}{by}")
         case stored_text.PROMOTED_FULLY if record.request:
@@ -244,7 +250,8 @@ def _analysis_events(run: AnalysisRun, record: Record, observation: SnapshotTake
 def _scaling_events(action: Action, observation: SnapshotTaken, attempt: int) -> Iterator[RolloutEvent]:
     """Yield the Kubernetes Events for an action that creates or scales a ReplicaSet.
 
-    The same Event within one attempt counts as a repeat. Scaling an old revision down to 0 produces no Event.
+    The Events are tagged with `attempt`, so that only repeats within one attempt are merged into one Event object.
+    Scaling an old revision down to 0 produces no Event.
     """
     if not isinstance(action, Ensure | Retire):
         return
@@ -283,7 +290,10 @@ def _switch_events(action: Action, observation: SnapshotTaken) -> tuple[RolloutE
 
 
 def _failure_event(event: Failed, observation: SnapshotTaken | None) -> RolloutEvent | None:
-    """Return the Event for a failure. There is none while the API server is unreachable, as it could not be written."""
+    """Return the Kubernetes Event for an engine failure, or None if it should not be reported.
+
+    Brief transient failures get no Event. Neither does an unreachable API server, since the Event could not be written.
+    """
     unreachable = event.action is None and isinstance(event.error, BackendError) and not event.error.permanent
     if unreachable or not is_persistent(event):
         return None

@@ -22,7 +22,7 @@ AVAILABLE: Final = "NewReplicaSetAvailable"
 
 
 class ArgoPhase(StrEnum):
-    """The phases that Argo's clients know."""
+    """The values of a Rollout's `status.phase` that Argo's clients, such as its kubectl plugin, understand."""
 
     PROGRESSING = "Progressing"
     PAUSED = "Paused"

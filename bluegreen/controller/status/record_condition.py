@@ -41,7 +41,7 @@ def record_text(body: Object) -> str:
 
 
 def condition_of(text: str, now: datetime) -> dict[str, Any]:
-    """Return the status condition that holds this record JSON."""
+    """Return the Kubernetes status condition in which a Rollout stores its record. `text` is the record as JSON."""
     moment = format_time(now)
     times = {"lastTransitionTime": moment, "lastUpdateTime": moment}
     return {"type": RECORD, "status": "True", "reason": "Saved", "message": text, **times}
@@ -50,8 +50,9 @@ def condition_of(text: str, now: datetime) -> dict[str, Any]:
 def as_stored(record: Record) -> tuple[str, Record]:
     """Return the JSON to store for the record, and the trimmed record that this JSON represents.
 
-    The measurements of finished runs are dropped, because each run has an AnalysisRun object. If the JSON is still too
-    long, the current run's measurements are dropped too. Each of them was already evaluated when it was taken.
+    The measurements of finished analysis runs are dropped, because their AnalysisRun objects hold them. If the JSON is
+    still too long, measurements of unfinished runs are dropped too. That does not change any result, because each
+    measurement was already evaluated when it was taken.
     """
     runs = tuple(_trim(run, 0) for run in record.runs)
     gates = tuple(

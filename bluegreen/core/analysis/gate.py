@@ -28,10 +28,10 @@ class AnalysisGate:
     on_deadline: OnDeadline = field(default=OnDeadline.HOLD, init=False)
 
     def answer(self, release: Release, now: datetime) -> Answer:
-        """Return the run's verdict, or the measurements to take next.
+        """Return whether the analysis has passed or failed, or else which measurements to take next.
 
-        An operator's approval overrides the verdict. A new run starts if an operator requests one after an inconclusive
-        run, or if the declared analysis has changed.
+        An operator's approval passes the gate regardless of the result. A new analysis run starts if the declared
+        analysis has changed, or if an operator requests one after an inconclusive run.
         """
         run = self._run(release, now)
         if release.approval:

@@ -1,4 +1,4 @@
-"""The condition engine that is based on cel-python."""
+"""Compiles and evaluates metric conditions, such as `result[0] >= 0.99`, with the cel-python library."""
 
 from __future__ import annotations
 
@@ -45,7 +45,9 @@ class CelProgram:
             value = self._value(self._node, variables)
         except Exception as error:
             return Fault(_error_message(error))
-        return value if isinstance(value, bool) else Fault(f"expected true or false, got {brief(encoded(value))}")
+        if isinstance(value, bool):
+            return value
+        return Fault(f"the condition must give true or false, but gave {brief(encoded(value))}")
 
     def mismatch(self, result: JSON) -> str:
         """Describe the type mismatch if the condition compares `result` only with values of another type.
@@ -73,15 +75,15 @@ class CelProgram:
 
 def _error_message(error: Exception) -> str:
     if isinstance(error, RecursionError):
-        return "the condition is nested too deeply for the remaining Python stack"
+        return "the condition is nested too deeply: evaluating it exceeded Python's recursion limit"
     return str(error) or type(error).__name__
 
 
 class CelEngine:
-    """Compiles conditions for cel-python's evaluator.
+    """Compiles metric conditions, such as `result[0] >= 0.99`, into programs that the cel-python library evaluates.
 
-    It uses its own parser and type checker, because cel-python has no static checks and its runtime errors have no
-    source positions.
+    Parsing and type checking are done by bluegreen, because cel-python has no static checks and its runtime errors have
+    no source positions.
     """
 
     def compile(self, source: str, variables: Collection[str]) -> Program:
@@ -100,10 +102,10 @@ def _list_fault(node: Node, source: str) -> str:
 
 
 def _explain(node: Node, value: Callable[[Node], JSON]) -> str:
-    """Describe the comparison that decided the result, with the actual values of both operands.
+    """Describe the comparison that decided a condition's result, with its actual values, such as `0.962 < 0.99`.
 
     For `||` and `&&`, this describes the last operand that was evaluated. Returns "" if no comparison decided the
-    result. `value` evaluates any node, and may raise.
+    result. `value` is a function that evaluates a node of the condition's syntax tree, and may raise.
     """
     match node.op:
         case "||" | "&&":

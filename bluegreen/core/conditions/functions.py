@@ -103,7 +103,7 @@ REMEDIES: Final[Mapping[str, str]] = {
     "|": "write || for a logical or, and abs(result) instead of result | abs()",
     "&": "write && for a logical and",
     "=": "write == to compare",
-    ";": "a condition is a single expression; ; is only allowed after let, as in let x = result[0]; x > 1",
+    ";": "join comparisons with && or ||. A semicolon is only allowed after let, as in let x = result[0]; x > 1",
     "let": "write let x = result[0]; x > 1",
     "if": "write condition ? this : that",
     "?": "write has(result.x) to test for a key, or result?.x to get null if it is missing",
@@ -128,7 +128,7 @@ REMEDIES: Final[Mapping[str, str]] = {
     "string": "compare numbers instead: double(result) converts a string to a number",
     "timestamp": "conditions do not support dates or times; duration() parses durations such as 1h30m",
     "range": "list the values: [1, 2, 3]",
-    "keys": "a comprehension over a map iterates over its keys: labels.exists(k, k == 'zone')",
+    "keys": "call exists or all on the map to test its keys: labels.exists(k, k == 'zone')",
     "get": "write lookup(result, 'x'), or result?.x",
     "avg": "write mean(result)",
     "average": "write mean(result)",
@@ -176,7 +176,7 @@ def compile_pattern(text: str) -> Any:
     import re2  # type: ignore[import-untyped]  # imported lazily: only users of patterns pay for the import
 
     if len(text) > _PATTERN_LENGTH_MAX:
-        raise ValueError(f"it has {len(text)} characters, but the maximum is {_PATTERN_LENGTH_MAX}")
+        raise ValueError(f"the pattern has {len(text)} characters, but the maximum is {_PATTERN_LENGTH_MAX}")
     options = re2.Options()
     options.log_errors = False
     options.max_mem = _PATTERN_MEMORY_MAX

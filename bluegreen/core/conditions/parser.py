@@ -3,8 +3,8 @@
 Precedence, from lowest to highest: `?:`, `||`, `&&`, comparisons (which do not chain), `+ -`, `* / %`, `! -`, `??`,
 postfix. As in expr-lang, `??` needs parentheses when it is combined with any other operator.
 
-expr-lang constructs are translated during parsing. `names` translates the predicate functions, and this module the
-rest.
+expr-lang syntax is translated to CEL during parsing. The module `names` translates functions that take a predicate,
+such as `all(result, {# > 0})`. This module translates everything else.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ class _Parser(TokenReader):
             return self.node("?:", at, condition, if_true, self.expression())
 
     def _let(self) -> Node:
-        """Parse expr-lang's `let x = result[0]; x > 1`. The value is evaluated once, before the body."""
+        """Parse a variable definition such as `let x = result[0]; x > 1`. Its value is evaluated only once."""
         at = self.take().at
         name = self.take()
         self.expect("=")
@@ -132,7 +132,7 @@ class _Parser(TokenReader):
         while self.next.text in (".", "[", "?."):
             token = self.take()
             if optional and token.text != "?.":
-                message = f"{token.text} cannot follow ?., which gives null if the key is missing"
+                message = f"`{token.text}` cannot be used after `?.`, because `?.` gives null if the key is missing"
                 raise self.error(message, token.at, "use ?. for every later key: result?.a?.b")
             if token.text == "[":
                 left = self._index(left, token.at)
@@ -152,7 +152,8 @@ class _Parser(TokenReader):
 
     def _optional(self, left: Node, at: int) -> Node:
         if self.next.kind != "name":
-            raise self.error("expected a key after ?.", remedy="for a list, write size(result) > 0 && result[0] > 1")
+            remedy = "`?.` does not work on lists; check the size instead: size(result) > 0 && result[0] > 1"
+            raise self.error("expected a key after ?.", remedy=remedy)
         key = self.take()
         empty = self.node("map", at)
         present = self.node("call", at, self.tolerant(left), empty, value="default")
@@ -223,11 +224,12 @@ class _Parser(TokenReader):
         return self.node("map", at)
 
     def _pointer(self) -> Node:
-        """Parse `#` or `.key`, which refer to the current element in an expr-lang predicate."""
+        """Parse `#` (the current list element) or `.key` (its field) in a predicate, as in `all(result, {# > 0})`."""
         token = self.take()
         if not self.pointers:
             remedy = "write all(result, {# > 0}), or the equivalent result.all(x, x > 0)"
-            raise self.error(f"a leading {token.text} is only allowed inside a predicate", token.at, remedy)
+            message = f"a leading {token.text} means the current list element, so it needs a function such as all()"
+            raise self.error(message, token.at, remedy)
         if token.text == "#" and self.next.kind == "name" and self.next.at == token.at + 1:
             raise self.error(f"#{self.next.text} is not supported", token.at, "use # for the current element")
         item = self.node("name", token.at, value=self.pointers[-1])

@@ -85,7 +85,9 @@ def _invalid_token(source: str, at: int) -> Exception:
         return error_at(
             source, at, f"invalid number {excerpt}", "write numbers as 12, 0.5, 1e6 or 0xff, without a unit"
         )
-    return error_at(source, at, f"unexpected character {char!r}", 'put strings in quotes: result["größe"]')
+    return error_at(
+        source, at, f"unexpected character {char!r}", 'if it is part of a key or a string, use quotes: result["größe"]'
+    )
 
 
 def _double(source: str, at: int, text: str) -> float:
@@ -186,19 +188,22 @@ class TokenReader(ABC):
         self._nodes += 1
         depth = 1 + max((arg.depth for arg in args), default=0)
         if self._nodes > NODES_MAX:
-            raise self.error(f"the condition has more than {NODES_MAX} terms", at, "split it into several metrics")
+            message = f"the condition has more than {NODES_MAX} terms"
+            raise self.error(message, at, "split the condition across several metrics")
         if depth > DEPTH_MAX:
             raise self._too_deep(at)
         return Node(op, at, args, value, depth)
 
     def _too_deep(self, at: int) -> ConditionError:
         return self.error(
-            f"the condition is nested more than {DEPTH_MAX} levels deep", at, "split it into several metrics"
+            f"the condition is nested more than {DEPTH_MAX} levels deep",
+            at,
+            "split the condition across several metrics",
         )
 
     @contextmanager
     def deeper(self) -> Generator[None]:
-        """Enter one nesting level for the `with` block. Raises `ConditionError` beyond `DEPTH_MAX`."""
+        """Add one to the nesting depth during the `with` block. Raises `ConditionError` if it exceeds `DEPTH_MAX`."""
         self._depth += 1
         if self._depth > DEPTH_MAX:
             raise self._too_deep(self.next.at)
@@ -207,7 +212,11 @@ class TokenReader(ABC):
 
     @contextmanager
     def naming(self, name: str, at: int, *, pointer: bool = False) -> Generator[None]:
-        """Declare a variable for the `with` block. Raises `ConditionError` if the name is reserved or in use."""
+        """Put the variable `name` in scope while the parser is inside the `with` block.
+
+        With `pointer`, the variable stands for `#`, the current list element. Raises `ConditionError` at the source
+        offset `at` if the name is reserved or already in use.
+        """
         if name in (*self.names, *self.pointers) or name in RESERVED:
             raise self.error(
                 f"the name {name} is reserved or already in use", at, "choose another name for the variable"

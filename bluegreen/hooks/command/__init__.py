@@ -68,7 +68,7 @@ class CommandHooks:
                 raise BackendError(f"cannot start a process for the hook: {error.strerror}") from None
             raise PermanentBackendError(
                 "the hook's arguments or environment variables cannot be passed to a program",
-                remedy="shorten them, and remove any NUL characters",
+                remedy="shorten the hook's arguments and environment variables, and remove any NUL characters",
             ) from None
 
     async def poll(self, key: Key) -> Outcome | None:
@@ -182,7 +182,9 @@ def _environment(hook: Mapping[str, JSON]) -> dict[str, str]:
     if not isinstance(declared, Mapping):
         raise PermanentBackendError("the command hook's env is not a mapping", remedy="write env as NAME: value pairs")
     if bad := [name for name in declared if not name or "=" in name or name == runner.JOB]:
-        raise PermanentBackendError(f"{bad[0]!r} is not a valid environment variable name", remedy="rename it")
+        raise PermanentBackendError(
+            f"{bad[0]!r} is not a valid environment variable name", remedy="rename the variable in the hook's env"
+        )
     context = hook.get("release") or {}
     names = ("rollout", "namespace", "revision", "stable", "attempt", "hook")
     release = {f"BLUEGREEN_{name.upper()}": str(context.get(name) or "") for name in names}

@@ -25,14 +25,17 @@ _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 
 
 def hooks(at: Field) -> tuple[Hook, ...]:
-    """Read a policy's `hooks`, sorted by when they run in a release. Raises `Unreadable` if it is not a mapping."""
+    """Read the `hooks` field of a RolloutPolicy, and return the hooks in the order in which a release runs them.
+
+    Raises `Unreadable` if the field is not a mapping.
+    """
     by_point = fields(at, {str(point): _hooks_at(point) for point in HookPoint})
     return tuple(hook for point in HookPoint for hook in by_point.get(str(point), ()))
 
 
 def _hooks_at(point: HookPoint) -> Reader:
     def read(at: Field) -> tuple[Hook, ...]:
-        at.limit(HOOKS_MAX, "hooks", "remove some of them: a release waits for each hook")
+        at.limit(HOOKS_MAX, "hooks", "remove some hooks: a release has to wait for each one")
         point_hooks = items(at, lambda item: _hook(item, point))
         if len(point_hooks) < len(at.value):
             at.document.reported.add(at.path)  # items were dropped, so later errors would have the wrong index
@@ -111,7 +114,10 @@ def _webhook(at: Field, secrets: _Secrets) -> dict[str, JSON]:
 def _url(at: Field) -> str:
     url = http_url(at)
     if "@" in urlsplit(url).netloc:
-        at.fail("credentials in a URL would be stored and displayed", "use a header with valueFrom: {secretKeyRef}")
+        at.fail(
+            "the URL must not contain credentials, because it is stored and displayed in plain text",
+            "send the credentials in a header that reads a Secret with valueFrom.secretKeyRef",
+        )
     return url
 
 
@@ -132,7 +138,7 @@ def _pairs(at: Field, name: Reader, secrets: _Secrets, noun: str) -> dict[str, s
             continue
         normalized = pair["name"].lower() if noun == "header" else pair["name"]
         if normalized in seen:
-            item.child("name").error(f"duplicate {noun} {shortened(pair['name'])}", "remove one of them")
+            item.child("name").error(f"duplicate {noun} {shortened(pair['name'])}", "remove one of the two entries")
         seen.add(normalized)
         ref = pair.get("valueFrom")
         values[pair["name"]] = secrets.placeholder_for(ref, pair["name"]) if ref else pair["value"]
@@ -149,7 +155,7 @@ def _variable(at: Field) -> str:
 def _value(at: Field) -> str:
     if not isinstance(at.value, str):
         # The value may be a secret, so the message does not show it.
-        at.fail("the value must be a string", "put it in quotes")
+        at.fail("the value must be a string", "put the value in quotes")
     return at.value
 
 
@@ -166,7 +172,7 @@ def _reject_placeholders(at: Field) -> None:
     """
     message = "placeholders are not supported in hooks"
     if isinstance(at.value, str) and (match := _PLACEHOLDER.search(at.value)):
-        at.error(message, "write the value itself, or use valueFrom for a secret", index=match.start())
+        at.error(message, "replace {{...}} with a literal value, or use valueFrom for a secret", index=match.start())
     for key in at.value if at.is_mapping else ():
         if _PLACEHOLDER.search(key):
             at.child(key).error(message, "write the name without {{...}}", key=True)

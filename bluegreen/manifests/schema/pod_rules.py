@@ -49,7 +49,7 @@ def _until_full(items: Iterable[Field]) -> Iterator[Field]:
 
 
 def _text(at: Field, key: str) -> str:
-    """Return the string field `key`, or "" if it is absent or contains an argument placeholder."""
+    """Return the string field `key` of `at`, or "" if it is absent or contains a placeholder like `{{args.NAME}}`."""
     value = at.child(key).value
     return value if isinstance(value, str) and not _PLACEHOLDER.search(value) else ""
 
@@ -70,7 +70,7 @@ def _pod_spec(at: Field) -> None:
         for mount in _until_full((*rows(container, "volumeMounts"), *rows(container, "volumeDevices"))):
             name = _text(mount, "name")
             if name and name not in declared:
-                remedy = did_you_mean(name, candidates, "declare it in the pod's volumes")
+                remedy = did_you_mean(name, candidates, "add a volume with this name to the pod's volumes")
                 mount.child("name").error(f'volume "{name}" not found', remedy)
         _check_sleep(container, _number(at, "terminationGracePeriodSeconds", _GRACE_S))
     for container in rows(at, "initContainers"):
@@ -79,10 +79,12 @@ def _pod_spec(at: Field) -> None:
                 if container.child(key).value is not None:
                     message = "may not be set for init containers without restartPolicy: Always"
                     container.child(key).error(
-                        message, "remove it, or add restartPolicy: Always to the container", key=True
+                        message, "remove this field, or add restartPolicy: Always to the container", key=True
                     )
     if at.child("ephemeralContainers").value:
-        at.child("ephemeralContainers").error("not allowed in a pod template: use kubectl debug to add them", key=True)
+        at.child("ephemeralContainers").error(
+            "not allowed in a pod template: use kubectl debug to add an ephemeral container to a running pod", key=True
+        )
     _check_labels(at.child("nodeSelector"))
 
 
@@ -99,7 +101,7 @@ def _check_unique(items: list[Field], key: str, message: str) -> None:
     for item in _until_full(items):
         value = _text(item, key)
         if value and value in seen:
-            item.child(key).error(f'{message} "{value}"', f"give each a unique {key}")
+            item.child(key).error(f'{message} "{value}"', f"change the {key} of one of them")
         seen.add(value)
 
 
@@ -109,7 +111,9 @@ def _container(at: Field) -> None:
     _check_unique(rows(at, "volumeMounts"), "mountPath", "two volumes are mounted at")
     for key in ("livenessProbe", "startupProbe"):
         if _number(at.child(key), "successThreshold", 1) not in (0, 1):
-            at.child(key).child("successThreshold").error("must be 1 for liveness and startup probes", "remove it")
+            at.child(key).child("successThreshold").error(
+                "must be 1 for liveness and startup probes", "remove this field"
+            )
 
 
 def _check_dns_name(at: Field) -> None:
@@ -167,10 +171,12 @@ def _file_modes(at: Field) -> None:
 def _toleration(at: Field) -> None:
     operator = at.child("operator")
     if operator.value == "Exists" and _text(at, "value"):
-        at.child("value").error("must be empty when operator is Exists", "remove it, or write operator: Equal")
+        at.child("value").error("must be empty when operator is Exists", "remove value, or write operator: Equal")
     if operator.value != "Exists" and not at.child("key").value:
         at.error(
-            "operator must be Exists when key is empty, which matches all taints", "write operator: Exists", key=True
+            "operator must be Exists when key is empty",
+            "set key, or write operator: Exists to tolerate all taints",
+            key=True,
         )
 
 

@@ -72,7 +72,7 @@ class ManifestError(SpecError):
         super().__init__(problems)
         self.warnings = tuple(warnings)
         self.notes = tuple(notes)
-        self.args = ("\n".join([*map(str, problems), *(["... and more"] if more else [])]),)
+        self.args = ("\n".join([*map(str, problems), *(["... and more errors"] if more else [])]),)
 
 
 class ProblemList:
@@ -112,7 +112,7 @@ class ProblemList:
         self._keep(self._warnings, source, path, mark, message, remedy, rule)
 
     def note(self, name: str, message: str, remedy: str = "") -> None:
-        """Add a note about a whole file."""
+        """Add an informational note about the whole file `name`, for example that it was skipped."""
         self._files.setdefault(name, len(self._files))
         self._notes.append(ManifestProblem((), message, remedy, file=name))
 
@@ -194,10 +194,11 @@ def shortened(text: str, max_length: int = 40) -> str:
 
 
 def _without_secret_at(line: str, masked: str, column: int, message: str) -> str:
-    """Return the error `message` with any secret that it quotes masked.
+    """Return the YAML error `message`, with any secret that it quotes masked.
 
-    YAML reads an unquoted password that starts with `*` or `!` as an alias or a tag, and the resulting error quotes it.
-    `masked` is `line` with its secrets masked, and shows whether the text at `column` is a secret.
+    YAML reads an unquoted password that starts with `*` or `!` as an alias or a tag, and its error then quotes the
+    password. `line` is the source line, `column` is the error's position in it, and `masked` is the same line with its
+    secrets masked. The quoted text counts as a secret if it is masked there.
     """
     name = re.match(r"[*!]+([^\s,}\]]+)", line[column:])
     if name is None or masked[column : column + name.end()].strip("*"):

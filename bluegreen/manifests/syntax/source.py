@@ -19,7 +19,7 @@ def split_lines(text: str) -> tuple[str, ...]:
 
 @frozen
 class Mark:
-    """A position in a source. `line` and `column` start at 0, and `width` is the number of characters it spans."""
+    """A position in a manifest's text. `line` and `column` start at 0. `width` is the number of characters marked."""
 
     line: int
     column: int

@@ -1,4 +1,7 @@
-"""The model's steps that no engine takes: pod and router changes, passing time, user commands and outages."""
+"""Generates the events that the model checker explores besides the engines' own steps.
+
+These are changes to pods and routers, the passing of time, user commands and outages.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,7 @@ _COMMANDS: dict[str, Callable[..., Record]] = {
 
 
 class EnvironmentTransitions:
-    """Generates the model's steps that happen outside the engines, such as a pod failing or a user aborting."""
+    """Generates the model checker's transitions that no engine causes, such as a pod failure or a user's abort."""
 
     def __init__(self, space: StateSpace, engines: EngineTransitions) -> None:
         self._space = space

@@ -16,7 +16,7 @@ from bluegreen.testing.trace import Turn
 
 BEFORE_STABLE = (Stage.PRE_PREVIEW, Stage.PRE_PROMOTION, Stage.POST_PROMOTION)
 """The points in a release whose gates must pass before a revision becomes stable."""
-UNPROVEN_FAST_TRACK = "it was never stable, or has been rolled back since"
+UNPROVEN_FAST_TRACK = "that revision was never stable, or has been rolled back since"
 """Part of the violation message for skipping gates as if rolling back to a known good revision, when it is not.
 
 `explorer.safety` looks for this exact text.
@@ -64,7 +64,7 @@ def _gates_not_passed(
     """
     attempt_key = (revision, record.attempt)
     if record.current != revision:
-        yield f"the attempt is for {record.current}"
+        yield f"the current attempt releases another revision, {record.current}"
         return
     if record.waiver is not None and (record.waiver.revision, record.waiver.attempt) == attempt_key:
         return
@@ -80,9 +80,10 @@ def _gates_not_passed(
 
 
 def _check_passes_justified(turn: Turn) -> Iterator[Broken]:
-    """Check that each gate that this decision recorded as passed really passes.
+    """Check that the engine recorded a gate as passed only if the gate really passes.
 
-    The gate is evaluated again, using only the approvals, measurements and hook results of the same attempt.
+    `turn` holds one snapshot and the decision that the engine made from it. Each newly passed gate is evaluated again,
+    using only the approvals, measurements and hook results of the same attempt.
     """
     before = turn.look.record
     record = turn.decision.record
@@ -163,10 +164,10 @@ def _check_waivers(facts: Facts) -> Iterator[Broken]:
             continue
         event = f"{turn.who} {skipped_gates_text(waiver.revision)} {waiver.attempt} ({waiver.why})"
         if waiver.why == stored_text.FIRST_DEPLOYMENT and before is not None and before.stable is not None:
-            yield Broken(turn.number, f"{event}, but {before.stable} is stable")
+            yield Broken(turn.number, f"{event}, but this is not the first deployment: {before.stable} is stable")
         elif waiver.why.startswith(stored_text.FAST_TRACK) and waiver.revision not in proven:
             yield Broken(turn.number, f"{event}, but {UNPROVEN_FAST_TRACK}")
         elif waiver.why == stored_text.PROMOTE_FULL:
             request = before.request if before else None
             if request is None or (request.what, request.revision) != (stored_text.PROMOTE_FULL, waiver.revision):
-                yield Broken(turn.number, f"{event}, but no operator requested that")
+                yield Broken(turn.number, f"{event}, but no operator ran promote --full")

@@ -66,7 +66,9 @@ def _check_scale_down(facts: Facts, landed: Landed) -> Iterator[Broken]:
     if isinstance(landed.action, Forget):
         return
     if stable is not None and (count := available(turn, stable)) < desired:
-        yield Broken(landed.number, f"{event} while stable revision {stable} had {count} of {desired} available")
+        yield Broken(
+            landed.number, f"{event} while stable revision {stable} had only {count} of {desired} replicas available"
+        )
     for name, layer in landed.after.layers.items():
         state = turn.layers.get(name)
         if layer.active == revision and (
@@ -85,18 +87,17 @@ def _needed_by_layers(turn: Turn, stable: RevisionId | None, revision: RevisionI
         if stable is None:  # the first deployment was aborted
             reached = isinstance(state.active, Everything) and available(turn, revision)
             if state.active == revision or reached:
-                yield f"while it observed router {name} routing to {state.active}, with no replacement"
+                yield f"while its snapshot showed router {name} routing to {state.active}, and no revision was stable"
         elif state.active != stable or not state.converged:
-            yield f"while it observed router {name} routing to {state.active}"
+            yield f"while its snapshot showed router {name} routing to {state.active}, not fully switched to {stable}"
         if state.busy(revision) and turn.look.rollout.policy.drain_max_seconds is None:
-            yield f"while it had open connections on router {name}"
+            yield f"while router {name} still had open connections to that revision"
 
 
 def _check_scale_down_delay(facts: Facts, landed: Landed) -> Iterator[Broken]:
     """Check that a revision was not scaled down too soon after an engine moved live traffic away from it.
 
-    The engine must wait for the shortest scale-down delay that applies to the revision. This check never requires a
-    wait of more than `GRACE_S` seconds.
+    The required wait is the shortest of the revision's scale-down delays, capped at `GRACE_S` (30 seconds).
     """
     revision = landed.action.revision  # type: ignore[union-attr]
     turn = landed.turn
@@ -115,7 +116,7 @@ def _check_scale_down_delay(facts: Facts, landed: Landed) -> Iterator[Broken]:
             event = (
                 f"{turn.who} scaled {revision} down {passed_s:.1f} s after router {point.layer} stopped routing to it"
             )
-            yield Broken(landed.number, f"{event}; the minimum is {min(delays)} s")
+            yield Broken(landed.number, f"{event}, but must wait at least {min(delays)} s")
         return
 
 
@@ -130,7 +131,7 @@ def _check_replicas_restored(turn: Turn) -> Iterator[Broken]:
         replicas = revisions[revision].replicas
         if max(replicas, ensured.get(revision, 0)) < desired:
             event = f"{turn.who} observed {revision} with {replicas} of {desired} replicas and did not restore it"
-            yield Broken(turn.number, f"{event}, although it has traffic or may be needed for a rollback")
+            yield Broken(turn.number, f"{event}, although that revision has traffic or may be needed for a rollback")
 
 
 def _needed_revisions(turn: Turn, record: Record) -> set[RevisionId]:

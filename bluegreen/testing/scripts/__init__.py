@@ -16,9 +16,9 @@ updates their expected output. Call `check` to run a script from your own tests.
 
 Modules, in the order in which they process a script
     parser           splits the script into settings and steps
-    initial_scene    builds the rollout and the initial world from the settings
+    initial_scene    builds the rollout and the simulated environment from the settings
     grammar          matches each step to an entry of `commands`, which defines the whole language
-    runtime          runs the commands on the simulator's harness
+    runtime          runs the commands in the simulator
     transcript       produces the output lines
     runner           compares the output with the lines in the file
 """

@@ -62,9 +62,10 @@ class Stall:
 
 @frozen
 class Partition:
-    """A fault that makes a component unreachable for `for_s` seconds, for all engines or only for the engine `who`.
+    """A simulated fault that makes a part of the backend unreachable for `for_s` seconds.
 
-    `what` is `workloads`, `records`, `metrics`, `hooks`, one router (`layer edge`), or `layer` for all routers.
+    `what` names the part: `workloads`, `records`, `metrics`, `hooks`, `layer` for all routers, or `layer NAME` for the
+    router NAME. If `who` names an engine, only that engine is affected.
     """
 
     at_s: float
@@ -100,9 +101,10 @@ class Lose:
 
 @frozen
 class StaleLooks:
-    """A fault that gives the engine `who` stale snapshots, as a lagging cache would.
+    """A simulated fault that gives an engine stale snapshots, as a lagging cache would.
 
-    It affects the next `looks` snapshots. Each shows the state from `age` snapshots earlier and is flagged as cached.
+    `who` is the name of that engine, and `looks` is the number of consecutive snapshots that are stale. Each of them
+    shows the state from `age` snapshots earlier, and is flagged as cached.
     """
 
     at_s: float
@@ -113,9 +115,9 @@ class StaleLooks:
 
 @frozen
 class RepeatedOutcomes:
-    """A fault that delivers old measurement and hook results to the engine `who` a second time.
+    """A simulated fault that delivers old measurement and hook results to an engine a second time.
 
-    The duplicates appear in the engine's next `looks` snapshots.
+    `who` is the name of that engine. `looks` is the number of consecutive snapshots that contain the duplicates.
     """
 
     at_s: float
@@ -144,10 +146,11 @@ class Slow:
 
 @frozen
 class PointElsewhere:
-    """A fault in which another process changes where the router `layer` sends traffic.
+    """A simulated fault in which another process changes where a router sends traffic.
 
-    `slot` selects the active or the preview route. `at` is the new destination: the name of an application version,
-    `nothing` (no pods), `everything` (the pods of all revisions) or `foreign` (a backend outside this rollout).
+    `layer` is the router's name. `slot` says whether its active or its preview route changes. `at` is the new
+    destination: the name of a simulated application version such as `stable`, or else `nothing` (no pods), `everything`
+    (the pods of all revisions) or `foreign` (a backend outside this rollout).
     """
 
     at_s: float
@@ -167,7 +170,10 @@ class ScaleElsewhere:
 
 @frozen
 class DeleteElsewhere:
-    """A fault in which another process deletes the revision of the application version `build`, with all its pods."""
+    """A simulated fault in which another process deletes a revision with all its pods.
+
+    `build` is the name of the application version that the revision runs, such as `stable`.
+    """
 
     at_s: float
     build: str

@@ -48,7 +48,10 @@ class ScenarioDraft:
     random: Random
 
     def with_build(self, **build: Any) -> ScenarioDraft:
-        """Return a copy of the scenario in which the new application version has these `Build` fields changed."""
+        """Return a copy of the scenario in which the new revision behaves differently.
+
+        Each keyword argument sets a field of `Build`, the simulated application's behaviour, as in `hooks_fail=True`.
+        """
         return evolve(self, build=evolve(self.build, **build))
 
     def with_faults(self, *happenings: Happening) -> ScenarioDraft:
@@ -61,7 +64,7 @@ class ScenarioDraft:
         return self.random.choice([router.name for router in self.rollout.policy.routers])
 
     def moment_s(self) -> float:
-        """Return a random time during a release, in seconds."""
+        """Return a random time for a fault, from 0 to 300 seconds after the release starts."""
         return round(self.random.uniform(0, 300), 1)
 
 
@@ -106,7 +109,7 @@ def _random(draft: ScenarioDraft) -> ScenarioDraft:
 
 
 SCENARIOS: Final[dict[str, tuple[str, Change]]] = {
-    "good": ("the build is good", lambda draft, _: draft),
+    "good": ("the new revision is good", lambda draft, _: draft),
     "bad": ("metrics are bad from the start", lambda draft, _: draft.with_build(metrics=steady(1.0))),
     "bad-after-TIME": (
         "metrics turn bad after TIME of live traffic",
@@ -116,7 +119,10 @@ SCENARIOS: Final[dict[str, tuple[str, Change]]] = {
         "metrics degrade steadily under live traffic and are bad after TIME",
         lambda draft, s: draft.with_build(live_metrics=ramp(0, s)),
     ),
-    "flapping-TIME": ("metrics alternate between good and bad", lambda draft, s: draft.with_build(metrics=flapping(s))),
+    "flapping-TIME": (
+        "metrics alternate between good and bad, with a period of TIME",
+        lambda draft, s: draft.with_build(metrics=flapping(s)),
+    ),
     "no-data": ("metric queries return no data", lambda draft, _: draft.with_build(metrics=steady(Silence.NO_DATA))),
     "nan": ("metrics are NaN", lambda draft, _: draft.with_build(metrics=steady(Silence.NAN))),
     "metrics-down": ("all metric providers are down", lambda draft, _: draft.with_build(metrics=steady(Silence.ERROR))),
@@ -129,15 +135,15 @@ SCENARIOS: Final[dict[str, tuple[str, Change]]] = {
     "dies-after-TIME": ("replicas die TIME after becoming ready", lambda draft, s: draft.with_build(dies_after_s=s)),
     "hooks-fail": ("every hook fails", lambda draft, _: draft.with_build(hooks_fail=True)),
     "nobody": (
-        "no operator promotes",
+        "no operator ever promotes the new revision",
         lambda draft, _: evolve(draft, world=evolve(draft.world, promotes_after_s=None)),
     ),
     "abort-after-TIME": (
-        "an operator aborts TIME into the release",
+        "an operator aborts the release after TIME",
         lambda draft, s: draft.with_faults(Ask(s, "abort")),
     ),
     "promote-full-after-TIME": (
-        "an operator skips all gates TIME into the release",
+        "an operator skips all gates (promote --full) after TIME",
         lambda draft, s: draft.with_faults(Ask(s, "promote-full")),
     ),
     "crash": (
@@ -151,16 +157,19 @@ SCENARIOS: Final[dict[str, tuple[str, Change]]] = {
         lambda draft, _: draft.with_faults(Partition(draft.moment_s(), f"layer {draft.layer}", 600)),
     ),
     "slow-TIME": ("routers take TIME to propagate a change", _slow),
-    "pods-fail": ("all replicas of the new build fail for a minute", lambda draft, _: _pods_fail(draft, NEXT)),
+    "pods-fail": ("all replicas of the new revision fail for a minute", lambda draft, _: _pods_fail(draft, NEXT)),
     "stable-fails": (
-        "all replicas of the stable build fail for a minute",
+        "all replicas of the stable revision fail for a minute",
         lambda draft, _: _pods_fail(draft, "stable"),
     ),
     "outsider": (
-        "another process points a router back at the stable build",
+        "another process switches a router back to the stable revision",
         lambda draft, _: draft.with_faults(PointElsewhere(draft.moment_s(), draft.layer, "stable")),
     ),
-    "random": ("a random build with up to four random faults", lambda draft, _: _random(draft)),
+    "random": (
+        "the new revision is randomly good or bad, and up to four random faults occur",
+        lambda draft, _: _random(draft),
+    ),
 }
 """The description of each scenario and the function that applies it, by name. TIME is a duration such as `90s`."""
 

@@ -34,7 +34,10 @@ def shrink(scenario: SoakScenario, found: SoakFailure) -> tuple[SoakScenario, So
 
 
 def _smaller(scenario: SoakScenario) -> Iterator[SoakScenario]:
-    """Yield simpler variants of a soak scenario, each without one fault, release, analysis or other setting."""
+    """Yield simpler variants of a soak test scenario.
+
+    Each variant removes one thing, such as a fault, a release or an analysis, or resets one setting to its default.
+    """
     rollout = scenario.rollout
     world = scenario.world
     happenings = scenario.faults.happenings

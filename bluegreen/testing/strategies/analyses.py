@@ -104,9 +104,11 @@ def _complete_metric(
 ) -> Metric:
     """Draw a random valid `Metric` in two steps, because some fields depend on others.
 
-    First, fields such as `count` are drawn from the strategy `base`. Then the remaining fields are drawn to fit them.
-    `pins` overrides remaining fields with fixed values or strategies. `streak_pinned` is True if the caller chose
-    `consecutive_success_limit`; otherwise that field is capped at `count`.
+    First, the independent fields, such as `count`, are drawn from the strategy `base`. Then the dependent fields, such
+    as the query and its conditions, are drawn to fit them. `pins` holds the values or strategies that the caller chose
+    for dependent fields.
+
+    `consecutive_success_limit` is capped at `count`, unless the caller chose that limit (`streak_pinned`).
     """
     base_fields = draw(base)
     count = base_fields["count"] or 1
@@ -123,7 +125,7 @@ def _complete_metric(
         **{name: draw(strategy) for name, strategy in _limits(count, base_fields["consecutive_success_limit"]).items()},
     }
     if unknown := sorted(set(pins) - set(others)):
-        raise TypeError(f"no such field of a metric: {', '.join(unknown)}")
+        raise TypeError(f"metrics() got arguments that are not fields of Metric: {', '.join(unknown)}")
     others |= {name: draw(as_strategy(pin)) for name, pin in pins.items()}
     return Metric(**base_fields, **others)
 

@@ -99,10 +99,12 @@ def _at_most(
 ) -> st.SearchStrategy[Faults]:
     """Return a Hypothesis strategy for a schedule of faults, with at most `limits[kind]` faults of each kind.
 
-    `known` gives the fault classes and their field values for each kind. `at_s` is the strategy for start times.
+    `known` maps each kind, such as `crashes`, to the faults that can be drawn for it. `at_s` is the strategy for their
+    start times, in seconds.
 
-    There is one yes/no draw for each fault that the limits allow, and "yes" gets rarer as the limits grow. This shrinks
-    better than drawing a list, because Hypothesis can drop any one fault, whatever its position.
+    A limit of 3 gives three candidate faults, and a random boolean decides whether each is included. The more
+    candidates there are, the less likely each one is. Unlike with a drawn list, Hypothesis can then drop any single
+    fault when it shrinks a failing example.
     """
     slots: list[st.SearchStrategy[Any]] = []
     for name, limit in limits.items():

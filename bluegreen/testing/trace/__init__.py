@@ -3,9 +3,12 @@
     trace = Trace(world)
     engine = Engine(rollout, backend, observers=[trace.observer("A")])
 
-Each engine event, and each note about an external action, becomes a `Moment` that holds the actual state (`Truth`)
-right after it. Any change between two moments that is not an engine's accepted action is an external change.
-`Trace.turns` pairs each observation with its decision. `Trace.landed` pairs each accepted action with its decision.
+A trace is a list of entries (`Moment`). An entry holds an engine event or a note about an external action. It also
+holds the actual state of routers, replicas and the record right after that event (`Truth`). If the state changes
+between two entries and no engine's action explains it, the change counts as external.
+
+`Trace.turns` lists each snapshot with the decision that the engine made from it. `Trace.landed` lists each action that
+the backend accepted, with the decision that it came from.
 
 Modules
     events      the data types of a trace

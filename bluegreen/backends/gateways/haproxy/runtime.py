@@ -32,7 +32,10 @@ class Runtime:
         except TimeoutError as error:
             raise BackendError(f"HAProxy's socket {self.socket} did not respond within {TIMEOUT_S:g} s") from error
         except PermissionError as error:
-            remedy = "give this user read and write access with the mode, user and group options of `stats socket`"
+            remedy = (
+                "in HAProxy's configuration, set the mode, user or group option of `stats socket` "
+                "so that the user who runs bluegreen can read and write the socket"
+            )
             raise PermanentBackendError(
                 f"permission denied on HAProxy's socket {self.socket}", remedy=remedy
             ) from error
@@ -75,12 +78,13 @@ class RuntimeConnection:
         if reply.startswith("Permission denied"):
             verb = " ".join(command.split()[:2])
             raise PermanentBackendError(
-                f"HAProxy's socket {self._socket} does not allow `{verb}`", remedy="add `level admin` to `stats socket`"
+                f"HAProxy's socket {self._socket} does not allow `{verb}`",
+                remedy="add `level admin` to `stats socket` in HAProxy's configuration",
             )
         if reply.startswith("Unknown command"):
             verb = " ".join(command.split()[:2])
             raise PermanentBackendError(
-                f"HAProxy at {self._socket} does not support `{verb}`", remedy="upgrade to version 2.4 or newer"
+                f"HAProxy at {self._socket} does not support `{verb}`", remedy="upgrade HAProxy to version 2.4 or newer"
             )
         return reply
 

@@ -66,7 +66,8 @@ class Transport:
 
         if not {".", ".."}.isdisjoint(request.path.split("/")):
             # The client normalises URLs, so the request would reach the parent object, such as the namespace.
-            raise PermanentBackendError(f"invalid path {request.path}", remedy='a name cannot be "." or ".."')
+            message = f"invalid Kubernetes API path {request.path}"
+            raise PermanentBackendError(message, remedy='a name cannot be "." or ".."')
         options: dict[str, Any] = {"_preload_content": False, "_request_timeout": limits}
         try:
             response: ClientResponse = await self._client.call_api(
@@ -79,8 +80,8 @@ class Transport:
                 **options,
             )
         except RecursionError:  # the client copies the body recursively, which fails at about 500 levels
-            message = f"the object for {request.path} is nested too deeply to be sent"
-            raise PermanentBackendError(message, remedy="reduce its nesting") from None
+            message = f"the object for {request.path} is nested too deeply to be sent to the API server"
+            raise PermanentBackendError(message, remedy="reduce the nesting of fields in the manifest") from None
         except ApiException as error:
             # Versions 34 to 37 return every status of an unread response. Do not depend on that: it is a known bug.
             headers: Mapping[str, str] = error.headers or {}
@@ -104,7 +105,10 @@ class KubeconfigTransport(Transport):
 
     @property
     def access(self) -> ClusterAccess:
-        """The address and credentials for new requests. Setting it raises the same errors as `new_client`."""
+        """The API server's address and the credentials for new requests.
+
+        Setting this creates a new client if the TLS or proxy settings differ, and may then raise `new_client`'s errors.
+        """
         return self._access
 
     @access.setter
@@ -118,9 +122,13 @@ class KubeconfigTransport(Transport):
 
     @asynccontextmanager
     async def stream(self, request: WireRequest, limits: ClientTimeout) -> AsyncGenerator[ClientResponse | Response]:
-        """Send a request as `Transport.stream` does, and afterwards close replaced clients that are idle."""
+        """Send a request to the API server and yield the response, as `Transport.stream` does.
+
+        Afterwards, close any old client that was replaced after a change of TLS or proxy settings and has no open
+        requests.
+        """
         if self._closed:
-            raise BackendError("the connection to the API server is closed")
+            raise BackendError("cannot send the request: the client for the Kubernetes API server is closed")
         client = self._client
         self._open_requests[client] += 1
         try:

@@ -28,7 +28,6 @@ RETRY_S: Final = 1.0
 JOURNAL_LENGTH: Final = 200
 """How many of the most recently started Jobs the journal keeps."""
 _VARIABLES: Final = ("rollout", "namespace", "revision", "stable", "attempt", "hook")
-_GONE: Final = "was deleted before its result was read, and is not run again: check what it did, then retry"
 
 
 class Jobs:
@@ -73,7 +72,10 @@ class Jobs:
         return Outcome(key, result.started_at, result.finished_at, error=error, retry=False)
 
     async def cancel(self, key: Key) -> None:
-        """Delete the Job's pods. The Job stays until its TTL expires, so that a late `start` cannot run it again."""
+        """Stop the hook by deleting its Job's pods.
+
+        The Job object is kept until its TTL expires, so that a delayed call to `start` cannot create and run it again.
+        """
         with suppress(NotFound):
             await self._watcher.stop(self._name(key), "cancelled")
 
@@ -108,9 +110,13 @@ class Jobs:
                 raise
             return None  # the caller polls again
         if name not in known:
-            raise BackendError("no Job was started for this hook run")
+            raise BackendError(f"cannot read the hook's result: Job {name} was never started")
         when = datetime.fromisoformat(known[name])
-        return Outcome(key, when, when, error=f"Job {name} {_GONE}", retry=False)
+        message = (
+            f"Job {name} was deleted before its result was read, and is not run again: "
+            "check whether the Job did its work, then retry the release"
+        )
+        return Outcome(key, when, when, error=message, retry=False)
 
     def _name(self, key: Key) -> str:
         """Return the Job's name: a readable prefix, and a digest that makes it unique to the key."""
@@ -128,7 +134,7 @@ class Jobs:
         check_job(job)
         if placeholder := unfilled(job):
             remedy = "pass a secret with env: [{name: NAME, valueFrom: {secretKeyRef: {name: NAME, key: KEY}}}]"
-            message = f"placeholders are not substituted in a Job, but it contains {{{{{placeholder}}}}}"
+            message = f"the hook's Job contains {{{{{placeholder}}}}}, but placeholders are not substituted in a Job"
             raise PermanentBackendError(message, remedy=remedy)
         release = hook.get("release") or {}
         env = {f"BLUEGREEN_{name.upper()}": str(release.get(name) or "") for name in _VARIABLES}
@@ -137,7 +143,7 @@ class Jobs:
 
 
 class Journal(Protocol):
-    """Records which Jobs a rollout has started, for longer than the Jobs exist."""
+    """A durable list of the hook Jobs that a rollout has started. Entries remain after their Jobs are deleted."""
 
     async def read(self) -> dict[str, str]:
         """Return the start time (ISO 8601) of each recorded Job, by Job name.

@@ -107,13 +107,14 @@ def _conflicts(options: IngressWeightsOptions, layer: RouterContext) -> Iterator
     """Yield the problems of options that are valid on their own, but conflict with each other or with the rollout."""
     if options.root_service in switched_services(layer.rollout):
         message = f"another router already switches the selector of Service {options.root_service}"
-        yield Problem(("rootService",), message, "name a Service that selects all revisions")
+        yield Problem(("rootService",), message, "set rootService to a Service that selects all revisions")
     if preview := options.fields.get(Slot.PREVIEW):
         if not layer.rollout.strategy.preview_service:
             message = "this option needs a preview, but the rollout has no previewService"
             yield Problem(("preview",), message, "set blueGreen.previewService, or remove this option")
         if preview == options.fields[Slot.ACTIVE]:
-            yield Problem(("preview",), "the preview uses the same field as live traffic", "set path to another field")
+            remedy = "set preview.name or preview.path so that the preview has its own object or field"
+            yield Problem(("preview",), "the preview uses the same field as live traffic", remedy)
 
 
 def problems(resource: Object, layer: RouterContext) -> list[Problem]:
@@ -127,7 +128,7 @@ def problems(resource: Object, layer: RouterContext) -> list[Problem]:
         try:
             service = _name_in(target.text(resource))
         except (LookupError, ValueError, TypeError):
-            remedy = f"set it to {options.root_service}, or set the router's path to another field"
+            remedy = f"set this field to {options.root_service}, or set the router's `path` option to another field"
             result.append(Problem(path, "this field does not name a Service", remedy))
             continue
         if service in switched_services(layer.rollout):
@@ -143,9 +144,10 @@ def _name_in(text: str) -> str:
 
 
 class IngressWeightsRouter:
-    """A `Router` that switches a Service name in a gateway's object. Raises `SpecError` if the options are invalid.
+    """A router that switches traffic by changing a Service name in a gateway's object, such as an Ingress.
 
-    Few of these gateways report when a change has propagated. Without a probe, the engine waits for `settleSeconds`.
+    Few gateways report when a change has taken effect. Unless an HTTP probe is configured to confirm that, the engine
+    waits for `settleSeconds` after each switch. The constructor raises `SpecError` if the options are invalid.
     """
 
     def __init__(self, api: Api, caches: Informers, layer: RouterContext) -> None:
@@ -232,9 +234,10 @@ class IngressWeightsRouter:
         target = self._options.fields[slot]
         items, version = await self._api.list(target.kind, self._namespace, fields=f"metadata.name={target.name}")
         if not items:
-            raise Missing(f"{self._describe(target)} does not exist: create it, and the router will continue")
+            raise Missing(f"{self._describe(target)} does not exist: create it, and the release will continue")
         if problem := next(iter(problems({"kind": target.kind.name, **items[0]}, self._layer)), None):
-            message = f"{self._describe(target)}: {problem.path}: {problem.message}"
+            field_path = ".".join(map(str, problem.path))
+            message = f"{self._describe(target)}: {field_path}: {problem.message}"
             raise PermanentBackendError(message, remedy=problem.remedy)
         return items[0], version
 
@@ -257,6 +260,9 @@ def _version(resource: Object) -> str:
 
 
 def _rejection(resource: Object) -> str:
-    """Return the reason for rejection in the object's status, or an empty string. F5's controller writes one there."""
+    """Return the reason why the gateway rejected the object, or an empty string if it did not.
+
+    The reason is read from the object's status, where F5's controller writes it.
+    """
     status = resource.get("status") or {}
     return f"{status.get('reason', '')}: {status.get('message', '')}" if status.get("state") == "Invalid" else ""

@@ -1,4 +1,4 @@
-"""Starts a Caddy process in its own session, and finds and configures it through its private admin socket."""
+"""Starts Caddy as a detached process, and finds and configures it through its private admin socket."""
 
 from __future__ import annotations
 
@@ -71,7 +71,10 @@ class Caddy:
             return set()
 
     async def start(self, program: Path) -> Process:
-        """Run `program` with `caddy.json` and wait until it serves. On failure, raise `BackendError` with its log."""
+        """Start the Caddy executable `program` with `caddy.json`, and wait until that configuration is in effect.
+
+        If Caddy fails to start, raise `BackendError` with the last line of Caddy's log.
+        """
         for stale in self.folder.glob("*.sock"):
             stale.unlink()
         log = self.folder / "caddy.log"
@@ -94,7 +97,7 @@ class Caddy:
             raise
         process.kill(started)
         process.exit_code(started)
-        hint = f"full log: {log}; to use another executable than {program}, set BLUEGREEN_CADDY"
+        hint = f"full log: {log}; set BLUEGREEN_CADDY to use an executable other than {program}"
         raise BackendError(f"Caddy failed to start: {logs.last_line(log) or 'no output'} ({hint})")
 
     def save_config(self, config: Mapping[str, JSON]) -> None:
@@ -156,5 +159,5 @@ def _parse_response(response: bytes) -> tuple[int, str]:
     first, *lines = head.decode("latin-1").split("\r\n")
     lengths = [int(line.partition(":")[2]) for line in lines if line.lower().startswith("content-length:")]
     if not first.startswith("HTTP/") or any(length != len(content) for length in lengths):
-        raise ValueError("it closed the connection after an incomplete response")
+        raise ValueError("Caddy closed the connection after an incomplete response")
     return int(first.split()[1]), content.decode()

@@ -1,7 +1,7 @@
 """Starts, finds and stops the process of one replica.
 
-The process runs in its own session, so it outlives its parent. It is identified by its pid and start time. `launch`
-builds its arguments and environment, which inherits only PATH, HOME and LANG from the engine.
+The process runs in its own Unix session, so it outlives its parent. It is identified by its pid and start time. The
+function `launch` builds its arguments and environment. Only PATH, HOME and LANG are inherited from the engine.
 """
 
 from __future__ import annotations
@@ -106,7 +106,10 @@ def find(marker: str) -> Process | None:
 
 
 def kill(process: Process) -> None:
-    """Send SIGKILL to every process in the process's session. Blocks while it reads the process table."""
+    """Send SIGKILL to every process in the same Unix session as `process`, including `process` itself.
+
+    This call blocks while it reads the process table.
+    """
     for pid in session(process):
         _signal(pid, signal.SIGKILL)
 

@@ -1,4 +1,7 @@
-"""Reconciles one Rollout object: reads it, decides from the cache, and runs an engine step if one may be needed."""
+"""Reconciles one Rollout object.
+
+It first decides from the informer cache whether there is anything to do. The engine runs only if there may be.
+"""
 
 from __future__ import annotations
 
@@ -146,15 +149,16 @@ class Reconciler:
             return choice.requeue_s  # or sooner, when the watch catches up
         if choice.move is Move.LIVE_STEP:
             return _soonest(await self._step(cached, None), choice.requeue_s)
-        assert from_cache is not None, "SETTLE and CACHED_STEP require a decision from the cache, but there is none"
+        assert from_cache is not None, f"internal error: {choice.move} needs a decision from the informer cache"
         if choice.move is Move.CACHED_STEP:
             return _soonest(await self._step(cached, from_cache), choice.requeue_s)
         return await self._settle(cached, from_cache)
 
     async def _decide_from_cache(self, cached: RolloutVersion) -> tuple[CacheResult, CachedDecision | None]:
-        """Try to decide the next step from the informer cache, without API requests.
+        """Try to decide what to do next from the informer cache alone, without API requests.
 
-        Returns a `CacheResult` that says how this went, and the decision, which is None if the cache was not usable.
+        Returns a status and the decision. The status (`CacheResult`) says, for example, that there is nothing to do, or
+        that the cache lags. The decision is None if the cache could not be used.
         """
         if self._step_needs_retry or not is_cached(cached.spec.rollout):
             return CacheResult.NOT_READ, None
@@ -215,10 +219,11 @@ class Reconciler:
         return _soonest(wait_s, runs_s, await self._update_stale_status(body, version.spec, step))
 
     async def _update_stale_status(self, body: Object, spec: ResolvedSpec, step: Step) -> float | None:
-        """Bring the Rollout's status up to date after a record change that was kept in memory and not written.
+        """Update the Rollout's status if it lags behind the record that the controller holds in memory.
 
-        If `step` has changed the record once more, the status is left for a later reconcile. Returns the seconds until
-        another reconcile is needed, or None if the status is now up to date.
+        This happens because minor record changes are not written at once. If the engine's latest `step` changed the
+        record again, the update is postponed. Returns the seconds until the next try, or None if the status is up to
+        date.
         """
         if not self._store.status_is_stale:
             return None
@@ -246,12 +251,15 @@ class Reconciler:
         return engine
 
     def _on_event(self, event: Event) -> None:
-        """Enqueue the object as soon as a measurement or a hook finishes."""
+        """Queue the Rollout for a reconcile if this engine event says that a measurement or a hook has finished."""
         if isinstance(event, Finished):
             self._shared.enqueue(self._key)
 
     async def _settle(self, cached: RolloutVersion, from_cache: CachedDecision) -> float | None:
-        """Finish a reconcile that needs no engine step: update the status and related objects, close an idle engine."""
+        """Finish a reconcile in which the engine has nothing to do. Return the seconds until the next one, or None.
+
+        This updates the Rollout's status, annotations and AnalysisRuns. It also closes the engine of an idle rollout.
+        """
         body = cached.body
         rollout = cached.spec.rollout
         record = from_cache.decision.record

@@ -40,7 +40,7 @@ def check_no_data(evidence: Evidence) -> Iterator[Answer]:
     """Yield findings on whether a new revision can be promoted although its metrics returned no data."""
     strategy = evidence.rollout.strategy
     if strategy.pre_promotion_analysis is None:
-        message = "Nothing is measured before traffic moves. The only evidence for a build is that it is ready."
+        message = "No metric is measured before a new revision gets live traffic, so a bad revision can go live."
         yield NO_DATA.warning("nothing-measured-before", message, _ADD_PRE_ANALYSIS, rests_on=FROM_MANIFEST)
         if strategy.post_promotion_analysis is None:
             return
@@ -50,20 +50,20 @@ def check_no_data(evidence: Evidence) -> Iterator[Answer]:
         yield _promoted_without_data(evidence, result)
     late = evidence.get("no-data-when-live")
     if late and late.outcome.healthy_at_s is not None and not promoted:
-        message = "A release completes even if its metrics return no data after the build goes live."
+        message = "A release completes even if its metrics return no data after the new revision goes live."
         yield NO_DATA.fault("no-data", message, _blind_remedy(_blind_metrics(evidence)), late)
         promoted = [late]
     if promoted:
         return
     if blind := _blind_metrics(evidence):
         names = listed([declared.metric.name for declared in blind])
-        message = f"{names} can succeed without any data. Only the other metrics stop such a release."
+        message = f"Some metrics can pass without any data: {names}. Only the others stop a release that has no data."
         yield NO_DATA.warning("blind-metric", message, _blind_remedy(blind), rests_on=FROM_MANIFEST)
     if went_live := [result for result in silent if result.outcome.live_at_s is not None]:
         yield _live_without_data(went_live)
         return
     results = [*silent, *([late] if late else [])]
-    message = f"No. The build was not promoted when simulated {listed(list(_NO_DATA_SCENARIOS.values()))}."
+    message = f"No. The new revision was not promoted in simulations {listed(list(_NO_DATA_SCENARIOS.values()))}."
     yield NO_DATA.fine(message, rests_on=describe_evidence(results))
 
 
@@ -79,18 +79,19 @@ def _was_promoted(evidence: Evidence, result: ScenarioResult) -> bool:
 
 
 def _live_without_data(went_live: list[ScenarioResult]) -> Answer:
-    """Return a warning that a revision gets live traffic even if its metrics have no data.
+    """Return the warning that a new revision gets live traffic even if its metrics have no data.
 
-    This happens if the rollout has no pre-promotion analysis. `went_live` holds the simulations that show it.
+    This happens if the rollout has no pre-promotion analysis. `went_live` holds the simulations without metric data in
+    which the new revision got live traffic.
     """
     still_live = [result for result in went_live if result.outcome.keeps_traffic]
     rests_on = describe_evidence(went_live)
     if not still_live:
         worst = worst_of(went_live, lambda result: result.outcome.live_s) or went_live[0]
-        message = f"A build with no metric data goes live, and is rolled back within {span(worst.outcome.live_s)}."
+        message = f"A revision with no metric data goes live, and is rolled back within {span(worst.outcome.live_s)}."
         return NO_DATA.warning("live-with-no-data", message, _ADD_PRE_ANALYSIS, worst, rests_on)
     message = (
-        "A build with no metric data goes live and keeps the traffic until an operator acts. The analysis only "
+        "A revision with no metric data goes live and keeps the traffic until an operator acts. The analysis only "
         "stops the release from completing."
     )
     remedy = f"{_ADD_PRE_ANALYSIS}, or set onNoData: fail in policy.metrics to roll back automatically"
@@ -99,7 +100,7 @@ def _live_without_data(went_live: list[ScenarioResult]) -> Answer:
 
 def _promoted_without_data(evidence: Evidence, result: ScenarioResult) -> Answer:
     blind = _blind_metrics(evidence)
-    message = f"A build is promoted {_NO_DATA_SCENARIOS[result.scenario.name]}"
+    message = f"A new revision is promoted {_NO_DATA_SCENARIOS[result.scenario.name]}"
     if blind:
         message += f": {listed([_why_blind(metric) for metric in blind])}"
     elif not deciding_metrics(evidence.rollout):
@@ -145,7 +146,7 @@ def check_bad_metrics(evidence: Evidence) -> Iterator[Answer]:
     yield from answers
     if not any(answer.verdict is Verdict.FAULT for answer in answers):
         bad = evidence.results["bad-from-the-start"]
-        message = "No. A build that fails every metric from the start is not promoted"
+        message = "No. A revision that fails every metric from the start is not promoted"
         live = (
             f", although it is live for {bad.outcome.live_s:.0f} s"
             if bad.outcome.live_at_s is not None
@@ -172,7 +173,7 @@ def _check_limits(evidence: Evidence) -> Iterator[Answer]:
             f"({limit}) is not below count."
         )
         if good_once and good_once.outcome.live_at_s is not None:
-            message += f" A build that is good only at its first measurement {_outcome_text(good_once)}."
+            message += f" A revision that passes only its first measurement {_outcome_text(good_once)}."
         remedy = f"set failureLimit below {count}, for example to 1"
         yield BAD_METRICS.fault("forgives-everything", message, remedy, good_once)
     for name, declared in lenient.items():
@@ -191,28 +192,32 @@ def _outcome_text(result: ScenarioResult) -> str:
 
 def _check_conditions(evidence: Evidence) -> Iterator[Answer]:
     metrics = {declared.metric.name: declared.metric for declared in deciding_metrics(evidence.rollout)}
-    rests_on = f"up to {TRIES_MAX} sample results"
-    remedy = "check successCondition and failureCondition"
+    rests_on = f"up to {TRIES_MAX} sample query results"
+    remedy = "check the successCondition and failureCondition of these metrics"
     cannot_fail = [name for name, metric in metrics.items() if sample_results_of(metric).bad is None]
     cannot_pass = [name for name, metric in metrics.items() if sample_results_of(metric).good is None]
     if cannot_fail:
         message = (
-            f"No query result was found for which {with_verb(cannot_fail, 'fails', 'fail')}, so bad builds can go live."
+            f"Some metrics did not fail for any sample query result: {listed(cannot_fail)}. "
+            "They may be unable to stop a bad revision."
         )
         if len(cannot_fail) == len(metrics):
             yield BAD_METRICS.fault("cannot-fail", message, remedy, evidence.get("bad-from-the-start"), rests_on)
         else:
             yield BAD_METRICS.warning("cannot-fail", message, remedy, rests_on=rests_on)
     if cannot_pass:
-        passes = with_verb(cannot_pass, "passes", "pass")
-        message = f"No query result was found for which {passes}, so the other findings may be inaccurate."
+        message = (
+            f"Some metrics did not pass for any sample query result: {listed(cannot_pass)}. "
+            "A good revision cannot be simulated for them, so the other findings may be inaccurate."
+        )
         yield BAD_METRICS.warning("cannot-pass", message, remedy, rests_on=rests_on)
 
 
 def _check_bad_from_the_start(evidence: Evidence) -> Iterator[Answer]:
-    """Yield a FAULT finding if the simulation promoted a revision whose metrics were bad from the start.
+    """Yield a finding with the verdict FAULT if a simulation promoted a revision whose metrics were always bad.
 
-    If the cause is only that no metric's conditions can ever fail, yield nothing: `_check_conditions` reports that.
+    Yield nothing if the only cause is that the metrics' conditions can never fail, because `_check_conditions` already
+    reports that.
     """
     bad = evidence.results["bad-from-the-start"]
     rollout = evidence.rollout
@@ -220,7 +225,7 @@ def _check_bad_from_the_start(evidence: Evidence) -> Iterator[Answer]:
     can_fail = [declared for declared in deciding if sample_results_of(declared.metric).bad is not None]
     dry = [declared.metric.name for declared in declared_metrics(rollout) if declared.metric.dry_run]
     if bad.outcome.healthy_at_s is not None and (can_fail or dry):
-        message = "A build that fails every metric from the start is promoted"
+        message = "A revision that fails every metric from the start is promoted"
         why = (
             f": {with_verb(dry, 'is a dry run', 'are dry runs')} and cannot fail the release"
             if dry and not can_fail
@@ -237,7 +242,7 @@ def check_skippable_gates(evidence: Evidence) -> Iterator[Answer]:
     """
     names = [gate.name for stage in _STAGES for gate in gates_of(evidence.rollout, stage)]
     if not names:
-        message = "The rollout has no gates. A build gets live traffic as soon as its replicas are available."
+        message = "The rollout has no gates. A new revision gets live traffic as soon as its replicas are available."
         yield SKIPPED.warning("no-gate", message, "add an analysis, or set autoPromotionEnabled: false")
         return
     yield _skipped_by_operators(evidence, names)
@@ -256,7 +261,7 @@ def _skipped_by_operators(evidence: Evidence, names: list[str]) -> Answer:
         f"single gate with approve --gate NAME. Both are recorded with the operator's name."
     )
     if full and full.outcome.keeps_traffic:
-        message += " After promote --full, a build that is bad from the start gets live traffic and keeps it."
+        message += " After promote --full, even a revision with bad metrics gets live traffic and keeps it."
     return SKIPPED.fine(message, full, f"{FROM_MANIFEST} and one simulation" if full else "")
 
 
@@ -267,7 +272,7 @@ def _skipped_by_time(evidence: Evidence) -> Iterator[Answer]:
     late = [gate for gate in late if not (isinstance(gate, HookGate) and gate.harmless)]
     if late:
         names = [f"{gate.name} (after {span(gate.deadline_seconds or 0)})" for gate in late]
-        message = f"{with_verb(names, 'passes', 'pass')} automatically at the deadline (onDeadline: continue)."
+        message = f"Some gates pass automatically at their deadline (onDeadline: continue): {listed(names)}."
         never = evidence.get("hooks-never-end")
         yield SKIPPED.warning("skipped-by-time", message, "set onDeadline: abort", never)
 
@@ -275,15 +280,18 @@ def _skipped_by_time(evidence: Evidence) -> Iterator[Answer]:
 def _skipped_by_declaration(evidence: Evidence) -> Iterator[Answer]:
     gates = [gate for stage in _STAGES for gate in gates_of(evidence.rollout, stage)]
     if ignored := [gate.name for gate in gates if isinstance(gate, HookGate) and gate.harmless]:
-        message = f"The release continues even if {with_verb(ignored, 'fails', 'fail')} (onFailure: continue)."
+        message = f"The release continues even if these hooks fail (onFailure: continue): {listed(ignored)}."
         yield SKIPPED.warning("failure-ignored", message, "set onFailure: abort on hooks that check the release")
     measured = declared_metrics(evidence.rollout)
     if dry := [declared.metric.name for declared in measured if declared.metric.dry_run]:
-        message = f"{with_verb(dry, 'is', 'are')} measured but cannot fail the release (dryRun)."
+        message = f"Some metrics are measured but cannot fail the release (dryRun): {listed([*dict.fromkeys(dry)])}."
         yield SKIPPED.warning("dry-run", message, "remove dryRun once the thresholds are right")
     lenient = (OnNoData.PASS, OnNoData.SKIP)
     if blind := [declared.metric.name for declared in measured if declared.metric.on_no_data in lenient]:
-        message = f"{with_verb(blind, 'is', 'are')} not evaluated when there is no data (onNoData: pass or skip)."
+        message = (
+            "Some metrics are not evaluated when they have no data (onNoData: pass or skip): "
+            f"{listed([*dict.fromkeys(blind)])}."
+        )
         yield SKIPPED.warning("skipped-without-data", message, "set onNoData: inconclusive or onNoData: fail")
 
 

@@ -54,7 +54,7 @@ class RevisionBackends(Protocol):
     """Provides a Service for each revision."""
 
     async def read(self) -> Backends:
-        """Read the existing Services."""
+        """Return the router's existing Services, and which revision each one selects."""
         ...
 
     async def ensure(self, revisions: Collection[RevisionId], named: Collection[str]) -> None:
@@ -65,7 +65,7 @@ class RevisionBackends(Protocol):
         ...
 
     async def changed(self, caches: Informers, version: str) -> None:
-        """Wait until one of the Services may have changed after this resourceVersion."""
+        """Wait until one of the router's Services may have changed since the resourceVersion `version`."""
         ...
 
 
@@ -81,7 +81,7 @@ class ServiceForEach(RevisionServices):
         self._always = frozenset({NO_REVISION} if has_preview else ())
 
     async def read(self) -> Backends:
-        """Read the existing Services."""
+        """Return the router's existing Services, and which revision each one selects."""
         services = {
             f"{self._root}-{revision}": NOTHING if revision == NO_REVISION else revision
             for revision in await self.revisions()
@@ -89,7 +89,7 @@ class ServiceForEach(RevisionServices):
         return Backends({self._root: EVERYTHING, **services}, self._root)
 
     async def ensure(self, revisions: Collection[RevisionId], named: Collection[str]) -> None:
-        """Create the Services for these revisions, and delete those of all others."""
+        """Create a Service for each of `revisions`, and delete the Services of all other revisions."""
         unnamed = {revision for revision in revisions if f"{self._root}-{revision}" not in named}
         await self.ensure_only({*revisions, *self._always}, unnamed)
 
@@ -106,7 +106,7 @@ class Pools:
         self._names = names
 
     async def read(self) -> Backends:
-        """Read the existing Services."""
+        """Return the router's existing Services, and which revision each one selects."""
         return Backends({name: _selected(service) for name, service in (await self._services()).items()})
 
     async def ensure(self, revisions: Collection[RevisionId], named: Collection[str]) -> None:
@@ -126,7 +126,7 @@ class Pools:
             if not idle:
                 pools = ", ".join(f"{name} ({selected})" for name, selected in shown.items())
                 raise BackendError(
-                    f"no Service in `pools` is free for revision {revision}: {pools}; "
+                    f"no Service in the router's `pools` option is free for revision {revision}: {pools}; "
                     "wait until an old revision is scaled down, or add a Service to `pools`"
                 )
             await self._select(services[idle.pop(0)], revision)
@@ -144,7 +144,7 @@ class Pools:
         await self._api.patch(SERVICE, self._rollout.namespace, metadata["name"], body)
 
     async def changed(self, caches: Informers, version: str) -> None:
-        """Wait until one of the Services may have changed after this resourceVersion."""
+        """Wait until one of the router's Services may have changed since the resourceVersion `version`."""
         namespace = self._rollout.namespace
         await first_of(*(caches.newer(SERVICE, namespace, version, name=name) for name in self._names))
 
@@ -167,7 +167,7 @@ def _selected(service: Object) -> Shown:
 
 
 def backends_of(api: Api, rollout: Rollout, options: GatewayApiOptions) -> RevisionBackends:
-    """Return the `RevisionBackends` implementation that the options select."""
+    """Return the object that provides each revision's Service: from the `pools` option if set, or newly created."""
     if options.pools:
         return Pools(api, rollout, options.pools)
     return ServiceForEach(api, rollout, options.root_service, has_preview=options.has_preview)

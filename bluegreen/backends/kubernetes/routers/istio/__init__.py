@@ -3,8 +3,8 @@
 Each revision is a destination: either a subset of a DestinationRule, or its own Service. `prepare` creates the
 destinations and waits for the proxies to learn of them. `point` then changes the routes in a single write.
 
-Read `options`, `destinations`, `routes` and `router` in this order. `validation` finds out why a VirtualService
-cannot be switched, and also works on manifests alone:
+Read the modules `options`, `destinations`, `routes` and `router` in this order. The module `validation` reports why a
+VirtualService cannot be switched. It needs only manifests, not a cluster:
 `problems(virtual_service, rollout, read(layer), root_of(destination_rule, namespace))`.
 """
 

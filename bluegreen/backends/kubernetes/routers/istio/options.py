@@ -27,11 +27,13 @@ class Match:
 
 @frozen
 class Options:
-    """The routes that an `istio` router switches, and how they reach a revision.
+    """The options of an `istio` router: which routes of a VirtualService it switches, and how they reach a revision.
 
-    Exactly one of `destination_rule` (a subset for each revision) and `root_service` (a Service for each revision) is
-    set. If `routes`, `tls_routes` and `tcp_routes` are all empty, every route to the rollout is switched as live
-    traffic. A `mirror_percentage` of None disables mirroring.
+    Exactly one of two fields is set. With `destination_rule`, each revision gets a subset of that DestinationRule. With
+    `root_service`, each revision gets its own Service, modelled on that Service.
+
+    `routes`, `tls_routes` and `tcp_routes` select the routes that carry live traffic. If all three are empty, every
+    route to the rollout counts as live. A `mirror_percentage` of None disables mirroring.
     """
 
     virtual_service: str
@@ -86,7 +88,7 @@ def _conflicts(options: Options, rollout: Rollout) -> Iterator[Problem]:
         yield Problem(("destinationRule",), message, remedy)
     if root_service and root_service in switched_services(rollout):
         message = f"another router already switches the selector of Service {root_service}"
-        yield Problem(("rootService",), message, "name a Service that selects all revisions")
+        yield Problem(("rootService",), message, "set rootService to a Service that selects all revisions")
     previews = {
         ("virtualService", "previewRoutes"): bool(options.preview_routes),
         ("mirror",): options.mirror_percentage is not None,
