@@ -25,7 +25,7 @@ class Problem:
 
     `path` locates the field by its manifest names, such as `("spec", "strategy", "blueGreen", "activeService")`.
     Integers are list indexes. `remedy` says how to fix the problem, and may be empty. `rule` is the stable name of a
-    warning, which users can allow (see docs/lint.md). Errors have no rule.
+    warning, by which users can suppress it (see docs/lint.md). Errors have no rule.
     """
 
     path: tuple[str | int, ...]
@@ -83,21 +83,24 @@ class PermanentBackendError(BackendError):
 
 
 class Conflict(BackendError):
-    """A write was rejected because its object changed since it was read. Observe again, then decide again."""
+    """A write was rejected because the object changed after it was read.
+
+    The caller should read the object again, and decide whether the write is still needed.
+    """
 
 
 class DriverBusy(BackendError):
-    """Another process is already reconciling this rollout. Commands still work.
+    """Another process is already reconciling this rollout. Commands such as promote and abort still work.
 
-    A second engine is refused because it would take every measurement twice. `driver` identifies the other process: a
-    PID if it is on this machine, otherwise its name, or None if it is unknown.
+    A second engine may not run, because every measurement would then be taken twice. `driver` identifies the other
+    process: a PID if it is on this machine, otherwise its name, or None if it is unknown.
     """
 
     def __init__(self, rollout: str, driver: int | str | None, where: str) -> None:
         self.driver = driver
         super().__init__(
             f"rollout {rollout} is already managed by {driver_words(driver)} ({where}); "
-            "commands still work, but a second process cannot reconcile the same rollout"
+            "only one process can reconcile a rollout, but commands such as promote and abort still work"
         )
 
 
@@ -113,7 +116,10 @@ class RecordError(BluegreenError):
 
 
 class RecordConflict(RecordError):
-    """Another process saved the record first. Load it again, observe again, and decide again."""
+    """The record was not saved, because another process changed it first.
+
+    The caller should reload the record and repeat the reconcile step.
+    """
 
 
 class RecordFromTheFuture(RecordError):

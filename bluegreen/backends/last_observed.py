@@ -8,10 +8,13 @@ T = TypeVar("T")
 
 
 class LastObserved(Generic[T]):
-    """The state that the engine last read from an adapter. The adapter's `changed()` waits for a change from it.
+    """Stores the state that the engine last read from an adapter, as the baseline for detecting changes.
 
-    Other code may read through the same adapter. Those reads must not count, or the engine would miss a change that
-    only the other code has seen. So only the first read after each wait is stored, and is taken to be the engine's.
+    The engine alternates between reading the state and calling the adapter's `changed()`, which waits until the state
+    differs from this baseline.
+
+    Other code may read through the same adapter. If those reads updated the baseline, the engine could miss a change.
+    So only the first read after each `changed()` call is stored, and is assumed to be the engine's.
     """
 
     def __init__(self, nothing: T) -> None:
@@ -29,9 +32,10 @@ class LastObserved(Generic[T]):
             self._waited = False
 
     def wait(self) -> T:
-        """Return the state that the engine last read, so that the adapter's `changed()` can wait for it to change.
+        """Return the state that the engine last read, and let the next `observe` call replace it.
 
-        This method does not block. The next `observe` call will replace the stored state.
+        Despite its name, this method does not block. An adapter calls it at the start of `changed()`, and then waits
+        until the actual state differs from the returned one.
         """
         self._waited = True
         return self.value

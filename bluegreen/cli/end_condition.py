@@ -1,11 +1,11 @@
 """Decides when a command that runs or reports a release is done, and with which exit code.
 
-    - A command exits with code 0 only if the latest observation shows the requested state. The active revision (the
-      one that the routers route to) must be fully available. With `replicas: 0`, no replica is required.
-    - While an active revision has fewer available replicas than desired, a command that runs the release exits only on
-      a timeout or a signal. It therefore exits with code 4 (paused) only if the active revision is fully available.
-    - The rules are the same whether the command is the supervisor or follows another supervisor.
-    - On a timeout, the exit code is 3 if the release has already failed, and 5 otherwise.
+- A command exits with code 0 only if the latest observation shows the requested state, and the active revision is
+  fully available. With `replicas: 0`, no replica is required.
+- While the active revision has too few available replicas, a command that runs the release keeps running until a
+  timeout or a signal. So exit code 4 (paused) also means that the active revision is fully available.
+- On a timeout, the exit code is 3 if the release has already failed, and 5 otherwise.
+- The rules are the same whether the command reconciles the rollout itself or watches another process do so.
 
 `ending_of` implements these rules, from an observation of the rollout and the step that the engine would take next.
 """
@@ -102,7 +102,10 @@ def ending_of(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapsh
 
 
 def release_failed(record: Record, snapshot: Snapshot) -> bool:
-    """Return True if the release of the declared revision has failed. A timeout then exits with code 3, not 5."""
+    """Return True if the release of the rollout's current pod template has failed.
+
+    A command that times out uses this to choose its exit code: 3 (failed) if True, and otherwise 5 (timed out).
+    """
     workloads = snapshot.workloads
     declared = workloads.value.template if isinstance(workloads, Observed) else record.current
     return isinstance(record.phase, Degraded) and record.current == declared and record.request is None
@@ -172,7 +175,7 @@ def _rollback_ending(goal: Goal, decision: Decision, snapshot: Snapshot) -> Endi
         reason = f"there is no stable revision to roll back to, so revision {goal.revision} keeps the live traffic"
         return Ending(Exit.DEGRADED, reason)
     if stable == goal.revision:
-        return Ending(Exit.DEGRADED, f"revision {goal.revision} was released again during the rollback")
+        return Ending(Exit.DEGRADED, f"revision {goal.revision} was released again before its rollback had finished")
     return NOT_DONE
 
 
@@ -197,8 +200,9 @@ def _abort_hook_pending(decision: Decision) -> bool:
 def _scale_down_ending(code: Exit, rollout: Rollout, decision: Decision, snapshot: Snapshot, now: datetime) -> Ending:
     """Decide whether a command that waits for old revisions to be scaled down can exit now.
 
-    The command exits with `code` once they are scaled down. It also exits with `code` if only open connections keep
-    them running and the policy sets no maximum drain time, because that wait might never end.
+    The command exits with `code` once the old revisions are scaled down. It also stops waiting, with the same code, if
+    the wait might never end. That is the case if only open connections keep the old revisions running, and the policy
+    sets no maximum drain time.
     """
     assert isinstance(snapshot.workloads, Observed)  # Checked by `ending_of`.
     state = snapshot.workloads.value

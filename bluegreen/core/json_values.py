@@ -63,7 +63,10 @@ def word_of(number: float) -> str:
 
 
 def not_finite(value: JSON) -> tuple[str, ...]:
-    """Return the distinct non-finite numbers in an encoded value, as `NaN`, `+Inf` or `-Inf`."""
+    """Return the names of the non-finite numbers (`NaN`, `+Inf`, `-Inf`) in a measured value, without duplicates.
+
+    `value` is in its stored form, in which such numbers are markers like `{"$float": "NaN"}`.
+    """
     if isinstance(value, dict) and value.keys() == {_FLOAT} and value[_FLOAT] in _NON_FINITE:
         return (str(value[_FLOAT]),)
     children = value.values() if isinstance(value, dict) else value if isinstance(value, list) else ()

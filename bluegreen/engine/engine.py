@@ -38,11 +38,14 @@ POLL_INTERVAL_S = 0.2
 class Engine:
     """Reconciles one rollout through a backend.
 
-    `async with Engine(rollout, backend) as engine:` runs the reconcile loop in the background until the block ends. If
-    you have your own work queue, call `step()` instead, inside `async with engine.tasks:` if gates take measurements or
-    run hooks. Commands work without either: they are saved for the process that reconciles the rollout.
+    `async with Engine(rollout, backend) as engine:` runs the reconcile loop in the background until the block ends.
 
-    `rollout` is used only until one has been applied. After that the stored rollout is used, and `apply` changes it.
+    If you have your own work queue, call `step()` yourself instead. If gates take measurements or run hooks, make those
+    calls inside `async with engine.tasks:`.
+
+    Commands such as `promote` also work if this engine is not reconciling. They are saved for the process that is.
+
+    The `rollout` argument is used only while the backend has no stored rollout. Use `apply` to change the stored one.
     `observers` receive an event for every observation, decision, save, action and error.
     """
 
@@ -51,7 +54,7 @@ class Engine:
     ) -> None:
         given: object = backend
         if not isinstance(given, Backend):
-            remedy = "get one from `async with memory.connect(rollout) as backend:`, or create one with Backend(...)"
+            remedy = "use `async with memory.connect(rollout) as backend:`, or call Backend(...)"
             raise TypeError(f"an engine needs a Backend, got {type(given).__name__}: {remedy}")
         self.rollout = rollout
         self.backend = backend
@@ -108,21 +111,22 @@ class Engine:
     async def step(self, draft: Draft | None = None) -> Step:
         """Run one reconcile step: observe, decide, save the record, and run the actions.
 
-        `draft` is a decision already made from cached data. If it is given, the step uses it instead of making its own.
+        A caller that has already computed a decision from cached data can pass it as `draft`. The step then uses that
+        decision instead of computing a new one.
 
-        Raises `RecordConflict` if another process saved first, in which case no action ran. Errors from loading the
-        record propagate.
+        Raises `RecordConflict` if another process saved the record first, in which case no action ran. Errors from
+        loading the record propagate.
         """
         return await self._driver.step(draft)
 
     # Commands.
 
     async def apply(self, rollout: Rollout, *, by: str = "") -> RevisionId:
-        """Declare the desired state, and return the revision ID of its pod template.
+        """Store `rollout` as the desired state, and return the revision ID of its pod template.
 
-        If this engine is running, the call returns once a decision based on the new rollout is saved. Otherwise it
-        returns once the rollout is stored. A manual pause is preserved. If `by` is given, the history records it as the
-        author. Raises `SpecError` if the rollout's name differs from this engine's.
+        If this engine is running, the call also waits until the engine has saved its first decision for the new spec. A
+        manual pause is preserved. If `by` is given, the history records it as the author. Raises `SpecError` if
+        `rollout` has a different name than the rollout that this engine manages.
         """
         return await self._declare(lambda stored: commands.keep_pause(rollout, stored), by)
 
@@ -261,10 +265,10 @@ class Engine:
     ) -> T:
         """Wait until `reached(record)` returns a value other than None, and return that value.
 
-        `reached` is called only once the record describes the revision of the rollout's current pod template.
+        `reached` is not called while the record still refers to an earlier pod template.
 
-        `wanted` describes the condition for the timeout message. Raises the same errors as `wait_for`, except that
-        `RolloutDegraded` is raised only if `fails` is true.
+        Raises `WaitTimedOut` after `timeout_s` seconds. `wanted` names the awaited state in that error's message, such
+        as `Healthy`. If `fails` is true, raises `RolloutDegraded` if the rollout becomes Degraded first.
         """
         last: Phase | None = None
         steps_before = self._driver.begun
@@ -290,13 +294,13 @@ class Engine:
             raise WaitTimedOut(f"not {wanted} within {timeout_s:g} s", self.stands(last)) from None
 
     def _may_be_outdated(self, phase: Phase, steps_before: int) -> bool:
-        """Return True if `phase` may be stale, so that `wait` should run another reconcile step to confirm it.
+        """Return True if `wait` should run another reconcile step before it trusts `phase`, which may be stale.
 
-        `steps_before` is the number of steps that had started when the wait began. The phase may be stale until a later
-        step has completed.
+        `steps_before` is the number of reconcile steps that had started when the wait began. A phase is known to be
+        current only once a later step has completed.
 
-        Only Healthy, Degraded and Paused need confirming: in these the loop is idle, and may be slow to notice a change
-        by another process. The other phases are short-lived, and waiting for another step could miss them.
+        Only Healthy, Degraded and Paused are confirmed in this way. In those phases the loop is idle, and may be slow
+        to notice a change by another process. The other phases are short-lived, so an extra step could miss them.
         """
         return self._is_running and self._driver.done <= steps_before and isinstance(phase, Healthy | Degraded | Paused)
 
@@ -307,9 +311,9 @@ class Engine:
             return (
                 "the rollout has no record yet, and no engine seems to be running: start one with `async with engine:`"
             )
-        name = type(phase).__name__ if phase else "not recorded yet"
+        name = type(phase).__name__ if phase else "not started yet (it has no record)"
         message = phase.message if phase else ""
-        error = f"; the last step failed: {self.last_error}" if self.last_error else ""
+        error = f"; the last reconcile step failed: {self.last_error}" if self.last_error else ""
         return f"the rollout is {name}" + (f": {message}" if message else "") + error
 
     @property
@@ -318,7 +322,10 @@ class Engine:
         return self._driver.last_error
 
     async def _read_state(self) -> tuple[Record | None, RevisionId | None]:
-        """Return the record and the declared revision: from the last step if running, otherwise from the backend."""
+        """Return the record and the revision ID of the rollout's current pod template.
+
+        If this engine is running, both come from its last reconcile step. Otherwise they are read from the backend.
+        """
         if self._is_running:
             last = self._driver.last
             seen = last.look.snapshot.workloads if last else None

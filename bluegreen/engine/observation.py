@@ -42,7 +42,7 @@ class Observation:
 
 
 class WorldReader:
-    """Reads the workloads and routers of one rollout, and tracks since when each part has been unreadable."""
+    """Reads the workloads and routers of one rollout. If any cannot be read, tracks when its failures began."""
 
     def __init__(self, rollout: Rollout, backend: Backend, clock: Clock, tasks: Tasks) -> None:
         self.rollout = rollout
@@ -55,14 +55,16 @@ class WorldReader:
     async def observe(self, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
         """Load the record, and then read the workloads and routers.
 
-        This order ensures that the snapshot is never older than the record, so a traffic switch or scale-down that is
-        still in flight is never mistaken for a finished one. Errors from loading the record propagate. Any other part
-        that cannot be read is `Unobserved`.
+        This order ensures that the snapshot is never older than the record. So a traffic switch or scale-down that is
+        still in flight is never mistaken for a finished one.
+
+        Errors from loading the record propagate. If the workloads or a router cannot be read, the snapshot marks them
+        as `Unobserved`. `troubles` lists recently failed actions, and is copied into the snapshot.
         """
         return await self.observe_with(await self._backend.records.load(), troubles)
 
     async def observe_with(self, stored: Stored, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
-        """Read the workloads and routers for a record that is already loaded."""
+        """Read the workloads and routers, and return them together with `stored`, the record that the caller loaded."""
         rollout = stored.rollout or self.rollout
         outcomes = self._tasks.outcomes()
         running = self._tasks.running()

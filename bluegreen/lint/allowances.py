@@ -26,7 +26,8 @@ def allowed_rules(*objects: JSON) -> set[str]:
 class Allowance:
     """One line of the `bluegreen.dev/allow` annotation, which suppresses one lint rule.
 
-    `index` is its offset in the annotation's value. `used` is set once it has suppressed a warning.
+    `index` is the character offset of the line's text within the annotation's value. `used` becomes True once the line
+    has suppressed a warning.
     """
 
     rule: str

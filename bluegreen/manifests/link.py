@@ -60,11 +60,11 @@ def link(
 
     Inconsistencies between these objects are reported as errors.
 
-    `check` and `check_around` are the backend's validation functions. They run only if there are no other errors,
-    because findings on a partial manifest would be misleading.
+    `check` and `check_around` are extra validation functions that the backend supplies. They run only if there are no
+    other errors, because their findings on a partly valid manifest would be misleading.
 
-    `incomplete` is true if some input could not be read; missing objects are then not reported. `elsewhere` lists the
-    kinds whose objects may be declared in other manifests.
+    A reference to a missing object is not reported if some input could not be read (`incomplete`). It is also not
+    reported if the object's kind is in `elsewhere`, which lists the kinds that may be declared in other manifests.
     """
     _report_duplicates(declared)
     check_defaults(declared.policies)
@@ -145,15 +145,19 @@ def _report_duplicates(declared: DeclaredObjects) -> None:
     named += [("Services", obj.at, obj.namespace, obj.service.name) for obj in declared.services]
     for kind, at, namespace, name in named:
         if name and (kind, namespace, name) in seen:
-            at.child("metadata").child("name").error(f'two {kind} are named "{name}"', "remove one of them")
+            at.child("metadata").child("name").error(f'two {kind} are named "{name}"', "remove or rename one of them")
         seen.add((kind, namespace, name))
 
 
 def _missing_remedy(name: str, candidates: Sequence[tuple[str, str]], kind: str) -> str:
-    """Suggest a fix for an object that is missing from a namespace. `candidates` are the (name, namespace) pairs."""
+    """Return a hint for the error that the object `name` was not found in the expected namespace.
+
+    `candidates` lists the (name, namespace) of each known object of that kind. The hint gives the namespace that does
+    have the object, a similar name, or the available names.
+    """
     for known, namespace in candidates:
         if known == name:
-            return f"it is in namespace {namespace}"
+            return f"{name} is in namespace {namespace}"
     names = dict.fromkeys(known for known, _ in candidates if known)
     return did_you_mean(name, names, f"available {kind}: {', '.join(list(names)[:10])}" if names else "")
 
@@ -254,7 +258,8 @@ def _report_unused(declared: DeclaredObjects, used: set[int], templates: Sequenc
             namespace for _, namespace in rollouts
         ]:
             _note(
-                policy.at, f"RolloutPolicy {policy.name} is the default for a namespace with no rollout in these files"
+                policy.at,
+                f"RolloutPolicy {policy.name} is a namespace default, but these files have no rollout in its namespace",
             )
     for service in declared.services:
         if id(service) not in used and not service.at.problems.failed:

@@ -11,12 +11,12 @@ Optional members
     - `check(query)`, static: returns the query's problems. It is called when a manifest is loaded.
     - `takes_s(query)`, static: returns how many seconds a measurement takes by design.
     - `gives_list(query)`, static: returns True if the result is certain to be a list.
-    - `secret_refs(query)`, static: returns the secrets that the provider reads although the query does not name them.
+    - `secret_refs(query)`, static: returns the secrets that the provider reads implicitly, such as default API keys.
     - `close()`, a coroutine: called when the provider is not needed any more.
     - `SUCCESS_CONDITION`: the condition for metrics that do not set one.
 
 Guarantees
-    - A value, no data, a transient error and a permanent error are always kept apart.
+    - A provider always distinguishes four results: a value, no data, a transient error and a permanent error.
     - A query may contain secrets. No message includes a query's values, a header, or more of a URL than host and port.
     - A provider can read only the secrets that the metric names (`Context.secrets`), and the engine masks them.
     - A provider is imported only when a metric names it. An optional dependency is imported only when it measures.

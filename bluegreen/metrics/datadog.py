@@ -74,9 +74,12 @@ class _Credentials:
 class Datadog(HttpProvider):
     """The `datadog` metric provider. The result is a number, or a list of numbers with API v2 and `by {tag}`.
 
-    An empty result is no data. The API key and application key come from the Secret that the query names. Otherwise
-    they come from the environment (`DD_API_KEY`, `DD_APP_KEY` and `DD_ADDRESS`), or else from the Secret `datadog`. The
-    keys and the address always come from the same source.
+    An empty result counts as no data. The API key, the application key and the Datadog address all come from the first
+    of these sources that applies:
+
+    1. The Secret that the query names.
+    2. The environment variables `DD_API_KEY`, `DD_APP_KEY` and `DD_ADDRESS`.
+    3. The Secret named `datadog`.
     """
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON | NoData | Reading:
@@ -184,16 +187,20 @@ def _check_queries(fields: Fields, version: str) -> None:
     several = fields.json("queries")
     if bool(fields.json("query")) == bool(several):
         fields.wrong(
-            "expected exactly one of query and queries", "for example, query: avg:requests.errors{service:shop}"
+            "set either `query` or `queries`, but not both", "for example, query: avg:requests.errors{service:shop}"
         )
     elif version == "v1" and several:
-        fields.wrong("API v1 supports only a single query", "set apiVersion: v2", "queries")
+        fields.wrong("Datadog API v1 supports only a single query", "set apiVersion: v2", "queries")
     elif isinstance(several, Mapping) and len(several) > 1 and not fields.json("formula"):
         fields.wrong("several queries need a formula that combines them", "for example, formula: a / b", "formula")
     if version == "v1" and fields.json("aggregator"):
-        fields.wrong("API v1 has no aggregator", "set apiVersion: v2", "aggregator")
+        fields.wrong("Datadog API v1 does not support `aggregator`", "set apiVersion: v2", "aggregator")
     if fields.json("formula") and not several:
-        fields.wrong("a formula needs named queries", "add queries: {a: ..., b: ...}", "formula")
+        fields.wrong(
+            "`formula` requires `queries`, which names the queries to combine",
+            "add queries: {a: ..., b: ...}",
+            "formula",
+        )
 
 
 def _timeout_s(fields: Fields) -> float:
@@ -249,7 +256,8 @@ def _parse_v1(reply: Reply) -> float | NoData:
     non_empty = [values for values in points if values]
     if len(non_empty) > 1:
         message = f"the query returns {len(non_empty)} series, but only one is supported with API v1"
-        raise PermanentBackendError(message, remedy="aggregate them, or set apiVersion: v2 to get a list")
+        remedy = "aggregate the series in the query, or set apiVersion: v2 to get a list of values"
+        raise PermanentBackendError(message, remedy=remedy)
     return non_empty[0][-1] if non_empty else NoData()
 
 
@@ -282,5 +290,5 @@ def _tags(values: Iterable[Any]) -> str:
 
 def _number(value: Any) -> float:
     if isinstance(value, bool) or not isinstance(value, int | float):
-        raise TypeError("expected a number")
+        raise TypeError("a value in the Datadog response is not a number")
     return float(value)

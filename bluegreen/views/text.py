@@ -56,7 +56,10 @@ def with_indented_log(message: str, cause: str) -> str:
 
 
 def without_log(message: str) -> str:
-    """Remove the indented log lines from a failure message, and add `(see above)` to its first line instead."""
+    """Remove the indented log lines from a failure message whose log has already been printed.
+
+    The message's first line gets `(see above)` instead.
+    """
     first, *rest = message.splitlines() or [""]
     advice = [line for line in rest if line[:1].strip()]
     return message if advice == rest else "\n".join([f"{first.rstrip(':')} (see above)", *advice])

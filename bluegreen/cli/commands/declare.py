@@ -82,7 +82,7 @@ async def set_image(
     Example: bluegreen set image shop shop:v2
     """
     if len(words) not in (1, 2):
-        raise click.UsageError("expected [NAME] [CONTAINER=]IMAGE")
+        raise click.UsageError("wrong number of arguments: expected [NAME] [CONTAINER=]IMAGE")
     if len(words) == 1:
         await _reject_rollout_name(common, words[0])
     handle = await find(common, words[0] if len(words) == 2 else None)

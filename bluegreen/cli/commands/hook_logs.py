@@ -53,9 +53,9 @@ def _state(hook: HookView) -> str:
 
 
 def _output(outcome: Outcome, *, is_webhook: bool) -> str:
-    """Return the output that the record holds for a finished hook run, whose result is `outcome`.
+    """Return the text to print for a finished hook, given its stored result (`outcome`).
 
-    For a failed hook, return its error message instead, which already ends with the output.
+    For a successful hook, this is its output. For a failed hook, it is the error message, which ends with the output.
     """
     value = outcome.value
     if outcome.error or value is None:

@@ -38,7 +38,7 @@ async def print_next_steps(common: CommonOptions, handle: RolloutHandle, screen:
         case code if code in _STOPPED_EARLY:
             _print_stopped(screen, ending, driver, serve)
         case _:
-            advice = f"The supervisor ({driver_words(driver)}) will scale it down."
+            advice = f"The supervisor ({driver_words(driver)}) will scale this revision down."
             if not driver:
                 advice = f"To scale it down on time: {serve}"
             for revision in view.revisions:
@@ -68,7 +68,7 @@ def _remaining_time(revision: RevisionView, view: RolloutView) -> str | None:
 
 def _print_how_to_retry(common: CommonOptions, screen: Screen, name: str, view: RolloutView, ending: Ending) -> None:
     if ending.reason:
-        screen.echo(f"Not completed: {view.numbered(ending.reason)}")
+        screen.echo(f"The command could not complete: {view.numbered(ending.reason)}")
     elif view.phase == Degraded.__name__ and view.reason != Reason.FROZEN:
         screen.echo(f"To retry: bluegreen retry {shlex.quote(name)} --revision {view.current}{common.flags}")
 

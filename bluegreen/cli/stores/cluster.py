@@ -111,7 +111,11 @@ class ClusterRolloutStore(RolloutStore):
     async def hand_over(
         self, objects: Iterable[ManifestObject], rollout: Rollout, screen: Screen, stop: StopSignal, until: Until
     ) -> Exit | None:
-        """Apply the Rollout object and follow its controller. Return None if the cluster has no such object."""
+        """If the rollout exists in the cluster as a Rollout object, let the cluster's controller run the release.
+
+        In that case, apply the manifest's Rollout, print the controller's progress, and return the exit code. Otherwise
+        do nothing and return None.
+        """
         client = RolloutClient((await self.connection()).api, rollout)
         if not await client.exists():
             return None
@@ -120,7 +124,8 @@ class ClusterRolloutStore(RolloutStore):
     async def with_namespace(self, rollout: Rollout) -> Rollout:
         if self._common.namespace and rollout.namespace not in (DEFAULT, self._common.namespace):
             message = f"the manifest puts {rollout.name} in namespace {rollout.namespace}"
-            raise CommandError(f"{message}, but --namespace is {self._common.namespace}: remove one of them")
+            remedy = "omit --namespace, or remove the namespace from the manifest"
+            raise CommandError(f"{message}, but --namespace is {self._common.namespace}: {remedy}")
         local = evolve(rollout.policy.local, folder="")  # A local directory has no meaning in a cluster.
         rollout = evolve(rollout, policy=evolve(rollout.policy, local=local))
         return evolve(rollout, namespace=await self.namespace()) if rollout.namespace == DEFAULT else rollout
@@ -153,7 +158,10 @@ class ClusterRollout(RolloutHandle):
         return await kubernetes.ConfigMapRecords(opened.api, opened.caches, self.plain, self.namespace).load()
 
     async def check_secrets(self, rollout: Rollout) -> None:
-        """Check that each secret can be read from the --secrets directory. The cluster's Secrets are not checked."""
+        """Check that the rollout's secrets can be read from the --secrets directory, if that option is given.
+
+        Kubernetes Secrets are not checked. Nothing is checked if another process is running the rollout.
+        """
         if self._secrets is not None and await self.driver() is None:
             await check_rollout_secrets(rollout, self._secrets)
 
@@ -164,7 +172,10 @@ class ClusterRollout(RolloutHandle):
 
     @asynccontextmanager
     async def connect_as_driver(self, rollout: Rollout) -> AsyncGenerator[Backend]:
-        """Acquire the Lease and connect to the backend, with metric providers and hooks."""
+        """Connect to the backend in order to reconcile the rollout, with metric providers and hooks enabled.
+
+        This holds the rollout's Kubernetes Lease, so that no other process reconciles it at the same time.
+        """
         opened = await self._cluster.connection()
         jobs = kubernetes.Jobs(opened.api, opened.caches, rollout)
         job_metric = kubernetes.JobMetric(opened.api, opened.caches, rollout)
@@ -181,7 +192,10 @@ class ClusterRollout(RolloutHandle):
     async def logs(
         self, revisions: Collection[RevisionId] | None, lines: int | None, since: datetime | None, *, follow: bool
     ) -> AsyncIterator[PrintedLine]:
-        """Yield the pods' log lines. For `follow`, raise `CommandError` with the kubectl command to use."""
+        """Yield the log lines of the rollout's pods.
+
+        `follow=True` is not supported. It raises `CommandError` with a `kubectl logs -f` command to use instead.
+        """
         api = (await self._cluster.connection()).api
         if revisions is None:
             rollout = await self.declared()
@@ -230,7 +244,7 @@ async def hand_over(
     client: RolloutClient, objects: Iterable[ManifestObject], name: str, screen: Screen, stop: StopSignal, until: Until
 ) -> Exit:
     """Apply the named Rollout object, and follow its status until the release reaches `until`."""
-    screen.echo(f"Rollout object {name} exists, so its controller runs the release. Following the controller.")
+    screen.echo(f"{name} is a Rollout object in the cluster, so a controller runs the release. Watching its progress.")
     for document in objects:
         if document.get("kind") == "Rollout" and document["metadata"]["name"] == name:
             await client.declare(document)
@@ -245,7 +259,7 @@ async def hand_over(
         if (code := _exit_code(status, until)) is not None:
             return code
         if not status.seen and asyncio.get_running_loop().time() > deadline_s:
-            screen.echo(f"No controller has observed Rollout {name}. Start its controller, or delete the object.")
+            screen.echo(f"No controller has observed Rollout {name}. Start the controller, or delete the Rollout.")
             return Exit.TIMED_OUT
         if (code := await stop.sleep(FOLLOW_S)) is not None:
             return code
@@ -259,7 +273,10 @@ def _exit_code(status: RolloutStatus, until: Until) -> Exit | None:
 
 
 class ControlledRollout(ClusterRollout):
-    """A rollout that a controller manages. Commands can read it with the user's permissions, but not reconcile it."""
+    """A rollout that the in-cluster controller manages.
+
+    CLI commands can read its state with the user's own permissions, but cannot reconcile it themselves.
+    """
 
     def __init__(
         self, cluster: ClusterRolloutStore, kind: Kind, plain: str, namespace: str, common: CommonOptions

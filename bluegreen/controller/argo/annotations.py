@@ -43,11 +43,12 @@ class ArgoAnnotations:
         self._attempted_annotations: Mapping[str, str] = {}
 
     async def note_workload(self, declared: Object, rollout: Rollout) -> bool:
-        """Copy the generation of the `workloadRef` workload into an annotation on the Rollout, if it has changed.
+        """Copy `metadata.generation` of the workload that `workloadRef` names into an annotation on the Rollout.
 
-        Returns True if the annotation was written. It is written before the release starts, so that the status can
-        report it as `workloadObservedGeneration` throughout the release. The write is tried only once per generation,
-        so a failing write cannot keep delaying the release.
+        Returns True if the annotation was out of date and has been written.
+
+        This runs before a release starts, so that `status.workloadObservedGeneration` can report the value throughout
+        the release. The write is tried only once per generation, so a failing write cannot keep delaying the release.
         """
         with suppress(BackendError):
             annotations = await _workload_generation(self._cache, rollout)
@@ -64,12 +65,12 @@ class ArgoAnnotations:
     async def sync(
         self, declared: Object, rollout: Rollout, record: Record, postpone: Callable[[], bool] = bool
     ) -> bool:
-        """Update Argo's annotations on the Rollout and its ReplicaSets, where the cached objects have other values.
+        """Update Argo's annotations on the Rollout and its ReplicaSets if they are out of date.
 
-        If a write is needed, `postpone` is called first. If it returns True, nothing is written and the result is
-        False. Otherwise the result is True.
+        Before writing, this calls `postpone()`, which lets the caller delay the writes by returning True. Returns False
+        if the writes were delayed, and True otherwise.
 
-        Missing RBAC permissions only cause one warning, because no release depends on these annotations. Raises
+        If RBAC forbids the writes, a warning is logged once, because no release depends on these annotations. Raises
         `BackendError` for other failures.
         """
         if not self._allowed:
@@ -93,7 +94,10 @@ class ArgoAnnotations:
         except Forbidden as error:
             self._allowed = False
             log.warning(
-                "%s/%s: cannot write annotations for Argo's clients: %s", rollout.namespace, rollout.name, error
+                "%s/%s: cannot write the annotations that Argo's tools read (releases are not affected): %s",
+                rollout.namespace,
+                rollout.name,
+                error,
             )
         return True
 
@@ -129,7 +133,7 @@ async def _workload_generation(cache: Api, rollout: Rollout) -> dict[str, str]:
 def _deadline(revision: ReplicaSetRevision, record: Record, now: datetime) -> str | None:
     """Return the value of a ReplicaSet's `scale-down-deadline` annotation, or None if it should have none.
 
-    If the deadline has already passed, the annotation is kept where it exists, but is not added.
+    A deadline in the past is returned only if the ReplicaSet already has the annotation.
     """
     retained = next(
         (retained for retained in record.retained if retained.revision == revision.id and revision.replicas), None

@@ -1,8 +1,9 @@
-"""Takes over rollouts from Argo's controller, even in mid-release, by building a record from the status it left.
+"""Takes over a rollout from Argo's controller, even in mid-release, by building a record from the Rollout's status.
 
-The revision with live traffic keeps it, unless the release was aborted or superseded. No gate is skipped. The result of
-Argo's analysis of the same revision counts, and so does the time already spent in a pause. All other gates are
-evaluated again. Nothing is scaled down early, because the delay of each old revision restarts.
+- Live traffic stays where it is, unless the release was aborted or replaced by a newer one.
+- Argo's analysis result for the same revision is reused, and time already spent in a pause counts towards that pause.
+  All other gates are evaluated again, so none is skipped.
+- The scale-down delay of each old revision starts again, so nothing is scaled down early.
 """
 
 from __future__ import annotations
@@ -60,10 +61,11 @@ def latest_record(declared: Object, rollout: Rollout, record: Record | None, now
 def record_from_argo(declared: Object, rollout: Rollout, now: datetime, *, attempts: int = 0) -> Record | None:
     """Build a record from the status that Argo's controller left. Return None if no revision has been live yet.
 
-    Pending client requests in that status, such as an abort, are not included. `client_requests` applies them.
+    Pending user requests in that status, such as an abort, are left for the `client_requests` module to apply.
 
-    `attempts` is the attempt number of the previous record, if any. The new number is one more than the larger of
-    `attempts` and Argo's revision number. AnalysisRun names contain it, so it must not repeat.
+    `attempts` is the attempt number of the previous record, if any. The new record's attempt number is higher than both
+    `attempts` and Argo's revision number. The number is part of AnalysisRun names, so reusing one would cause a name
+    clash.
     """
     annotations = declared["metadata"].get("annotations") or {}
     revision = str(annotations.get(ARGO_REVISION, ""))
@@ -80,7 +82,7 @@ def record_from_argo(declared: Object, rollout: Rollout, now: datetime, *, attem
         gates=tuple(argo.gates()),
         proven=(argo.stable,),
     )
-    why = f"the phase in its status was {argo.status.get('phase', 'not set')}"
+    why = f"taken over from Argo Rollouts, where the phase was {argo.status.get('phase', 'not set')}"
     return noted(record, stored_text.ADOPTED, now, why=why)
 
 
@@ -118,7 +120,10 @@ class _ArgoStatus:
         return bool(self.active) or any(condition["type"] == "Healthy" for condition in self.status["conditions"])
 
     def phase(self) -> Phase:
-        """Return the bluegreen phase that matches Argo's status. It is aborted only if Argo has set `abortedAt`."""
+        """Return the bluegreen phase that matches Argo's status.
+
+        The release counts as aborted only if Argo's controller has set `status.abortedAt`.
+        """
         conditions: list[Mapping[str, Any]] = self.status["conditions"]
         progress: Mapping[str, Any] = next(
             (condition for condition in conditions if condition["type"] == PROGRESSING), {}
@@ -153,7 +158,7 @@ class _ArgoStatus:
             yield GateMemory(PROMOTION, self.current, self.attempt, phase.since)
         if isinstance(phase, Degraded) and phase.reason is Reason.ABORTED and self.active != self.current:
             for hook in gates_of(self.rollout, Stage.ON_ABORT):
-                yield self._answered(hook.name, "yes", "the abort had finished before the takeover")
+                yield self._answered(hook.name, "yes", "skipped: Argo Rollouts had already completed the abort")
 
     def _answered(self, gate: str, answer: str, why: str) -> GateMemory:
         return GateMemory(gate, self.current, self.attempt, self.now, answer, why)
@@ -165,7 +170,7 @@ class _ArgoStatus:
     def _paused(self) -> Paused | None:
         """Return the Paused phase if Argo's status shows a pause before promotion, and None otherwise.
 
-        The pause still counts if a client has promoted the rollout, but Argo's controller has not processed that yet.
+        If a user has requested a promotion that Argo's controller has not processed yet, the result is still Paused.
         """
         if self._inconclusive_run(PRE_ANALYSIS):
             return Paused(self.current, self.now, PauseReason.INCONCLUSIVE, gate=PRE_ANALYSIS)
@@ -202,6 +207,6 @@ class _ArgoStatus:
             self.now,
             definition=definition_of(analysis),
             phase=AnalysisPhase.INCONCLUSIVE,
-            message=f"result of AnalysisRun {run_status['name']}",
+            message=f"Argo Rollouts reported AnalysisRun {run_status['name']} as Inconclusive",
             finished_at=self.now,
         )

@@ -1,8 +1,10 @@
-"""Resolves the default policies for each attempt of a Rollout. An attempt keeps the defaults that it started with.
+"""Finds the default policies for each attempt of a Rollout. An attempt keeps the defaults that it started with.
 
-Defaults are RolloutPolicy objects with `defaultFor`. They are stored in a condition of the Rollout's status, so a
-changed default applies from the next attempt, even after a restart. If that condition is missing, no default applied.
-While the defaults cannot be read, a gate blocks the promotion of a new attempt. Nothing else waits for them.
+A default policy is a RolloutPolicy with `defaultFor`, which applies to a whole namespace or cluster. The defaults of
+the current attempt are copied into a condition of the Rollout's status. So an edit takes effect only from the next
+attempt, even if the controller restarts. If the condition is missing, the attempt started without default policies.
+
+While the defaults cannot be read, a new attempt can start, but a gate blocks its promotion. Nothing else is blocked.
 """
 
 from __future__ import annotations
@@ -48,7 +50,10 @@ class Defaults:
     unreadable: str = ""
 
     def update_conditions(self, conditions: Sequence[Any], record: Record, now: datetime) -> list[Any]:
-        """Return the status conditions, updating the one that stores the current attempt's default policies."""
+        """Return a copy of a Rollout's status `conditions` that stores these default policies for the current attempt.
+
+        One condition holds them as JSON. It is removed if there are no default policies and no read error.
+        """
         if self == Defaults():
             return [condition for condition in conditions if condition["type"] != DEFAULTS]
         content: dict[str, Any] = {"attempt": record.attempt}
@@ -61,12 +66,12 @@ class Defaults:
 
 
 class AttemptDefaults:
-    """Finds the default RolloutPolicy objects for each attempt of one Rollout, and parses its spec with them.
+    """Finds the default RolloutPolicy objects for each attempt of one Rollout, and applies them to the Rollout's spec.
 
     `home` is the controller's namespace, which holds the cluster-wide default policy.
 
-    Editing a default policy does not trigger a reconcile of every Rollout, because the edit only applies from the next
-    attempt. The exception is a Rollout that is blocked because the default policies could not be read.
+    An edit to a default policy applies only from the next attempt, so it normally triggers no reconcile. A Rollout is
+    reconciled after such an edit only if it is blocked because the default policies could not be read.
     """
 
     def __init__(self, informers: Informers, specs: SpecReader, namespace: str, name: str, home: str) -> None:
@@ -113,7 +118,7 @@ class AttemptDefaults:
             )
         if not why:
             return loaded
-        message = f"waiting until the policies can be read: {why}"
+        message = f"waiting until the RolloutPolicy objects can be read: {why}"
         gates = tuple(ClosedGate(stage, message) for stage in Stage if stage in stages)
         rollout = loaded.rollouts[0]
         return evolve(loaded, rollouts=(evolve(rollout, gates=(*rollout.gates, *gates)),))
@@ -129,7 +134,7 @@ class AttemptDefaults:
             return
         if await self._latest(CachedClient(self._informers), self.current) != self.current:
             self._next_attempt = after.attempt
-            raise RecordConflict("the default policies changed just before a new attempt was saved")
+            raise RecordConflict("a default RolloutPolicy changed while a new attempt was starting; reconciling again")
 
     async def _defaults(self, cache: CachedClient, declared: Object, record: Record | None) -> Defaults:
         remembered = remembered_defaults(declared, record) if record else Defaults()
@@ -177,13 +182,13 @@ class AttemptDefaults:
 
 
 def remembered_defaults(declared: Object, record: Record) -> Defaults:
-    """Return the default policies that the current attempt started with, as stored in a status condition.
+    """Return the default RolloutPolicies that the current attempt started with, from a condition in the Rollout status.
 
-    The condition is ignored if it is for another attempt. That happens if an older controller, without support for
-    default policies, started the current attempt.
+    The condition is ignored if it belongs to another attempt. That happens if the current attempt was started by an
+    older controller version that does not support default policies.
 
-    Anyone with write access to the status can edit the condition. Therefore only policies with `defaultFor` are
-    accepted, and those cannot have hooks or secrets.
+    Anyone with write access to the status could forge the condition. So it is accepted only if each policy in it is a
+    default policy (has `defaultFor`). Default policies cannot run hooks or read secrets.
     """
     text = next(
         (condition.get("message") for condition in conditions_in(declared) if condition["type"] == DEFAULTS), None
@@ -200,7 +205,7 @@ def remembered_defaults(declared: Object, record: Record) -> Defaults:
             return Defaults(tuple(policies), str(content.get("unreadable", "")))
     except (ValueError, AttributeError, TypeError, LookupError):
         pass
-    return Defaults(unreadable=f"the status condition {DEFAULTS} is corrupt")
+    return Defaults(unreadable=f"the Rollout's status condition {DEFAULTS} is corrupt")
 
 
 def _stored_policy(name: str, namespace: str, spec: Object) -> Object:

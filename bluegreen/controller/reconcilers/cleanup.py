@@ -63,11 +63,12 @@ class CleanupReconciler:
         return []
 
     async def _is_kept(self, revision: str, rollouts: Collection[Object]) -> bool:
-        """Return True if the revision has a ReplicaSet with replicas that is not about to be deleted.
+        """Return True if the revision has a ReplicaSet that is scaled above zero and is not about to be deleted.
 
-        `rollouts` are the Rollout objects that exist. A ReplicaSet whose owner is not among them will be
-        garbage-collected, but one without an owner stays. After this call, any change to a ReplicaSet in the namespace
-        triggers another reconcile.
+        `rollouts` lists the existing Rollout objects. A ReplicaSet counts as about to be deleted if its owner is not
+        among them, because Kubernetes will garbage-collect it. That does not apply to a ReplicaSet with no owner.
+
+        As a side effect, any later change to a ReplicaSet in the namespace triggers another reconcile.
         """
         informer = self._shared.informers.of(REPLICA_SET)
         self.marks.update(informer.marks(self._key.namespace, ()))
@@ -86,10 +87,13 @@ class CleanupReconciler:
         return False
 
     async def _rollouts(self) -> list[Object]:
-        """List the namespace's Rollouts, Argo's kind and bluegreen's, whatever their instance ID. Bypass the cache."""
+        """List all Rollouts in the namespace with uncached reads.
+
+        This includes both Argo's Rollout kind and bluegreen's, and Rollouts that other controller instances manage.
+        """
         lists = await asyncio.gather(*map(self._list, ROLLOUTS))
         if all(rollouts is None for rollouts in lists):
-            raise BackendError("no Rollout CRD is installed, so it is unknown whether a Rollout uses this object")
+            raise BackendError("cleanup is postponed: no Rollout CRD is installed, so Rollouts cannot be listed")
         return [rollout for rollouts in lists for rollout in rollouts or ()]
 
     async def _list(self, kind: Kind) -> list[Object] | None:

@@ -1,11 +1,15 @@
 """Builds the status of a Rollout object for Argo's clients: its kubectl plugin, Argo CD, HPAs and users' scripts.
 
-The status is derived from the record and one snapshot. Once it is stored, the same arguments with a later `now` give
-the same status, so an idle rollout causes no writes. Empty fields are omitted, as in Argo.
+The status is derived from the record and one snapshot. It does not change merely because time passes, so an idle
+rollout causes no writes. Empty fields are omitted, as in Argo.
 
-`phase` and `conditions` describe the state of the release, and `replica_counts` describes what is running.
-`client_requests` handles the fields that clients write. `duration` times the attempt, and `parser` reads a status.
-`kstatus` handles the differences between the two Rollout kinds.
+Modules
+    phase, conditions    the state of the release
+    replica_counts       the numbers of running replicas
+    client_requests      the status fields that clients write, for example to abort or promote
+    duration             how long the attempt has taken
+    parser               reads an existing status
+    kstatus              adapts the status for tools that wait for it with kstatus, such as Flux and Helm
 """
 
 from __future__ import annotations
@@ -56,13 +60,13 @@ def status_of(
     wrong: str = "",
     warnings: str | None = "",
 ) -> dict[str, Any]:
-    """Return the complete new status of the Rollout object `declared`, except for the condition that holds the record.
+    """Return the new status of the Rollout object `declared`. The caller must add the condition that stores the record.
 
-    If `snapshot` is None, the existing replica counts are kept. `wrong` is the error message if the object's spec is
-    invalid, in which case `rollout` is a substitute spec. `warnings` are the lint warnings; None keeps the existing
-    ones.
+    If `snapshot` is None, the existing replica counts are kept. If the object's spec is invalid, `wrong` is the error
+    message, and `rollout` is a valid spec to use in its place. `warnings` are the lint warnings; None keeps the
+    existing ones.
 
-    The result must replace the old status, not be merged into it: fields that it lacks have to be removed.
+    The result must replace the old status, not be merged into it, so that obsolete fields are removed.
     """
     before = status_in(declared)
     requests = RequestFields.of(record)
@@ -109,9 +113,10 @@ def status_of(
 
 
 def invalid(declared: Object, message: str, now: datetime) -> dict[str, Any]:
-    """Return the status for an invalid spec: phase Degraded and the condition InvalidSpec.
+    """Return the status for a Rollout whose spec is invalid: phase Degraded and the condition InvalidSpec.
 
-    All other fields are kept, including client requests. The condition that holds the record is not included.
+    All other status fields are kept, including pending requests such as an abort. The condition in which bluegreen
+    stores its record is left out, for the caller to add.
     """
     conditions = merge_conditions(declared, [_invalid_spec(message)], now, without=[RECORD, STANDBY])
     return {**(declared.get("status") or {}), **_invalid_spec_fields(declared, message), "conditions": conditions}
@@ -130,7 +135,7 @@ def _invalid_spec_fields(declared: Object, message: str) -> dict[str, Any]:
 
 
 def _permanent_errors(snapshot: Snapshot | None) -> str:
-    """Return the snapshot's errors that a person must fix, such as a missing Service or `workloadRef` workload."""
+    """Return the snapshot's errors that an operator must fix, such as a missing Service or `workloadRef` workload."""
     parts = (snapshot.workloads, *(part.seen for part in snapshot.layers)) if snapshot else ()
     return "; ".join(part.error for part in parts if isinstance(part, Unobserved) and part.permanent)
 
@@ -198,7 +203,7 @@ def _generation(declared: Object) -> str:
 
 
 def _scales_up(rollout: Rollout, record: Record) -> bool:
-    """Return True if the new revision passed its gates with `previewReplicaCount` pods and now grows to full size."""
+    """Return True if the new revision has passed its gates and is scaling from `previewReplicaCount` to full size."""
     if rollout.strategy.preview_replica_count is None or record.current == record.stable:
         return False
     if isinstance(record.phase, Promoting):

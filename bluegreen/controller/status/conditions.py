@@ -81,8 +81,8 @@ def merge_conditions(
     """Return the status conditions of the Rollout object `declared`, merged with the `desired` conditions.
 
     Existing conditions keep their order, and those whose type is in `without` are removed. An unchanged condition keeps
-    its timestamps, unless they are in the future. `argo.takeover` uses these timestamps to find out which controller
-    wrote last.
+    its timestamps, unless they are in the future. The timestamps matter because they show whether bluegreen or Argo's
+    controller wrote the status last (see `argo.takeover`).
     """
     new = {condition.type: condition for condition in desired}
     replaced_types = {*without, *new}

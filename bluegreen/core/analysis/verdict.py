@@ -90,12 +90,14 @@ def _with_samples(metric: Metric, result: MetricResult, outcome: Outcome, judged
 def settled(metric: Metric, result: MetricResult) -> MetricResult:
     """Return the metric's `result` with its final verdict set, or unchanged if more measurements are needed.
 
-    The metric ends early if it exceeds its error, inconclusive or failure limit, which are checked in that order, as in
-    Argo. It also ends early after enough consecutive successes. If `on_no_data` is not set, empty results are retried
-    up to the consecutive error limit.
+    The metric ends early if it exceeds its error limit, its inconclusive limit or its failure limit. The limits are
+    checked in that order, as in Argo. The metric also ends early once it has enough consecutive successes.
 
-    Otherwise the metric ends after `count` measurements. It is then inconclusive if too few of them returned data. It
-    is successful only if a measurement that returned data succeeded.
+    Unless the metric sets `on_no_data`, an empty result is retried. The metric is inconclusive once it has had more
+    empty results in a row than its consecutive error limit allows.
+
+    If the metric does not end early, it ends after `count` measurements. It is then inconclusive if too few of them
+    returned data. It is successful only if a measurement that returned data succeeded.
     """
     why = result.message
     if result.consecutive_error > metric.consecutive_error_limit:
@@ -103,7 +105,11 @@ def settled(metric: Metric, result: MetricResult) -> MetricResult:
     if result.error_since and result.last_finished_at and result.consecutive_error > 1:
         lasted = elapsed(result.error_since, result.last_finished_at)
         if lasted >= timedelta(seconds=metric.error_total_seconds):
-            return _finished(result, AnalysisPhase.ERROR, f"{why} (only errors for {lasted.total_seconds():.0f} s)")
+            return _finished(
+                result,
+                AnalysisPhase.ERROR,
+                f"{why} (every measurement has ended in an error for {lasted.total_seconds():.0f} s)",
+            )
     if result.consecutive_no_data > metric.consecutive_error_limit:
         times = _ordinal(result.consecutive_no_data)
         return _finished(result, AnalysisPhase.INCONCLUSIVE, f"metric {metric.name}: no data ({times} time in a row)")

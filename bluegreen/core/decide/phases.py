@@ -26,8 +26,11 @@ from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, Progres
 from bluegreen.core.snapshot import ActionFailure, RouterState, Unobserved
 from bluegreen.core.spec import RevisionId
 
-_RETRY_ADVICE = "Use retry to start a new attempt, or apply another template"
-_FROZEN_ADVICE = "frozen with both revisions kept. Use abort to roll back, or promote --full to accept the new revision"
+_RETRY_ADVICE = "Use retry to start a new attempt, or apply a different pod template"
+_FROZEN_ADVICE = (
+    "the release is frozen: traffic is not rolled back, and both revisions are kept. "
+    "Use abort to roll back, or promote --full to accept the new revision"
+)
 
 
 def run_phase(plan: Plan) -> None:
@@ -60,9 +63,8 @@ def promoting(plan: Plan) -> None:
     track(plan, current, in_turn=True)
     moved = any(state is not None and state.active == current for _, state in plan.layers)
     if plan.workloads is not None and plan.available(current) == 0:
-        fail(
-            plan, Reason.NOT_AVAILABLE, f"revision {current} {stored_text.NOTHING_AVAILABLE} any more", may_freeze=moved
-        )
+        why = f"revision {current} {stored_text.NOTHING_AVAILABLE}: its replicas became unavailable during promotion"
+        fail(plan, Reason.NOT_AVAILABLE, why, may_freeze=moved)
         return
     for name, state in plan.layers:
         if _has_switched(plan, name, state, current):
@@ -85,13 +87,13 @@ def promoting(plan: Plan) -> None:
 
 
 def _has_switched(plan: Plan, name: str, state: RouterState | None, current: RevisionId) -> bool:
-    """Return True if this router has switched to the new revision (`current`), so that the promotion can continue.
+    """Return True if the router `name` has switched to the new revision (`current`), so the promotion can continue.
 
-    If this is the last router and there are no post-promotion gates, it is enough that the router reports the switch as
-    applied. That is safe because completing the release scales down no revision that is still needed.
+    Normally the switch must also have had time to reach clients. Without that wait, a post-promotion gate could measure
+    the old revision.
 
-    Otherwise the switch must also have had time to reach clients. Without that wait, a post-promotion gate could
-    measure the old revision.
+    The wait is skipped for the last router if there are no post-promotion gates. It is then enough that the router
+    reports the switch as applied, because completing the release scales down no revision that is still needed.
     """
     has_post_gates = gates_of(plan.rollout, Stage.POST_PROMOTION) and not plan.record.waived()
     nothing_follows = name == plan.layers[-1][0] and not has_post_gates
@@ -155,9 +157,9 @@ def healthy(plan: Plan) -> None:
 
 
 def report_outage(plan: Plan) -> None:
-    """Extend the phase's message if live traffic is routed to a revision with no available replicas.
+    """Add a note to the status message if live traffic is routed to a revision with no available replicas.
 
-    Degraded is skipped, because its message already reports this.
+    Do nothing in the Degraded phase, whose message already reports this.
     """
     phase = plan.record.phase
     if plan.workloads is None or plan.rollout.replicas == 0 or isinstance(phase, Degraded):
@@ -188,14 +190,17 @@ def report_fast_track(plan: Plan) -> None:
 
 
 def report_mistakes(plan: Plan) -> None:
-    """Add unexpected adapter exceptions to the phase's message, where the adapter's author will see them first."""
+    """Add any unexpected exceptions from adapters to the rollout's status message.
+
+    Such an exception is probably a bug in the adapter, and the status message is where its author will look first.
+    """
     seen = plan.snapshot.workloads
     errors = list[str]()
     if isinstance(seen, Unobserved) and seen.unexpected:
-        errors.append(f"the workloads: {seen.error}")
+        errors.append(f"unexpected error from the workloads: {seen.error}")
     for layer in plan.snapshot.layers:
         if isinstance(layer.seen, Unobserved) and layer.seen.unexpected:
-            errors.append(f"router {layer.name}: {layer.seen.error}")
+            errors.append(f"unexpected error from router {layer.name}: {layer.seen.error}")
     errors += [f"{failure.what}: {failure.error}" for failure in plan.snapshot.troubles if failure.unexpected]
     for error in errors:
         _append_message(plan, error)
@@ -227,10 +232,10 @@ def _watch_rollback_window(plan: Plan, stable: RevisionId) -> None:
 
 
 def degraded(plan: Plan) -> None:
-    """Handle the Degraded phase: roll traffic back to the stable revision once that has enough available replicas.
+    """Handle the Degraded phase: roll traffic back as soon as the stable revision has enough available replicas.
 
-    If the release is frozen (`onFailure: freeze`), traffic stays where it is. If the attempt can still recover, for
-    example after a missed progress deadline, it continues as in Progressing.
+    There are two exceptions. If the release is frozen (`onFailure: freeze`), traffic stays where it is. If the attempt
+    can still recover, for example after a missed progress deadline, it is handled like the Progressing phase.
     """
     phase = plan.record.phase
     assert isinstance(phase, Degraded)  # `run_phase` calls this for Degraded only
@@ -272,7 +277,7 @@ def _whereabouts(plan: Plan, stable: RevisionId) -> str:
             f"Use promote --full to send all traffic to revision {plan.record.current}"
         )
     current = plan.record.current
-    outage = f"neither revision {stable} nor the target of {routers} has available replicas"
+    outage = f"neither revision {stable} nor the revision that is active on {routers} has available replicas"
     if plan.available(current):
         return f"{outage}. Use promote --full to send traffic to revision {current}"
     return f"{outage}; holding still: traffic is not moved, and both revisions are kept"

@@ -66,7 +66,7 @@ def problems(rollout: Rollout) -> list[Problem]:
             value = getattr(value, attribute)
         if value is not None and (isinstance(value, bool) or not isinstance(value, int | float)):
             # Stop here, because the remaining checks compare these values.
-            return [Problem(path, f"{value!r} is not a number", "write it without quotes")]
+            return [Problem(path, f"{value!r} is not a number", "write the number without quotes")]
         if value is not None and value < minimum:
             errors.append(Problem(path, f"{value} is too small", f"the minimum is {minimum}"))
         elif value is not None and not value <= MOST:
@@ -109,7 +109,7 @@ def _name_problems(rollout: Rollout) -> list[Problem]:
     for index, name in enumerate(names):
         if name in names[:index]:
             path = ("spec", "policy", "routers", index, "name")
-            errors.append(Problem(path, f"two routers are named {name!r}", "give each a unique name"))
+            errors.append(Problem(path, f"two routers are named {name!r}", "give each router a unique name"))
     return errors + _gate_problems(rollout)
 
 
@@ -156,7 +156,7 @@ def _relation_problems(rollout: Rollout) -> list[Problem]:
         errors.append(
             Problem(
                 ("spec", "strategy", "blueGreen", "scaleDownDelayRevisionLimit"),
-                f"{limit} revisions cannot be kept running with a revisionHistoryLimit of "
+                f"{limit} revisions cannot be kept running, because revisionHistoryLimit keeps only "
                 f"{rollout.revision_history_limit}",
                 "lower scaleDownDelayRevisionLimit, or raise spec.revisionHistoryLimit",
             )
@@ -199,7 +199,7 @@ def _metric_range_problems(metric: Metric) -> Iterator[tuple[tuple[str | int, ..
             yield (
                 ("comparison", "tolerance"),
                 "must be a non-negative fraction of the active revision's median",
-                "0.25 means 25%",
+                "for example, 0.25 lets the preview be up to 25% worse than the active revision",
             )
         if not 0.5 <= metric.comparison.confidence < 1:
             yield ("comparison", "confidence"), "must be at least 0.5 and less than 1", "a typical value is 0.98"
@@ -212,7 +212,7 @@ def _metric_relation_problems(metric: Metric) -> Iterator[tuple[tuple[str | int,
     if count > COUNT_MAX:
         yield ("count",), f"{count} measurements are too many", f"the maximum is {COUNT_MAX}"
     if count > 1 and metric.interval_seconds <= 0:
-        yield ("interval",), f"an interval is required for {count} measurements", "set one, for example interval: 30s"
+        yield ("interval",), f"an interval is required for {count} measurements", "for example, set interval: 30s"
     if metric.count is None and metric.interval_seconds > 0:
         message = "an interval without a count measures forever, so the release would never finish"
         yield ("count",), message, "set a count, for example count: 5"
@@ -239,12 +239,12 @@ def _count_problems(metric: Metric, count: int) -> Iterator[tuple[tuple[str | in
     required = max(limit, 0) + streak if metric.count else streak
     if required > count:
         message = f"count ({count}) must be at least failureLimit + consecutiveSuccessLimit ({required})"
-        yield ("count",), message, "raise count, or lower the limits"
+        yield ("count",), message, "raise count, or lower failureLimit or consecutiveSuccessLimit"
     if metric.count and metric.inconclusive_limit > count:
         yield (
             ("inconclusiveLimit",),
             f"the limit is greater than count ({count}), so it can never be exceeded",
-            "lower it",
+            "lower inconclusiveLimit, or raise count",
         )
     if samples is not None and samples > count and not metric.both:
         yield ("minSamples",), f"minSamples ({samples}) is greater than count ({count})", "raise count"
@@ -266,9 +266,9 @@ def analysis_problems(analysis: Analysis, path: Sequence[str | int]) -> list[Pro
         ]
         if metric.name in names[:index]:
             message = f"two metrics are named {metric.name!r}"
-            errors.append(Problem((*item_path, "name"), message, "give each a unique name"))
+            errors.append(Problem((*item_path, "name"), message, "give each metric a unique name"))
         if metric.name in series_names:
-            message = f"the name {metric.name!r} is reserved for the preview or active values of another metric"
+            message = f"the name {metric.name!r} is already used for the preview or active values of another metric"
             errors.append(Problem((*item_path, "name"), message, "choose another name"))
     return errors
 
@@ -285,7 +285,7 @@ def hook_problems(hooks: Sequence[Hook], path: Sequence[str | int]) -> list[Prob
                 errors.append(Problem((*item_path, "name"), f"invalid hook name {hook.name!r}", remedy))
             if hook.name in seen:
                 message = f"two hooks at {point} are named {hook.name!r}"
-                errors.append(Problem((*item_path, "name"), message, "give each a unique name"))
+                errors.append(Problem((*item_path, "name"), message, "give each hook a unique name"))
             if hook.deadline_seconds > MOST:
                 message = f"{hook.deadline_seconds} is too large"
                 errors.append(Problem((*item_path, "deadlineSeconds"), message, f"the maximum is {MOST}"))
@@ -293,7 +293,7 @@ def hook_problems(hooks: Sequence[Hook], path: Sequence[str | int]) -> list[Prob
                 message = f"{hook.deadline_seconds} is too small"
                 errors.append(Problem((*item_path, "deadlineSeconds"), message, "the minimum is 1"))
             if point is HookPoint.ON_ABORT and hook.on_deadline is OnDeadline.HOLD:
-                message = "an onAbort hook cannot use hold: it would block the next release after a failed one"
-                errors.append(Problem((*item_path, "onDeadline"), message, "use abort or continue"))
+                message = "an onAbort hook cannot use hold: a hook that never finishes would block the next release"
+                errors.append(Problem((*item_path, "onDeadline"), message, "set onDeadline to abort or continue"))
             seen.append(hook.name)
     return errors

@@ -156,7 +156,7 @@ class Rollout:
         if self.workload_ref is not None:
             workload = f"{self.workload_ref.kind} {self.workload_ref.name}"
             message = f"the pod template is defined in {workload}"
-            raise SpecError([Problem(("spec", "workloadRef"), message, "set the image on that workload")])
+            raise SpecError([Problem(("spec", "workloadRef"), message, f"change the image in {workload} instead")])
         containers: list[dict[str, JSON]] = list(self.template.get("spec", {}).get("containers", ()))
         names = [str(entry.get("name", "")) for entry in containers]
         if container is None and len(containers) == 1:
@@ -165,7 +165,13 @@ class Rollout:
             path = ("spec", "template", "spec", "containers")
             known = ", ".join(names) or "none"
             reason = f"no container named {container!r}" if container is not None else "a container name is required"
-            raise SpecError([Problem(path, f"{reason}; the template has: {known}", "specify one of these containers")])
+            raise SpecError(
+                [
+                    Problem(
+                        path, f"{reason}; the pod template's containers are: {known}", "specify one of these containers"
+                    )
+                ]
+            )
         changed = [{**entry, "image": image} if entry.get("name", "") == container else entry for entry in containers]
         template = {**self.template, "spec": {**self.template["spec"], "containers": changed}}
         return evolve(self, template=template)

@@ -2,11 +2,15 @@
 
     invariants.check(trace)
 
-The eight invariants are listed in `bluegreen.core.decide`. Each action is judged by the snapshot that the engine
-decided on, because the engine cannot prevent pod failures or outside changes between its read and its write. Races
-between engines, however, are judged by the actual state of the backend.
+The eight invariants are listed in `bluegreen.core.decide`. One example is that live traffic is routed only to an
+available revision.
 
-If `trace.end_faults()` was called, the rollout must also have finished by the end of the trace.
+An engine's action is checked against the snapshot that the engine saw, not against the actual state. This is because
+the engine cannot prevent pod failures or outside changes between its read and its write. Only the checks for races
+between two engines use the actual state of the backend.
+
+If the test declared that it injects no more faults (`trace.end_faults()`), the rollout must also have finished by the
+end of the trace.
 """
 
 from __future__ import annotations
@@ -32,9 +36,9 @@ INVARIANTS: Final[dict[int, tuple[str, Invariant]]] = {
     3: ("a revision that has traffic or is needed for a rollback is never scaled down", check_needed_replicas_kept),
     4: ("nothing is promoted unless every gate passed in this attempt", check_all_gates_passed),
     5: ("an abort always rolls traffic back", check_abort_rolls_back),
-    6: ("all routers agree, or are converging", check_routers_agree),
+    6: ("all routers route to the same revision, or are switching to it", check_routers_agree),
     7: ("the rollout finishes once faults stop", check_rollout_finishes),
-    8: ("decisions are deterministic, and a settled world needs no actions", check_decisions_deterministic),
+    8: ("decisions are deterministic, and an idle engine has no work left to do", check_decisions_deterministic),
 }
 """The description and the check function of each invariant, by number."""
 
@@ -64,7 +68,10 @@ def check(trace: Trace) -> None:
 
 
 def _violations_with_moments(trace: Trace, *numbers: int) -> Iterator[tuple[int, str]]:
-    """Yield the position in the trace and the message of each violation of the invariants `numbers` (default: all)."""
+    """Yield (index of the trace entry, message) for each invariant violation in the trace.
+
+    `numbers` selects the invariants to check, from 1 to 8. By default, all are checked.
+    """
     facts = Facts.of(trace)
     for number in numbers or INVARIANTS:
         name, invariant = INVARIANTS[number]

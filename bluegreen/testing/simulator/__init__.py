@@ -5,15 +5,17 @@ A `Build` is an application version with scripted behaviour. The "world" is the 
     world = SimulatedWorld.of(rollout, Build("v2", live_metrics=step(120)))
     trace = simulate(rollout, world, Faults((Crash(30),)))
 
-Builds, routers and operators (`SimulatedWorld`) and faults (`Faults`) are plain data, which Hypothesis can generate and
-shrink (`bluegreen.testing.strategies`). No external system is called, and the same arguments produce the same trace.
+In this example, v2's metrics turn bad after 120 s of live traffic, and the engine crashes after 30 s. The result,
+`trace`, is a log of everything that happened.
 
-`simulation` waits until a fault is due. `fault_injection` then applies it to the in-memory world, or to the
-`fault_proxy` through which one engine makes all its backend calls. The trace records the effects.
+`SimulatedWorld` and `Faults` are plain data, which Hypothesis can generate and shrink (`bluegreen.testing.strategies`).
+No external system is called, and the same arguments produce the same trace.
 
 Modules
     simulation             runs a whole release
-    harness                runs engines against one world, and applies operator commands and external changes
+    harness                runs engines in one environment, and applies operator commands and external changes
+    fault_injection        applies a fault that is due to the environment, or to an engine's `fault_proxy`
+    fault_proxy            sits between one engine and its backend, so that faults can affect the engine's calls
     engine_process         an engine that can be killed
     simulated_providers    simulated metrics and hooks
     sample_results         finds passing and failing results for a metric

@@ -20,9 +20,10 @@ from bluegreen.testing.simulator.world_spec import SimulatedWorld
 
 
 def with_simulated_queries(rollout: Rollout) -> Rollout:
-    """Return the rollout with its queries and hook options replaced by ones that the simulator can serve.
+    """Return a copy of the rollout whose metric queries and hook options are placeholders for the simulator.
 
-    Every setting that affects decisions is unchanged.
+    The placeholders identify the metric or hook by name. Conditions, limits and all other settings that affect the
+    engine's decisions are unchanged.
     """
 
     def query(metric: Metric) -> Metric:
@@ -123,10 +124,11 @@ class SimulatedProviders:
         return result
 
     def _badness(self, revision: RevisionId | None) -> Reading:
-        """Return the revision's current simulated metric level, from 0 (good) to 1 (bad), or a `Silence` for no value.
+        """Return how bad the revision's simulated metrics are now, from 0 (good) to 1 (bad).
 
-        If `revision` is None, the revision being released is used. The level depends on how long the revision has been
-        available, or has had live traffic.
+        The result is a `Silence` instead if the measurement should yield no usable value, such as no data or an error.
+        It depends on how long the revision has been available, or has had live traffic. If `revision` is None, the
+        revision being released is used.
         """
         revision = revision or (self.world.record.current if self.world.record else None)
         build = self.spec.builds.get(revision) if revision else None
@@ -141,20 +143,20 @@ class SimulatedProviders:
     # Hooks.
 
     async def start(self, key: Key, hook: Mapping[str, JSON]) -> None:
-        """Start the hook, unless it has already been started with this key."""
+        """Start the simulated hook, unless the hook run that `key` identifies has already been started."""
         self._started.setdefault(key, (asyncio.get_running_loop().time(), str(hook.get("name", ""))))
 
     async def poll(self, key: Key) -> Outcome | None:
         """Return the hook's result, or None while it is still running."""
         if key not in self._started:
-            return Outcome(key, START, START, error="it never began")
+            return Outcome(key, START, START, error="the hook was never started")
         at_s, name = self._started[key]
         build = self.spec.builds.get(key.revision)
         takes_s = self.spec.hook_s if build is None or build.hook_s is None else build.hook_s
         result = self.hook_results.get(name, "fails" if build and build.fails(name) else "succeeds")
         if result == "never ends" or asyncio.get_running_loop().time() < at_s + takes_s:
             return None
-        error = "the step failed" if result == "fails" else ""
+        error = "simulated hook failure" if result == "fails" else ""
         return Outcome(key, START, START, value=None if error else "done", error=error, retry=False)
 
     async def cancel(self, key: Key) -> None:
@@ -175,4 +177,4 @@ def _result_without_value(silence: Silence, samples: SampleResults, metric: Metr
         case Silence.INFINITE:
             return with_numbers(example, math.inf)
         case Silence.ERROR:
-            raise BackendError(f"{metric.name}: the provider does not answer")
+            raise BackendError(f"the simulated provider of metric {metric.name} is unreachable")

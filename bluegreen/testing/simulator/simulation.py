@@ -39,8 +39,8 @@ def simulate(
 
     Metrics and hooks are simulated, and no external system is called. The same arguments produce the same trace.
 
-    Raises `MisfitFaults` if a fault could never occur here, and `NotHealthy` if the rollout's own template does not
-    become Healthy.
+    Raises `MisfitFaults` if one of the `faults` could never occur, for example because it names an unknown router.
+    Raises `NotHealthy` if the rollout's own template does not become Healthy.
     """
     spec = world or SimulatedWorld.of(rollout)
     validate_faults(faults, rollout, spec)
@@ -52,7 +52,10 @@ def simulate(
 
 
 def long_enough_s(rollout: Rollout) -> float:
-    """Return an upper bound, in seconds, on a fault-free release of this rollout, from its deadlines and delays."""
+    """Return the maximum time, in seconds, that a release of this rollout can take if no faults are injected.
+
+    The estimate adds up the rollout's analyses, deadlines and delays.
+    """
     strategy = rollout.strategy
     policy = rollout.policy
     measuring_s = sum(_analysis_s(analysis) for analysis in strategy.analyses)
@@ -151,7 +154,7 @@ _WaitingGate: TypeAlias = tuple[int, str]
 
 @define
 class _Approver:
-    """Simulates a person who approves each manual gate after `after_s` seconds, or never if `after_s` is None."""
+    """Simulates an operator who approves each manual gate after `after_s` seconds, or never if `after_s` is None."""
 
     harness: Harness
     after_s: float | None

@@ -25,12 +25,14 @@ class Build:
     """A simulated application version, and how its replicas, metrics and hooks behave.
 
     - `ready_after_s`: seconds until a replica is ready. With `NEVER`, it never becomes ready.
-    - `dies_after_s`: seconds after becoming ready until a replica fails permanently.
+    - `dies_after_s`: seconds for which a replica stays ready before it fails permanently.
     - `gives_up_after_s`: seconds without a ready replica until the revision reports that it cannot start.
     - `metrics`: the metric readings, timed from when the first replica is available.
-    - `live_metrics`: the readings once the build has live traffic, timed from then. With None, `metrics` continues.
-    - `hooks_fail`: True if every hook fails for this build, or the names of the hooks that fail.
-    - `hook_s`: seconds that each hook takes. None uses the world's `hook_s`. With `NEVER`, hooks never finish.
+    - `live_metrics`: the readings that replace `metrics` once this version has live traffic, timed from that point.
+      With None, `metrics` stays in effect.
+    - `hooks_fail`: True if every hook fails for this version, or the names of the hooks that fail.
+    - `hook_s`: seconds that each hook takes. With `NEVER`, hooks never finish. With None, the simulation's default
+      (`SimulatedWorld.hook_s`) is used.
     """
 
     name: str
@@ -77,16 +79,17 @@ class LayerBehaviour:
 
 @frozen
 class SimulatedWorld:
-    """The environment of a simulation: the application versions (builds) to release, and how everything behaves.
+    """The setup of a simulation: the application versions to release, and how routers, operators and hooks behave.
 
-    At the start, the rollout's own pod template is live and Healthy, as the build `stable`.
+    At the start, the rollout's own pod template is live and Healthy. That initial version is named `stable`.
 
     - `promotes_after_s`: seconds that a manual gate waits until an operator approves it. None means never.
     - `measure_s`: seconds that a measurement takes. `measures` overrides it by metric name.
     - `hook_s`: seconds that a hook takes.
     - `begins_at`: the wall-clock time at the start, for gates that depend on the time of day. If it is set, the
       timeline shows wall-clock times.
-    - `samples`: passing and failing results by metric name, for metrics where the simulator cannot find any.
+    - `samples`: example values that pass and fail a metric's conditions, by metric name. Set this for a metric if the
+      simulator cannot derive such values from the conditions.
     """
 
     template: Mapping[str, JSON]
@@ -105,7 +108,7 @@ class SimulatedWorld:
         known: dict[str, Build] = {self.stable.name: self.stable}
         for release in self.releases:
             if known.setdefault(release.build.name, release.build) != release.build:
-                raise ValueError(f"two different builds are named {release.build.name!r}; give each its own name")
+                raise ValueError(f"two different Build objects are named {release.build.name!r}; rename one of them")
 
     def build(self, name: str) -> Build | None:
         """Return the simulated application version with this name, or None.

@@ -3,13 +3,16 @@
     result = run(1234)
     assert result.found is None, result.found
 
-A seed always produces the same run. `draw` generates a rollout, a simulated environment and faults from the seed.
-`scenario` simulates them in virtual time and checks the log of events against the engine's eight invariants. `runner`
-does this for many seeds on several processes. A failing scenario can be minimized (`shrink`) and printed as Python for
-a regression test (`reproducer`). In a clone of bluegreen, `make soak` does all of this from the command line.
+The argument is a random seed, which always produces the same run. `result.found` is the failure found, if any.
 
-`bluegreen.testing.strategies` draws from the same `parameter_space` with Hypothesis. It shrinks better, but takes about
-50 ms to draw a scenario that is simulated in 80 ms. The soak test draws one in under 1 ms, with faults in bursts.
+The module `draw` generates a rollout, a simulated environment and faults from the seed. `scenario` simulates them in
+virtual time and checks the log of events against the engine's eight invariants. `runner` does this for many seeds on
+several processes. A failing scenario can be minimized (`shrink`) and printed as Python for a regression test
+(`reproducer`). In a clone of bluegreen, `make soak` does all of this from the command line.
+
+`bluegreen.testing.strategies` generates scenarios from the same values (`parameter_space`) with Hypothesis, which is
+better at minimizing failures. But Hypothesis needs about 50 ms to generate a scenario that takes 80 ms to simulate. The
+soak test needs under 1 ms, and also injects faults in bursts.
 """
 
 from __future__ import annotations

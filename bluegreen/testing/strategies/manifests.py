@@ -30,7 +30,7 @@ _TIMES = ("interval_seconds", "initial_delay_seconds")
 
 
 def manifests(**pins: Any) -> st.SearchStrategy[str]:
-    """Return a strategy for YAML manifests of a rollout with its Services, AnalysisTemplates and policy.
+    """Return a Hypothesis strategy for YAML manifests of a rollout with its Services, AnalysisTemplates and policy.
 
         @given(manifests(replicas=3))
         def test_the_manifest_loads(text: str) -> None:

@@ -20,7 +20,7 @@ _AFFINITIES: tuple[Mapping[str, JSON], ...] = (
 
 
 def rollouts(**pins: Any) -> st.SearchStrategy[Rollout]:
-    """Return a strategy for valid rollouts. They shrink to a rollout in which every field has its default.
+    """Return a Hypothesis strategy for valid rollouts. Hypothesis shrinks a failing example towards default values.
 
         @given(rollouts(auto_promotion_enabled=False, paused=False, replicas=st.integers(1, 3)))
         def test_nothing_is_promoted_without_an_operator(rollout: Rollout) -> None:
@@ -31,7 +31,7 @@ def rollouts(**pins: Any) -> st.SearchStrategy[Rollout]:
     unknown keyword raises `TypeError`. Values that conflict with each other raise `SpecError`.
     """
     if unknown := sorted(set(pins) - OWN_FIELDS - STRATEGY_FIELDS - POLICY_FIELDS):
-        raise TypeError(f"no such field of a rollout: {', '.join(unknown)}")
+        raise TypeError(f"no such field in Rollout, BlueGreen or RolloutPolicy: {', '.join(unknown)}")
     top_level = {name: pin for name, pin in pins.items() if name in OWN_FIELDS}
     blue_green = _blue_green({name: pin for name, pin in pins.items() if name in STRATEGY_FIELDS})
     policy = policies({name: pin for name, pin in pins.items() if name in POLICY_FIELDS})
@@ -58,11 +58,14 @@ def _complete_rollout(
 
 
 def _adjust_dependent_fields(top_level: dict[str, Any], strategy: BlueGreen, pins: Pins) -> None:
-    """Adjust randomly drawn `Rollout` fields (`top_level`) in place, so that they do not conflict with each other.
+    """Adjust randomly generated `Rollout` fields (`top_level`) in place, so that they form a valid rollout.
 
-    Two rules must hold: `min_ready_seconds` < the progress deadline, and `revision_history_limit` >=
-    `scale_down_delay_revision_limit` of the blue-green settings (`strategy`). `pins` holds the fields that the caller
-    set explicitly. If a rule is broken, a field that is not in `pins` is changed where possible.
+    Two rules must hold:
+
+    - `min_ready_seconds` is less than the progress deadline.
+    - `revision_history_limit` is at least `strategy.scale_down_delay_revision_limit`.
+
+    `pins` holds the fields that the test set explicitly. Where possible, a conflict is fixed by changing another field.
     """
     if top_level["min_ready_seconds"] >= top_level["progress_deadline_seconds"]:
         if "min_ready_seconds" in pins:

@@ -26,7 +26,7 @@ class Trace:
         trace = Trace(world)
         engine = Engine(rollout, backend, observers=[trace.observer("A")])
 
-    Any change between two moments that is not an engine's accepted action counts as an external change.
+    If the backend's state changes between two entries and no engine's action caused that, it is an external change.
     """
 
     def __init__(self, world: World, *, begins_at: datetime | None = None) -> None:
@@ -64,7 +64,7 @@ class Trace:
         if not self.moments:
             return "<Trace: nothing happened>"
         length = format_clock(self.moments[-1].at_s - self.moments[self.released].at_s)
-        return f"<Trace: {len(self.moments)} moments in {length}, {type(self.phase).__name__} in the end>"
+        return f"<Trace: {len(self.moments)} events in {length}, final phase {type(self.phase).__name__}>"
 
     @property
     def since_release(self) -> list[Moment]:
@@ -169,10 +169,10 @@ class Trace:
 
     @property
     def rollback_time(self) -> timedelta | None:
-        """The longest time from abandoning an attempt until all routers were back on the stable revision.
+        """The duration of the slowest rollback, or None if traffic never had to be rolled back.
 
-        Only attempts that had traffic count, and the value is None if there were none. An unfinished rollback counts
-        until the end of the trace.
+        A rollback starts when an attempt with live traffic is aborted or replaced by a newer one. It ends when all
+        routers are back on the stable revision. An unfinished rollback is counted until the end of the trace.
         """
         return queries.rollback_time(self.moments)
 
@@ -183,17 +183,17 @@ class Trace:
 
     @property
     def weakest(self) -> int:
-        """The fewest available replicas that any router was sending live traffic to, at any point in the trace.
+        """The lowest number of available replicas behind any router's live traffic, at any point in the trace.
 
         A router is ignored until it first serves traffic.
         """
         return queries.weakest(self.since_release)
 
     def around(self, number: int, before: int = 30, after: int = 3) -> str:
-        """Return the part of the trace around the entry at index `number` as text, with that entry marked by `>`.
+        """Return an excerpt of the trace as text, in which the entry at index `number` is marked with `>`.
 
-        `before` limits the lines shown before the entry. `after` limits the remaining lines, including the entry
-        itself. Repeated lines are omitted.
+        The excerpt has up to `before` lines before that entry, and up to `after` lines starting with that entry.
+        Repeated lines are omitted.
         """
         lines: list[tuple[int, str]] = []
         for moment in self.moments[: number + after]:

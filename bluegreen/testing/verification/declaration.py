@@ -1,4 +1,4 @@
-"""Facts that verification reads from a rollout's spec: its metrics, its load tests, and how long a release may take."""
+"""Reads from a rollout's spec what `bluegreen verify` needs to simulate it: metrics, load tests and time limits."""
 
 from __future__ import annotations
 
@@ -73,8 +73,8 @@ def measurement_s(metric: Metric, assumptions: Assumptions) -> float:
 def promotes_after_s(assumptions: Assumptions) -> float:
     """Return how many seconds a simulated user waits before promoting a release manually.
 
-    If the assumption is that nobody ever promotes (`promote=never`), return a default delay instead, so that the steps
-    after a promotion can still be simulated.
+    If the simulation is configured with `promote=never`, return a default delay anyway, so that the steps after a
+    promotion can still be simulated.
     """
     return DEFAULT_PROMOTION_DELAY_S if assumptions.promote_s is None else assumptions.promote_s
 
@@ -85,7 +85,7 @@ def needs_operator(rollout: Rollout) -> bool:
 
 
 def too_slow(rollout: Rollout, assumptions: Assumptions) -> bool:
-    """Return True if no replica can become available before the progress deadline."""
+    """Return True if the assumed startup time of a replica, plus `minReadySeconds`, reaches the progress deadline."""
     return assumptions.ready_s + rollout.min_ready_seconds >= rollout.progress_deadline_seconds
 
 
@@ -106,9 +106,10 @@ def limits_of(rollout: Rollout) -> dict[str, tuple[float, str]]:
 
 
 def fitting(rollout: Rollout, assumptions: Assumptions) -> Assumptions:
-    """Return the assumptions, with default durations shortened where they would reach one of the rollout's timeouts.
+    """Return a copy of `assumptions`, the simulation's assumed durations, adjusted to fit the rollout's timeouts.
 
-    Otherwise even a healthy release would time out in the simulation. Durations that the user set are not changed.
+    A default duration, such as a replica's startup time, is shortened if it would reach a timeout. Otherwise even a
+    healthy release would time out in the simulation. Durations that the user set are not changed.
     """
     return assumptions.within({name: limit_s for name, (limit_s, _) in limits_of(rollout).items()})
 

@@ -6,8 +6,8 @@ Each running revision has a target group, which AWS health-checks before any tra
 service is never changed. It comes after the router's rule, so deleting the router's rule restores the original routing.
 See docs/gateways.md for the required AWS resources.
 
-See also `rules` (the compare-and-swap), `overlap` (other rules for the same requests), `target_groups` (replicas and
-their health), `options` and `client`.
+See also the modules `rules` (safe concurrent updates of listener rules), `overlap` (other rules for the same requests),
+`target_groups` (replicas and their health), `options` and `client`.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ class Alb:
         prepared = {ledger[group.name]: group for group in groups if group.name in ledger}
         live = _group(rules.at(Position.ACTIVE), groups)
         first = ahead(rules, self._options.active)
-        notes = [f"{_describe(first)} comes before the rollout's rule and takes its requests"] if first else []
+        notes = [f"{_describe(first)} is evaluated first and takes the rollout's requests"] if first else []
         return RouterState(
             active=self._shown(rules, Slot.ACTIVE, groups),
             version=_version(rules, Slot.ACTIVE),
@@ -110,7 +110,7 @@ class Alb:
         rules = await self._listener.read()
         position = _POSITIONS[slot]
         if _version(rules, slot) != if_version:
-            raise Conflict("the listener's rule changed since it was read")
+            raise Conflict("the ALB listener rule changed since it was read")
         conditions = self._options.active if slot is Slot.ACTIVE else self._options.preview
         if conditions is None:
             raise PermanentBackendError(f"router {self.name} has no preview route", remedy="set previewHosts: [HOST]")
@@ -124,10 +124,11 @@ class Alb:
         await self._listener.write(rules, position, conditions, _forward_to_group((await self._groups.arns())[name]))
 
     def _shown(self, rules: ListenerRules, slot: Slot, groups: Collection[TargetGroup]) -> Shown:
-        """Return which revision the router's active or preview listener rule (`slot`) forwards to.
+        """Return the revision that the router's active or preview listener rule (`slot`) forwards to.
 
-        If the router has not created its active rule yet, live traffic still follows one of the user's own rules. The
-        result is then a `Foreign` value that names that rule, or `NOTHING` if that rule does not forward.
+        Until the router has created its active rule, one of the user's own rules handles the live traffic. The result
+        is then a `Foreign` value (a destination that bluegreen does not manage) naming the user's rule. It is `NOTHING`
+        if the user's rule does not forward requests.
         """
         rule = rules.at(_POSITIONS[slot])
         if rule is None:
@@ -141,10 +142,10 @@ class Alb:
         )
 
     def _check_behind(self, rules: ListenerRules) -> None:
-        """Before creating the rule for live traffic, check that it would not bypass anything that the user set up.
+        """Check that creating the router's listener rule for live traffic would not bypass the user's own rules.
 
-        Raises `PermanentBackendError` if it would take requests from a more specific rule, or skip an action such as
-        authentication.
+        The new rule is evaluated before every rule with a higher priority number. Raises `PermanentBackendError` if it
+        would take requests from a more specific rule, or skip an action such as authentication.
         """
         fallback, partial = behind(rules, self._options.active)
         if partial:
@@ -156,8 +157,10 @@ class Alb:
             )
         if fallback and len(fallback.actions) > 1:
             raise PermanentBackendError(
-                f"{_describe(fallback)} has the action {fallback.actions[0]['Type']}, which the router would bypass",
-                remedy="authenticate in the service itself, or switch traffic at a router behind this load balancer",
+                f"{_describe(fallback)} has the action {fallback.actions[0]['Type']}, which the router would bypass: "
+                "the router's own rule is evaluated first, and would forward requests without authentication",
+                remedy="move authentication from the load balancer into your application, "
+                "or switch traffic with a different router behind this load balancer",
             )
 
 
@@ -201,7 +204,8 @@ def _forward(groups: list[dict[str, Any]], stickiness: Mapping[str, Any]) -> dic
 def _group(rule: ListenerRule | None, groups: Collection[TargetGroup]) -> TargetGroup | None:
     """Return the target group, from `groups`, to which `rule` forwards all of its requests.
 
-    Return None if there is no such group, or if the rule has group-level stickiness enabled.
+    Return None if there is no such group. Also return None if the rule has target group stickiness enabled, because
+    existing clients may then stay on another group.
     """
     config = (rule.forward or {}).get("ForwardConfig", {}) if rule else {}
     live = [entry["TargetGroupArn"] for entry in config.get("TargetGroups", ()) if entry.get("Weight", 1)]

@@ -82,7 +82,9 @@ class TargetGroups:
         if not self._arns:
             groups = (await self._elb.call("describe_target_groups", Names=list(self._names)))["TargetGroups"]
             if other := next((group for group in groups if group.get("TargetType") != "ip"), None):
-                message = f"the target group {other['TargetGroupName']} has target type {other.get('TargetType')}"
+                message = (
+                    f"the target group {other['TargetGroupName']} has target type {other.get('TargetType')}, not ip"
+                )
                 remedy = "create a target group with target type ip, because replicas are registered by address"
                 raise PermanentBackendError(message, remedy=remedy)
             self._arns = {group["TargetGroupName"]: group["TargetGroupArn"] for group in groups}

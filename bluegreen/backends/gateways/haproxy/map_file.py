@@ -1,14 +1,18 @@
 """HAProxy's routing map. Its single entry names the active backend, the preview backend and each revision's backend.
 
-HAProxy has no compare-and-swap, so the router builds one from map generations. One generation is in effect. Later ones
-are filled in the background, and `commit` activates one unless a newer one is already active.
+HAProxy has no compare-and-swap, so this module builds one from map versions, called generations. HAProxy uses one
+generation at a time. A newer one can be filled in the background, and `commit map` then activates it, unless an even
+newer one is already active. For example:
 
-A writer that read generation 7 adds its entry to generation 8. If several writers do so, HAProxy uses the first entry,
-and every writer can see which one won. Any writer may then commit generation 8, even for a winner that crashed. A late
-write lands after the first entry or in an outdated generation, and has no effect.
+1. A writer reads generation 7, and adds its new entry to generation 8.
+2. If several writers do so, the first entry wins. Each writer reads generation 8 back to see whether it won.
+3. Any writer may then commit generation 8, so the change completes even if the winner has crashed.
 
-An external `set map` bypasses this protocol. It is normally detected, because the entry changes. It is lost if it falls
-in the millisecond between the router's read and its commit. It goes unnoticed if it restores the exact previous entry.
+A delayed write has no effect, because it lands after the first entry or in an outdated generation.
+
+A manual `set map` bypasses these steps. The router normally detects it, because the entry changes. There are two
+exceptions. An edit in the millisecond between the router's read and its commit is overwritten. An edit that restores
+the exact previous entry goes unnoticed.
 """
 
 from __future__ import annotations
@@ -48,7 +52,7 @@ class MapRoutes:
 
     @staticmethod
     def read(value: str) -> MapRoutes:
-        """Parse the value of the map entry. Every string is valid."""
+        """Parse the map entry's value, `ACTIVE/PREVIEW/NONCE/REVISION=BACKEND,...`. Missing parts count as empty."""
         active, preview, nonce, pools = (*value.split("/", 3), "", "", "")[:4]
         pairs = (pair.partition("=") for pair in pools.split(","))
         return MapRoutes(active, preview, nonce, {RevisionId(revision): name for revision, _, name in pairs if name})
@@ -64,7 +68,8 @@ class MapRoutes:
     def shown(self, slot: Slot) -> Shown:
         """Return the revision that the active or the preview route (`slot`) points to.
 
-        The result is `NOTHING` if the route is empty, and `Foreign` if its backend is not assigned to any revision.
+        The result is `NOTHING` if the route is empty. It is a `Foreign` value, which describes the destination, if the
+        route points to an HAProxy backend that belongs to no revision.
         """
         name = self.backend(slot)
         if not name:
@@ -154,7 +159,7 @@ class RoutingMap:
                 return int(match[1]), int(match[2])
         raise PermanentBackendError(
             f"HAProxy has no map {self.name}",
-            remedy=f"use it in a frontend: use_backend %[str({KEY}),map({self.name}),field(1,/)]",
+            remedy=f"add this line to a frontend: use_backend %[str({KEY}),map({self.name}),field(1,/)]",
         )
 
     async def _values(self, haproxy: RuntimeConnection, generation: int) -> list[str]:

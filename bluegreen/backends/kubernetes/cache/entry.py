@@ -127,7 +127,8 @@ def default_label(scope: str) -> str:
 def _policy_for(obj: Object) -> str | None:
     """Return the key under which the cache indexes a RolloutPolicy.
 
-    This is the name of the Rollout that the policy refers to. A default policy has the key from `default_label`.
+    This is the name of the Rollout that the policy refers to. For a policy that is the default for a whole namespace or
+    cluster, the key is `_namespace` or `_cluster`.
     """
     spec = obj.get("spec") or {}
     if scope := spec.get("defaultFor"):

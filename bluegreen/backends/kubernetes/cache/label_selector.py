@@ -17,7 +17,10 @@ _TERM: Final = re.compile(
 
 @frozen
 class Term:
-    """One selector requirement: the label has one of `values` (None: any value). `positive=False` negates it."""
+    """One requirement of a label selector: a label must have one of `values`, or any value if `values` is None.
+
+    `positive=False` negates the requirement.
+    """
 
     key: str
     values: frozenset[str] | None = None

@@ -31,7 +31,7 @@ class ReflectorStore(Protocol[T]):
     """The store that a reflector keeps in sync with the cluster."""
 
     def kept(self, obj: Object, /) -> T:
-        """Convert an object to its stored form. The method may modify the object."""
+        """Convert a Kubernetes object to the form in which this store keeps it. The method may modify `obj`."""
         ...
 
     def listed(self, items: list[T], version: str, /) -> None:
@@ -88,10 +88,11 @@ async def reflect(api: Api, kind: Kind, namespace: str, store: ReflectorStore[T]
 
 
 def _report_failure(kind: Kind, error: Exception, store: ReflectorStore[T], *, again: bool) -> bool:
-    """Handle a failed watch. Return True if the kind is unavailable, meaning forbidden or not installed.
+    """Handle a failed watch. Return True if the kind is unavailable, meaning forbidden by RBAC or not installed.
 
-    `again` is the result of the previous call. It is used to log an unavailable kind only once, although `store.failed`
-    is called every time. An error that says nothing about availability, such as a timeout, returns `again`.
+    `again` is True if the kind was already unavailable before this failure. In that case the problem is not logged
+    again, but `store` is still notified. An error such as a timeout does not show whether the kind is available, so the
+    result is then `again`.
     """
     if not isinstance(error, BackendError):
         log.error("the watch on %s failed and will be restarted", kind.plural, exc_info=error)

@@ -61,8 +61,8 @@ class SharedLists:
     async def labelled(self, api: Api, kind: Kind, namespace: str, label: str, value: str) -> Listed:
         """List the objects that have `label=value`, like `Api.list`, but share one request with concurrent callers.
 
-        Calls made inside `flow_control.urgent` never wait for a batch. If a shared request fails, each caller retries
-        alone, and gets its own error.
+        A call that is marked as urgent (see `flow_control.urgent`) sends its own request immediately. If a shared
+        request fails, each caller retries with its own request, so any error that it gets is from that request.
         """
         scope = _ListScope(api, kind, namespace, label)
         if not api.live or is_urgent():
@@ -93,7 +93,10 @@ class SharedLists:
         return result
 
     def _send(self, scope: _ListScope) -> None:
-        """Send one request for all queued callers. It runs in its own task, because any caller may be cancelled."""
+        """Send one list request for all queued callers.
+
+        The request runs in a separate task, so that cancelling one caller does not cancel it for the others.
+        """
         batch = self._batches[scope]
         if batch.timer:
             batch.timer.cancel()

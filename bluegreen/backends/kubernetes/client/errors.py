@@ -10,7 +10,7 @@ class NotFound(BackendError):
 
 
 class Missing(NotFound):
-    """A required object does not exist, and a person has to create it."""
+    """A required object does not exist, and an operator has to create it."""
 
     permanent = True
 
@@ -32,7 +32,10 @@ class Gone(BackendError):
 
 
 class Unauthorized(BackendError):
-    """The server rejected the credentials. They are reloaded for each retry, so logging in again is enough."""
+    """The API server rejected the credentials.
+
+    The client reloads its credentials before each retry, so the user only needs to log in again, without a restart.
+    """
 
 
 class Forbidden(PermanentBackendError):
@@ -66,7 +69,9 @@ def error_for_status(
         case 403:
             return _forbidden(text, permission or f"the verb {verb}")
         case 404 if "page not found" in message or "could not find the requested resource" in message:
-            return NotInstalled(f"{text} (the cluster does not have this kind: install it, or do not use it)")
+            return NotInstalled(
+                f"{text} (the cluster does not have this kind: install its CRD, or stop using the kind)"
+            )
         case 404:
             return NotFound(text)
         case 409 if "already exists" in message:
@@ -84,7 +89,11 @@ def error_for_status(
 
 
 def _forbidden(text: str, permission: str) -> BackendError:
-    """Tell apart the causes of a 403: no credentials, RBAC, a quota, a terminating namespace, an admission policy."""
+    """Return the error for an HTTP 403, based on the cause that the server's message (`text`) gives.
+
+    The possible causes are missing credentials, RBAC, a quota, a terminating namespace and an admission policy.
+    `permission` describes the RBAC rule that would allow the request.
+    """
     if '"system:anonymous"' in text:
         return Unauthorized(f"{text} (no credentials were sent: log in)")
     if '" cannot ' in text:
@@ -93,5 +102,6 @@ def _forbidden(text: str, permission: str) -> BackendError:
     if "exceeded quota" in text:
         return OverQuota(text)
     if "being terminated" in text:
-        return Refused(text, remedy="the namespace is being deleted: use another, or wait and create it again")
+        remedy = "the namespace is being deleted: use another namespace, or recreate this one once it is gone"
+        return Refused(text, remedy=remedy)
     return Refused(text, remedy="a cluster policy rejects the object: change the manifest or the policy")

@@ -63,7 +63,11 @@ async def read_text(body: bytes) -> str:
 
 
 async def read_list(text: str | bytes, keep: Callable[[Object], _Kept]) -> tuple[list[_Kept], Mapping[str, Any]]:
-    """Return a list's items, each passed through `keep`, and its metadata. Raises `ValueError` if it is not a list."""
+    """Decode a Kubernetes list response, and return its items and its metadata.
+
+    The function `keep` converts each item to the form that is returned. Raises `ValueError` if `text` is not a
+    Kubernetes list.
+    """
     items: list[_Kept] = []
     meta: Mapping[str, Any] = {}
     began = monotonic()
@@ -118,7 +122,7 @@ def _members(sent: str | bytes) -> Iterator[tuple[str, Any]]:
 def _skip(mark: str, text: str, at: int) -> int:
     at = _skip_spaces(text, at)
     if text[at : at + 1] != mark:
-        raise ValueError(f"expected {mark} at position {at}")
+        raise ValueError(f"invalid JSON in the list response: expected {mark!r} at position {at}")
     return _skip_spaces(text, at + 1)
 
 

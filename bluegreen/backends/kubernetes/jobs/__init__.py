@@ -9,10 +9,11 @@
             containers:
             - {name: migrate, image: "shop:v2", command: [./migrate, --forward]}
 
-Both use the format of Argo's `job` provider. A hook's Job is created only once for its key, even if it has since been
-deleted. Each measurement creates a new Job.
+Both use the format of Argo's `job` provider. Each run of a hook creates its Job only once, and does not recreate the
+Job if it is deleted. Each measurement creates a new Job.
 
-`manifest` validates a Job and adds defaults, `completion` waits for its result, and `hooks` and `metric` build on them.
+The module `manifest` validates a Job and adds defaults, and `completion` waits for its result. The modules `hooks` and
+`metric` build on those two.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Waits for a Job's result, explains why its pod cannot start, and stops it."""
+"""Waits for a Kubernetes Job's result. If the Job's pod cannot start, reports why and stops the Job."""
 
 from __future__ import annotations
 
@@ -107,7 +107,10 @@ class JobWatcher:
                     await asyncio.sleep(POLL_S)
 
     async def _stuck_too_long(self, job: Object) -> str:
-        """Return why the Job should be stopped, or an empty string while it runs or may still start."""
+        """Return the reason if the Job's pod has been unable to start for too long, so that the Job should be stopped.
+
+        Return an empty string if the pod is running or may still start.
+        """
         name = job["metadata"]["name"]
         now = asyncio.get_running_loop().time()
         why = ""
@@ -135,7 +138,7 @@ class JobWatcher:
         stopped = _stop_reason(job)  # Kubernetes 1.22 counts its deleted pods as failed, and gives that as the reason
         if not stopped and end.get("reason") != "DeadlineExceeded":
             return JobResult(started_at, finished_at, why or f"{end.get('reason')}: {end.get('message')}", log=log)
-        limit = f"it did not finish within {job['spec'].get('activeDeadlineSeconds')} s (activeDeadlineSeconds)"
+        limit = f"the Job did not finish within {job['spec'].get('activeDeadlineSeconds')} s (activeDeadlineSeconds)"
         why = stopped or ": ".join(filter(None, (limit, problem)))
         return JobResult(started_at, finished_at, why, bool(stopped or problem), log)
 
@@ -152,10 +155,11 @@ class JobWatcher:
 
 
 def log_tail(text: str) -> str:
-    """Return the end of a log, with unprintable characters replaced.
+    """Return the last lines of a log, with unprintable characters replaced.
 
-    If the lines are too long, the start is cut off at a word boundary and replaced with "… ". The cut may fall inside a
-    secret of several words. The "… " tells the code that masks secrets to look for the rest of such a secret.
+    If those lines exceed the size limit, their beginning is cut off at a word boundary and replaced with "… ". The cut
+    could split a secret that contains spaces. The code that masks secrets therefore looks for the tail of a secret
+    after a "… ".
     """
     plain = "".join(char if char.isprintable() or char in "\n\t" else "\ufffd" for char in text.replace("\r\n", "\n"))
     last = "\n".join(plain.strip().splitlines()[-LOG_LINES:])
@@ -184,7 +188,7 @@ def _start_problem(pod: Object | None) -> tuple[str, float]:
     The reason is empty if nothing blocks the pod.
     """
     if pod is None:
-        return "no pod was created for it: run kubectl describe on the Job for the cause", ROOM_S
+        return "no pod was created: run kubectl describe on the Job to see why", ROOM_S
     for container in _container_statuses(pod):
         waiting = container.get("state", {}).get("waiting") or {}
         reason = waiting.get("reason", "")
@@ -195,7 +199,7 @@ def _start_problem(pod: Object | None) -> tuple[str, float]:
             return f"the container {container['name']} cannot be created: {message}", IMAGE_S
     for condition in pod.get("status", {}).get("conditions") or ():
         if condition["type"] == "PodScheduled" and condition["status"] == "False":
-            return f"its pod cannot be scheduled: {condition.get('message') or condition.get('reason')}", ROOM_S
+            return f"the Job's pod cannot be scheduled: {condition.get('message') or condition.get('reason')}", ROOM_S
     return "", 0
 
 

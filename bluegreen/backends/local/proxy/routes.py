@@ -63,7 +63,10 @@ class SlotRoute:
 
 
 def read_route(text: str) -> SlotRoute | Foreign:
-    """Parse a file that tells the proxy where to send traffic. Return `Foreign` if bluegreen did not write it."""
+    """Parse a file that tells the proxy where to send traffic.
+
+    If bluegreen did not write the file, return a `Foreign` value, which marks the route as edited by someone else.
+    """
     match = _FILE.fullmatch(text)
     if match:
         name = match[2]

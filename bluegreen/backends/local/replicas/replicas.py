@@ -75,7 +75,7 @@ class Supervisor:
                     return
                 await replica.run()
             except Exception:
-                log.exception("supervising replica %s-%s failed; retrying", revision, number)
+                log.exception("unexpected error while supervising replica %s-%s; retrying", revision, number)
                 await asyncio.sleep(1.0)
 
     def _replica(self, revision: RevisionId, number: int) -> ReplicaSupervisor | None:

@@ -55,7 +55,8 @@ def _deletion_marker(place: Place) -> Path:
 class DriverLock:
     """An exclusive lock on one rollout's folder. The kernel releases it when its holder exits, even after a crash.
 
-    Set `deletes` to take the lock in order to delete the rollout. Only such a lock ignores the deletion marker.
+    Set `deletes` to take the lock in order to delete the rollout. While a rollout is marked for deletion, the lock can
+    be taken only with `deletes` set.
     """
 
     def __init__(self, place: Place, *, deletes: bool = False) -> None:
@@ -87,11 +88,13 @@ class DriverLock:
         self._fd = fd
 
     async def acquire_to_delete(self, patience_s: float) -> None:
-        """Take the lock and mark the rollout for deletion, waiting up to `patience_s` seconds for the lock.
+        """Take the rollout's lock in order to delete the rollout, waiting up to `patience_s` seconds for the lock.
 
-        The mark is a file that tells a running supervisor to release the lock. If `patience_s` is not 0, that file is
-        created before the wait. If the lock is still held after the wait, the file is removed and `DriverBusy` is
-        raised. Raises `FileNotFoundError` if another process has deleted the rollout in the meantime.
+        This also creates the deletion marker, a file that tells a running supervisor to release the lock. The marker is
+        created before the wait, or only once the lock is taken if `patience_s` is 0.
+
+        If the lock is still held after the wait, this removes the marker and raises `DriverBusy`. Raises
+        `FileNotFoundError` if another process has deleted the rollout in the meantime.
         """
         if patience_s:
             await self._mark_for_deletion()

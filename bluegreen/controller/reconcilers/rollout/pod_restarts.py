@@ -1,9 +1,11 @@
 """Restarts pods without a release: evicts pods older than `spec.restartAt`, and their ReplicaSets replace them.
 
-The stable revision is restarted first, then the retained revisions, oldest pods first. At most `maxUnavailable` pods
-are missing at a time, and PodDisruptionBudgets are respected. A revision that is being released waits until it is
-stable, because a restart would disturb its analysis and promotion. A restart request stays in effect until it is
-completed or withdrawn. A new template does not cancel it, because it was meant for the pods that have the traffic.
+The stable revision is restarted first, then the old revisions that are still running, oldest pods first. At most
+`maxUnavailable` pods are missing at a time, and PodDisruptionBudgets are respected. A revision that is being released
+is not restarted until it has become stable, because a restart would disturb its analysis and promotion.
+
+A restart request stays in effect until it is completed or withdrawn. Applying a new pod template does not cancel the
+request, because the pods that have the live traffic still need their restart.
 """
 
 from __future__ import annotations
@@ -108,7 +110,10 @@ class PodRestarts:
         return owned_by(replica_set["metadata"]["uid"], pods)
 
     async def _evict(self, victims: Sequence[Object], available: Sequence[Object], now: datetime) -> float:
-        """Evict pods until a PodDisruptionBudget refuses. Return the seconds until the next reconcile."""
+        """Evict the pods in `victims`, and stop early if a PodDisruptionBudget forbids an eviction.
+
+        Return the seconds to wait until the next reconcile.
+        """
         for pod in victims:
             try:
                 with suppress(NotFound, Conflict):  # the pod is already gone

@@ -19,10 +19,10 @@ async def success_has_a_value(harness: HooksHarness) -> None:
     original = copy.deepcopy(dict(hook))
     await harness.start(key("well"), hook)
     outcome = await harness.success(key("well"))
-    must(outcome.value is not None and not outcome.no_data, f"a successful hook must have a value, got {outcome!r}")
+    must(outcome.value is not None and not outcome.no_data, f"a successful hook must return a value, got {outcome!r}")
     must_be_storable(outcome.value, "the value of a hook")
     await harness.must_have_run_once("well", "after a successful hook")
-    must(hook == original, f"start changed the hook from {original!r} to {hook!r}")
+    must(hook == original, f"start() must not modify its hook argument, but changed it from {original!r} to {hook!r}")
 
 
 async def failure_has_a_message(harness: HooksHarness) -> None:
@@ -33,7 +33,8 @@ async def failure_has_a_message(harness: HooksHarness) -> None:
         must(bool(outcome.error), f"{description}: the hook failed, but its result has no error: {outcome!r:.300}")
         must_be_descriptive(ValueError(outcome.error), description)
         must(
-            not outcome.retry, f"{description}: the hook ran and failed, so it must not be retried, but has retry=True"
+            not outcome.retry,
+            f"{description}: the hook ran and failed, so it must not be retried, but its result has retry=True",
         )
 
 
@@ -65,7 +66,7 @@ async def outcomes_are_stable(harness: HooksHarness) -> None:
     await harness.until_running("endless")
     for _ in range(3):
         polled = await harness.poll(key("endless"))
-        must(polled is None, f"poll of a running hook must return None, got {polled!r:.300}")
+        must(polled is None, f"poll() must return None while the hook is running, got {polled!r:.300}")
     await harness.cancel(key("endless"))
     for name in ("quick", "endless"):
         if name == "quick":
@@ -84,6 +85,8 @@ async def unknown_is_an_error(harness: HooksHarness) -> None:
     polled = await harness.calls.or_failed(
         harness.adapter.poll(key("unknown")), "poll of a hook that was never started"
     )
-    must(polled is not None, "polling a hook that was never started returned None, which means that it is running")
+    must(
+        polled is not None, "poll() must report an error for a hook that was never started, but returned None (running)"
+    )
     if isinstance(polled, Outcome):
         must(bool(polled.error), f"polling a hook that was never started: expected an error, got {polled!r:.300}")

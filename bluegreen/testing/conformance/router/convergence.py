@@ -25,15 +25,16 @@ async def prepare_moves_nothing(harness: RouterHarness) -> None:
         await harness.prepare(targets)
         state = await harness.observe()
         for slot in slots:
-            must_route_to(state, slot, harness.a, f"after prepare {[target.revision for target in targets]}")
+            revisions = [target.revision for target in targets]
+            must_route_to(state, slot, harness.a, f"after prepare() was called with the revisions {revisions}")
             await _must_serve(harness, slot, "after prepare() was called without the revision that the route points to")
 
 
 async def only_these_are_prepared(harness: RouterHarness) -> None:
     """Check that `prepare(targets)` gives the router one backend for each revision in `targets`, and removes the rest.
 
-    A backend must be updated if its revision's addresses change. Repeating the call must change nothing. In this test,
-    `targets` always includes the revision that the routes point to.
+    A backend must be updated if its revision's addresses change. Repeating the call must change nothing. This test
+    never omits a revision that has traffic from `targets`, because a separate test covers that case.
     """
     await harness.begin()
     if (await harness.observe()).prepared is None:
@@ -132,8 +133,9 @@ async def requests_in_flight_are_reported(harness: RouterHarness) -> None:
         await harness.point(Slot.ACTIVE, harness.b)
         state = await harness.observe()
         what = "a request to the previously active revision is in flight"
-        must(not state.drained, f"{what}, but observe reports drained")
-        must(state.busy(harness.a), f"{what}, but observe reports requests only for {sorted(state.in_flight or ())}")
+        must(not state.drained, f"{what}, but observe() reports drained=True")
+        reported = sorted(state.in_flight or ())
+        must(state.busy(harness.a), f"{what}, but observe() reports in-flight requests only for {reported}")
     await harness.calls.until(drained, "the router to report drained after the last request ended")
 
 
@@ -150,7 +152,7 @@ async def _must_serve(harness: RouterHarness, slot: Slot, when: str) -> None:
         return
     expected = revision_at(await harness.observe(), slot)
     actual = await harness.stage.answers(slot)
-    must(actual == expected, f"{when}: {slot} routes to {expected}, but revision {actual} served the request")
+    must(actual == expected, f"{when}: the {slot} route points to {expected}, but revision {actual} served the request")
 
 
 async def cancelled_calls_can_be_repeated(harness: RouterHarness) -> None:
@@ -191,7 +193,9 @@ async def _cancelled_writes(harness: RouterHarness, slot: Slot) -> None:
             f"after {when}, the route points to {actual}: neither the old nor the new revision",
         )
         other = other_slot(slot)
-        must_route_to(state, other, revision_at(before, other), f"{when}, which must not change the other route")
+        must_route_to(
+            state, other, revision_at(before, other), f"after {when} (the call must not change the other route)"
+        )
         await repeated(lambda: harness.point(slot, harness.b))
 
 
@@ -213,7 +217,7 @@ async def changes_are_noticed(harness: RouterHarness) -> None:
 async def outages_raise_transient_errors(harness: RouterHarness) -> None:
     """Check that every adapter call raises a transient error while the router is unreachable.
 
-    The adapter must not report a route as empty or raise `Conflict` instead.
+    In particular, the adapter must not mistake the outage for an empty route or for a concurrent edit (`Conflict`).
     """
     if (cut := harness.stage.cut) is None:
         return
