@@ -127,7 +127,7 @@ class CommandGroup(click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Look up the command that `args` names. For `rollback`, suggest the two commands that roll back."""
+        """Look up the command that `args` names. `rollback` does not exist, so suggest `abort` and `undo` for it."""
         if args[0] in ("rollback", "roll-back", "revert") and not ctx.resilient_parsing:
             ctx.fail(f"No such command {args[0]!r}. {_ROLLBACK_HINT}")
         return super().resolve_command(ctx, args)

@@ -1,7 +1,8 @@
 """The record: the persistent state of a rollout. It holds only what cannot be observed; the rest is in the snapshot.
 
-The record is saved with compare-and-swap before any action of its decision runs. It stores wall-clock times, because
-monotonic clock readings mean nothing to another process. A stored time in the future is treated as the current time.
+The engine saves the record with compare-and-swap before it runs any action that it has decided on. The record stores
+wall-clock times, because monotonic clock readings mean nothing to another process. A stored time in the future is
+treated as the current time.
 """
 
 from __future__ import annotations
@@ -54,8 +55,9 @@ class Progressing:
     """The phase in which the new revision is scaled up, becomes available and is checked by its gates.
 
     `best` is the highest number of replicas observed available at once. `progressed_at` is when that number last
-    increased, or when the scale-up started, and the progress deadline counts from then. It is None until the scale-up
-    starts, for example while traffic is first returned to the stable revision.
+    increased, or when the scale-up started. The progress deadline counts from that time.
+
+    `progressed_at` is None before the scale-up, which may have to wait until traffic is back on the stable revision.
     """
 
     revision: RevisionId | None
@@ -106,7 +108,7 @@ class Healthy:
 
 @frozen
 class Degraded:
-    """The phase of a release that was aborted, failed, timed out or is frozen.
+    """The phase of a release that was aborted, failed or timed out, or that is frozen by `onFailure: freeze`.
 
     `message` gives the cause, where traffic is, and what to do next.
     """
@@ -179,9 +181,9 @@ class Request:
 class Write:
     """A traffic switch or scale-down that was requested and may still take effect.
 
-    `object` names the router or revision. The write succeeds only while that object's concurrency token (like
-    resourceVersion) equals `token`. The entry is kept until an uncached read shows a different token. The record may
-    hold several entries at once.
+    `object` names the router or revision to be changed. The change is conditional: it succeeds only while that object's
+    concurrency token (like a resourceVersion) equals `token`. So the record keeps this entry until an uncached read
+    shows a different token, which proves that the change can no longer happen. Several entries may exist at once.
     """
 
     object: str
@@ -287,7 +289,10 @@ class Record:
         return None
 
     def ended_runs(self, now: datetime, why: str) -> Record:
-        """Return the record with every unfinished analysis run ended as inconclusive."""
+        """Return a copy of the record in which every unfinished analysis run has ended as inconclusive.
+
+        `now` is stored as the end time, and `why` as the reason.
+        """
         if not any(memory.run and not memory.run.phase.is_terminal for memory in self.gates):
             return self
         gates = (evolve(memory, run=memory.run.ended(now, why)) if memory.run else memory for memory in self.gates)

@@ -46,5 +46,8 @@ NOTHING_AVAILABLE: Final = "has nothing available"
 
 
 def adopted_revision(revision: str | None) -> str:
-    """Return the phrase that names the revision in the history entry for taking over a running deployment."""
+    """Return the words `revision ID `, as stored in the history when a running deployment is adopted as stable.
+
+    Readers of the history search for this text to find out which revision was adopted.
+    """
     return f"revision {revision} "

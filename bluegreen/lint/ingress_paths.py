@@ -75,7 +75,10 @@ def is_guarded(obj: Part) -> bool:
 
 
 def _is_aws_load_balancer(obj: Part, annotations: Mapping[str, str], classes: Iterable[str]) -> bool:
-    """Return True if the AWS Load Balancer Controller manages the object. Its load balancers default to internal."""
+    """Return True if the AWS Load Balancer Controller manages the Service or Ingress `obj`.
+
+    This matters because that controller creates internal load balancers by default, not internet-facing ones.
+    """
     kind = annotations.get("service.beta.kubernetes.io/aws-load-balancer-type")
     return (
         "alb" in classes

@@ -104,5 +104,8 @@ def _missing_service(name: str, rollout: DeclaredRollout, declared: DeclaredObje
 
 def _other_namespace(at: Field, namespace: str, expected: str) -> str:
     if at.descend(("metadata", "namespace")).value is not None:
-        return f"it is in namespace {namespace}"
-    return f"it has no namespace, so it is in {namespace}: add namespace: {expected} to it, or pass -n {expected}"
+        return f"the Service is in namespace {namespace}, but must be in the Rollout's namespace"
+    return (
+        f"the Service sets no namespace, so it is in {namespace}: "
+        f"add namespace: {expected} to the Service, or pass -n {expected}"
+    )

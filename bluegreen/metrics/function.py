@@ -1,9 +1,12 @@
 """A metric provider that calls Python functions, for programs that use bluegreen as a library.
 
+Register the functions by name when you connect the metric providers:
+
     own = {"function": Function({"orders": orders_per_minute})}
     async with metrics.connect(rollout, workloads, own=own) as providers:
 
-A metric names it: `provider: {function: {name: orders, shop: bern}}` calls `orders_per_minute({"shop": "bern"})`.
+A metric selects a function with `name`, and its other fields become the function's argument. For example,
+`provider: {function: {name: orders, shop: bern}}` calls `orders_per_minute({"shop": "bern"})`.
 """
 
 from __future__ import annotations
@@ -43,7 +46,7 @@ class Function:
         name = query["name"]
         if name not in self._functions:
             remedy = f"available: {', '.join(sorted(self._functions)) or 'none'}"
-            raise PermanentBackendError("unknown function", remedy=remedy)
+            raise PermanentBackendError("unknown function: no Python function has this name", remedy=remedy)
         result = await self._call(name, {key: value for key, value in query.items() if key != "name"})
         parts = (result.result, result.labels) if isinstance(result, Reading) else (result,)
         if isinstance(result, NoData):
@@ -53,7 +56,8 @@ class Function:
                 encoded(part)
         except ValueError as error:
             raise PermanentBackendError(
-                f"the result of {name} cannot be stored: {error}", remedy="return JSON"
+                f"the result of function {name} cannot be stored: {error}",
+                remedy="make the function return a JSON-serializable value",
             ) from None
         return result
 

@@ -236,7 +236,7 @@ def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot)
     replicas or a failed observation, the phase is shown as Progressing or Unknown instead.
     """
     if record is None:
-        return "Unknown", "nothing is recorded yet"
+        return "Unknown", "no state has been saved for this rollout yet"
     phase = record.phase
     shortfall = replica_shortfall(rollout, record, snapshot)
     addition = "" if stored_text.NOTHING_AVAILABLE in phase.message else shortfall
@@ -249,7 +249,9 @@ def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot)
     errors = [part.error for part in parts if isinstance(part, Unobserved)]
     if shortfall:
         return Progressing.__name__, message
-    return ("Unknown", message or f"observation failed: {errors[0]}") if errors else (Healthy.__name__, message)
+    if errors:
+        return "Unknown", message or f"cannot read the state of the replicas or a router: {errors[0]}"
+    return Healthy.__name__, message
 
 
 def images_of(template: Mapping[str, JSON] | None) -> tuple[str, ...]:

@@ -1,14 +1,17 @@
 """The `kong` router, for Kong with a database outside Kubernetes. It switches traffic through the Admin API.
 
-clients -> routes -> the active or preview service -> its `host`, an upstream -> the replicas of one revision
+Each running revision has a Kong upstream that is named after it and lists its replicas. Clients reach the active or
+preview Kong service through its routes, and the service's `host` names an upstream. A switch changes only that `host`,
+not the routes, plugins or other settings. See docs/gateways.md for the required Kong configuration.
 
-Each running revision has an upstream that is named after it. A switch changes the service's `host`. Routes, plugins and
-the service's other settings are not changed. See docs/gateways.md for the required Kong configuration.
+Kong has no conditional writes, so the router builds a lock from the fact that Kong rejects duplicate names:
 
-Kong has no conditional writes, so the router builds a lock from Kong's unique names. Each write stores a new random
-version in the service's tags. A writer first creates a key set that is named after the version it wants to replace.
-Only one writer can succeed. It then checks that the version is unchanged, writes, and deletes the key set. The lock is
-reliable as long as writers stay alive: a key set left by a crashed writer expires after `CLAIM_S`.
+1. A writer creates a key set (a Kong object, used here only for its name) named after the service's current version.
+   Only one writer can succeed.
+2. It checks that the version is unchanged, and updates the service with a new random version in the service's tags.
+3. It deletes the key set.
+
+The lock is reliable as long as writers stay alive. A key set left by a crashed writer expires after `CLAIM_S` seconds.
 """
 
 from __future__ import annotations
@@ -59,7 +62,8 @@ class Kong:
         if preview := options.optional("previewService", service_name, ""):
             self._services[Slot.PREVIEW] = preview
             if preview == self._services[Slot.ACTIVE]:
-                options.wrong("must differ from service", "name another service, or remove it", "previewService")
+                remedy = "name another Kong service, or remove previewService"
+                options.wrong("must differ from service", remedy, "previewService")
         self._token = options.secret_ref("token")
         self._secrets = layer.secrets
         header_name = matching(r"[A-Za-z0-9-]{1,100}", "a header name", "for example, tokenHeader: Kong-Admin-Token")
@@ -138,7 +142,7 @@ class Kong:
         if not self._checked:
             node = await self._request("GET", "/")
             if node.get("configuration", {}).get("database") == "off":
-                remedy = "run Kong with a database, or use a `webhook` router that edits its declarative file"
+                remedy = "run Kong with a database, or use a `webhook` router that edits Kong's configuration file"
                 raise PermanentBackendError("Kong has no database, so its Admin API is read-only", remedy=remedy)
             self._checked = True
         services, upstreams = await asyncio.gather(
@@ -222,9 +226,10 @@ class Kong:
     def _raise_for(self, response: ServerResponse, token: str) -> NoReturn:
         message = f"{response.place} returned HTTP {response.status}"
         if response.status == 409:  # another writer has taken the name
-            raise Conflict(f"{message}: another process is writing")
+            raise Conflict(f"{message}: another process is changing Kong's configuration at the same time")
         if response.status in (401, 403):
-            raise PermanentBackendError(message, remedy="set token to a Secret that holds a valid Admin API token")
+            remedy = "set the router's `token` option to a Secret that holds a valid Admin API token"
+            raise PermanentBackendError(message, remedy=remedy)
         if 400 <= response.status < 500 and response.status not in (404, 408, 429):
             document = response.json_or_none()
             detail = safe_excerpt(document.get("message") if isinstance(document, dict) else "", token)

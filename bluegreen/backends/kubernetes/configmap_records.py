@@ -55,7 +55,10 @@ class ConfigMapRecords:
             return Stored(version)
         texts = configmaps[0].get("data") or {}
         if not {"record", "rollout"} <= set(texts):
-            raise RecordDamaged(f"ConfigMap {self._namespace}/{self._name} lacks the data key `record` or `rollout`")
+            raise RecordDamaged(
+                f"ConfigMap {self._namespace}/{self._name}, which stores the rollout's state, is damaged: "
+                "it lacks the data key `record` or `rollout`"
+            )
         record = load_record(texts["record"]) if texts["record"] != _NULL else None
         rollout = load_rollout(texts["rollout"], self._gates) if texts["rollout"] != _NULL else None
         return Stored(version, record, rollout)
@@ -91,9 +94,10 @@ class ConfigMapRecords:
         sizes = {name: len(text.encode()) for name, text in data.items()}
         if sum(sizes.values()) >= BYTES_MAX:
             summary = " and ".join(f"the {name} needs {size // 1024} KiB" for name, size in sizes.items())
-            where = f"ConfigMap {self._namespace}/{self._name}"
-            message = f"{where} is limited to 1024 KiB, but {summary}: nothing was saved"
-            raise PermanentBackendError(message, remedy="keep fewer analysis runs, or use a smaller pod template")
+            configmap = f"ConfigMap {self._namespace}/{self._name}"
+            message = f"{configmap} is limited to 1024 KiB, but {summary}: nothing was saved"
+            remedy = "lower the history limits in the Rollout's spec.analysis, or use a smaller pod template"
+            raise PermanentBackendError(message, remedy=remedy)
 
 
 def record_name(rollout: str) -> str:

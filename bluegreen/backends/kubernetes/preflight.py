@@ -90,13 +90,16 @@ def check(rollout: Rollout) -> tuple[list[Problem], list[Problem]]:
         problems.append(Problem(("metadata", "name"), message, remedy))
     for index, hook in enumerate(rollout.policy.hooks):
         if hook.kind == "command":
-            message = f"hook {hook.name} is a command, which would run on whichever machine runs the rollout"
-            remedy = "use job: {spec: ...}, which runs in the cluster, or webhook"
+            message = (
+                f"hook {hook.name} is a command, which would run on whichever machine runs bluegreen, "
+                "not in the cluster"
+            )
+            remedy = "replace `command` with `job: {spec: ...}`, which runs in the cluster, or with `webhook`"
             problems.append(Problem(("spec", "policy", "hooks", index), message, remedy))
     problems += _missing_images(rollout.template.get("spec") or {})
     warnings = [finding.problem for finding in warnings_of(Surroundings(rollout))]
     if rollout.restart_at is not None:
-        message = "only the controller restarts pods: the CLI ignores this field"
+        message = "the CLI ignores this field: only the bluegreen controller can restart pods"
         warnings.append(Problem(("spec", "restartAt"), message, rule="ignored"))
     return problems, warnings
 

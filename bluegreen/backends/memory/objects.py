@@ -79,8 +79,8 @@ class MemoryLayer:
     """A simulated router. A change propagates to its data plane `converge_after_s` seconds after the write.
 
     After a switch, clients stay connected to the previous revision for `drains_after_s` seconds. `connected` maps each
-    such revision to the time at which its connections close. The router reports the values of `probed`,
-    `preview_followed` and `settle_s` to the engine; see `RouterState` for these fields.
+    such revision to the time at which its connections close. `probed`, `preview_followed` and `settle_s` are fixed
+    values that tell the engine how far it can trust that a change has propagated; `RouterState` documents each.
     """
 
     name: str

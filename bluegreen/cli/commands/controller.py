@@ -23,10 +23,11 @@ With Python's defaults (700, 10, 10), the objects of API calls in flight are sca
 controller's time. These values collect old garbage about as soon as the defaults do.
 """
 _INSTANCE_HELP = "Reconcile only rollouts that are labeled with this instance ID."
+_KUBECONFIG_HELP = "Kubeconfig file. Default: KUBECONFIG, ~/.kube/config, or the pod's ServiceAccount."
 
 
 @click.command("controller")
-@click.option("--kubeconfig", metavar="FILE", help="Default: KUBECONFIG, ~/.kube/config, or the pod's ServiceAccount.")
+@click.option("--kubeconfig", metavar="FILE", help=_KUBECONFIG_HELP)
 @click.option("--context", metavar="NAME", help="Kubeconfig context. Default: the current context.")
 @click.option("-n", "--namespace", default="", metavar="NAME", help="Reconcile only rollouts in this namespace.")
 @click.option("--instance-id", "instance", default="", metavar="ID", help=_INSTANCE_HELP)
@@ -34,7 +35,7 @@ _INSTANCE_HELP = "Reconcile only rollouts that are labeled with this instance ID
 @click.option("--burst", type=int, help="Maximum burst of API server requests. Default: twice --qps.")
 @click.option("--workers", default=32, show_default=True, help="Maximum concurrent reconciles.")
 @click.option("--metrics-port", default=8090, show_default=True, help="Port for /metrics, /healthz and /readyz.")
-@click.option("--leader-elect/--no-leader-elect", default=True, help="Stand by while another replica is the leader.")
+@click.option("--leader-elect/--no-leader-elect", default=True, help="Use leader election among controller replicas.")
 @click.option("--log-format", type=click.Choice(["text", "json"]), default="text", help="Log format.")
 @click.option("--dry-run", is_flag=True, help="Log decisions without writing to the cluster.")
 @click.option("--debug", is_flag=True, help="Print tracebacks of internal errors.")
@@ -69,11 +70,11 @@ def controller(log_format: str, debug: bool, **options: Any) -> None:
     "-n", "--namespace", default="bluegreen", show_default=True, metavar="NAME", help="Namespace of the controller."
 )
 @click.option("--image", default=IMAGE, show_default=True, help="Controller image, built from the Containerfile.")
-@click.option("--namespaced", is_flag=True, help="Manage only rollouts in that namespace, using a namespaced Role.")
+@click.option("--namespaced", is_flag=True, help="Manage only rollouts in the controller's namespace, using a Role.")
 @click.option("--instance-id", "instance", default="", metavar="ID", help=_INSTANCE_HELP)
 @click.option("--with", "added", multiple=True, metavar="FEATURE", help="Add RBAC for a feature, such as gatewayApi.")
 @click.option("--without", "omitted", multiple=True, metavar="FEATURE", help="Omit RBAC for a feature, such as istio.")
-@click.option("--no-flow-schema", is_flag=True, help="Omit the FlowSchema, for Kubernetes before 1.29.")
+@click.option("--no-flow-schema", is_flag=True, help="Omit the FlowSchema object. Use this on Kubernetes before 1.29.")
 @click.option("--argo-kinds", is_flag=True, help="Print only the Argo Rollouts CRDs, for a cluster that lacks them.")
 def install(
     namespace: str,

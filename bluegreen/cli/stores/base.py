@@ -110,10 +110,10 @@ class RolloutHandle(Protocol):
 
 
 class RolloutStore(Protocol):
-    """The rollouts of one backend.
+    """The interface to all rollouts that are stored in one place: a local state directory or a cluster.
 
-    `where` describes the store in messages, and `hint` explains how to select a different store. `check` validates a
-    rollout for this backend, and `check_around` validates its related objects, such as Services.
+    `where` describes that place in messages, and `hint` tells the user how to select a different one. `check` validates
+    a rollout for this backend, and `check_around` validates its related objects, such as Services.
     """
 
     backend: str
@@ -135,7 +135,10 @@ class RolloutStore(Protocol):
     async def create_missing(
         self, objects: Iterable[ManifestObject], rollout: Rollout, report: Callable[[str], None]
     ) -> None:
-        """Create the manifest's related objects that the backend lacks, and call `report` with a message for each."""
+        """Create the objects that accompany the rollout in its manifest, such as Services, if they do not exist yet.
+
+        `report` is called with a message for each created object, and for each warning about an existing one.
+        """
         return
 
     async def hand_over(

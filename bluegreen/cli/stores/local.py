@@ -44,7 +44,10 @@ class LocalRollout(RolloutHandle):
             records.close()
 
     async def check_secrets(self, rollout: Rollout) -> None:
-        """Check that each secret can be read, unless another supervisor is running and reads its own secrets."""
+        """Check that each of the rollout's secrets can be read.
+
+        The check is skipped if another process supervises the rollout, because that process reads the secrets itself.
+        """
         if await self.driver() is None:
             await check_rollout_secrets(rollout, self._secrets)
 

@@ -35,7 +35,10 @@ _TTL: Final = {AnalysisPhase.SUCCESSFUL: "secondsAfterSuccess", AnalysisPhase.FA
 
 
 def needs_no_reconcile(cached: CachedObject) -> bool:
-    """Return True if an AnalysisRun has no TTL, and has either finished or belongs to a Rollout."""
+    """Return True if the controller can skip this AnalysisRun, because there is nothing to measure or delete.
+
+    That is the case if the run has no `ttlStrategy`, and has either finished or is run by a Rollout's reconciler.
+    """
     return (cached.label is not None or '"completedAt"' in cached.text) and '"ttlStrategy"' not in cached.text
 
 
@@ -89,7 +92,10 @@ class StandaloneRun:
         return None
 
     async def _measure(self, body: Object) -> float | None:
-        """Advance the run by one step. Results are saved before the next measurements start."""
+        """Save the run's new measurement results in its status, then start the measurements that are due.
+
+        Return the seconds until the next reconcile, or None to wait for a change.
+        """
         now = self._shared.clock.now()
         run = self._run or run_from_status(body, now)
         if body["spec"].get("terminate"):
@@ -98,7 +104,7 @@ class StandaloneRun:
         try:
             analysis = self._read_spec(body)
         except SpecError as error:
-            message = f"invalid spec: {format_problems(error.problems)}"
+            message = f"the AnalysisRun has an invalid spec: {format_problems(error.problems)}"
             await self._write(body, evolve(run, phase=AnalysisPhase.ERROR, message=message, finished_at=now))
             return None
         tasks = self._tasks.value or await self._open_tasks()

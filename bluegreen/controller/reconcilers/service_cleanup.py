@@ -1,14 +1,14 @@
-"""Cleans up a Service that no Rollout refers to: removes its selector's revision label and its managed-by annotation.
+"""Cleans up a Service that no Rollout uses: removes the selector's revision label and the managed-by annotation.
 
-This happens when the Rollout was deleted, is being deleted, was renamed, or refers to another Service. If a different
-Rollout refers to the Service, that Rollout takes it over with the old revision still in the selector, and switches the
-Service once it has a revision of its own.
+This happens when the Service's Rollout was deleted, is being deleted, was renamed, or now names another Service. If a
+different Rollout names the Service, that Rollout takes the Service over instead. The selector then keeps the old
+revision until the new owner has a revision to switch to.
 
 Invariants
     1. The cache only triggers a check. Only an uncached list of all Rollouts can prove that none refers to the Service.
     2. A Service without the revision label selects the pods of all revisions. So revisions that never had live traffic
-       are first scaled to 0. If their Rollout still manages them, the cleanup waits for it to scale them down instead.
-    3. The cleanup stops waiting once the revision in the Service's selector has no ready pods left.
+       are first scaled to 0. If their Rollout still manages them, the cleanup waits for that Rollout to do so.
+    3. The cleanup stops waiting for that scale-down once the revision in the Service's selector has no ready pods left.
 """
 
 from __future__ import annotations
@@ -55,7 +55,10 @@ def owner_in(cached: CachedObject) -> str:
 
 
 class ServiceCleanup(CleanupReconciler):
-    """Reconciles one Service with the managed-by annotation. It has the same interface as `Reconciler`."""
+    """Cleans up one Service after the Rollout in its managed-by annotation has stopped using the Service.
+
+    The controller runs this class like any other `Reconciler`.
+    """
 
     __slots__ = ("_live",)
 
@@ -100,7 +103,11 @@ class ServiceCleanup(CleanupReconciler):
                 await self._api.patch(SERVICE, self._key.namespace, self._key.name, change)
 
     async def _clean_up(self) -> float | None:
-        """Check with uncached reads, then clean up the Service or hand it to the Rollout that uses it."""
+        """Re-read the Service and the Rollouts without the cache. Clean up if its owner no longer uses the Service.
+
+        If another Rollout uses the Service, that Rollout becomes its owner. Return the seconds until the next check, or
+        None to wait for a change.
+        """
         namespace = self._key.namespace
         name = self._key.name
         service, rollouts, policies = await asyncio.gather(
@@ -130,9 +137,9 @@ class ServiceCleanup(CleanupReconciler):
             return wait_s
         await self._api.patch(SERVICE, namespace, name, change)
         outcome = (
-            f"Rollout {successor} takes it over"
+            f"Rollout {successor} now manages this Service"
             if successor
-            else "no Rollout uses it any more, so its selector is no longer limited to one revision"
+            else "no Rollout uses this Service any more, so its selector is no longer limited to one revision"
         )
         log.info("Service %s, previously managed by Rollout %s: %s", self._key, owner, outcome)
         return None

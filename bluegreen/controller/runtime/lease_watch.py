@@ -57,15 +57,18 @@ class ObservedLease:
         return self.lease is not None and not self.holder and not self._spec.get("renewTime")
 
     def lasts_s(self, min_duration_s: float) -> float:
-        """Return the Lease's duration in seconds: `max(min_duration_s, min(leaseDurationSeconds, LONGEST_S))`."""
+        """Return for how many seconds the Lease stays valid after a renewal.
+
+        This is its `leaseDurationSeconds`, capped at one minute (`LONGEST_S`), but never less than `min_duration_s`.
+        """
         duration_s = self._spec.get("leaseDurationSeconds") or 0
         return max(min_duration_s, min(duration_s, LONGEST_S))
 
     def expired(self, min_duration_s: float) -> bool:
         """Return True if the Lease has not been renewed for its full duration, which is at least `min_duration_s`.
 
-        Only the time up to the last uncached read that showed the Lease unchanged is counted. A silent watch is not
-        proof that it was not renewed.
+        Time counts only up to the last uncached read that showed the Lease unchanged. A lack of watch events proves
+        nothing, because the watch may have stalled.
         """
         return self.confirmed_s - self.since_s >= self.lasts_s(min_duration_s)
 
@@ -174,10 +177,11 @@ class LeaseWatcher:
     def _on_forbidden(self, refused: Forbidden) -> float:
         """Handle a 403 response to reading the Leases, and return the seconds until the next try.
 
-        If possible, watch only the fallback namespace from now on. Otherwise store the error.
+        If a fallback namespace is configured and not yet in use, watch only that namespace from now on. Otherwise
+        store the error in `refusal`.
         """
         if self._fallback_namespace and self._namespace != self._fallback_namespace:
-            log.info("%s; watching only namespace %s", refused, self._fallback_namespace)
+            log.info("%s; now watching Leases only in namespace %s", refused, self._fallback_namespace)
             self._namespace = self._fallback_namespace
             return 0.0
         self.refusal = refused

@@ -24,11 +24,11 @@ STALLED: Final = "Stalled"
 
 
 def status_for_kind(kind: Kind, declared: Object, status: Mapping[str, Any], now: datetime) -> dict[str, Any]:
-    """Adapt the status to the CRD of this Rollout kind, which is either bluegreen's or Argo's.
+    """Return `status` in the form that the Rollout's CRD expects. `kind` identifies that CRD: bluegreen's or Argo's.
 
-    For bluegreen's kind, the `observedGeneration` fields are integers, and the kstatus conditions Reconciling and
-    Stalled apply. For Argo's kind, those fields keep the type that they have in the object `declared`, which is string
-    by default.
+    For bluegreen's CRD, the `observedGeneration` fields become integers, and the kstatus conditions Reconciling and
+    Stalled are updated. For Argo's CRD, those fields keep the type that they have in `declared`, the current Rollout
+    object. They are strings if that object does not have them yet.
     """
     is_own_kind = kind == OWN_ROLLOUT
     before = declared.get("status") or {}

@@ -121,7 +121,7 @@ def _update_timer(plan: Plan, entry: Retained, window_open: bool) -> Retained:
 
 
 def _is_uninvolved(plan: Plan, revision: RevisionId) -> bool:
-    """Return True if the revision has no traffic and is not the target of a possible rollback."""
+    """Return True if no router may route to the revision, and no rollback could return traffic to it."""
     if revision == plan.record.previous and not isinstance(plan.record.phase, Promoting):
         return False
     return all(state is not None for _, state in plan.layers) and revision not in _with_traffic(plan)
@@ -187,10 +187,10 @@ def ensure_replicas(plan: Plan) -> None:
 
 
 def _largest_preview(plan: Plan, revision: RevisionId) -> int:
-    """Return how many replicas `revision` may keep as the preview, even if spec.replicas is lower.
+    """Return previewReplicaCount if `revision` is being released and is not stable yet, and otherwise 0.
 
-    This is previewReplicaCount for a revision that is being released and is not stable yet, and 0 for any other. The
-    allowance ensures that a revision that is waiting for promotion keeps enough replicas for its gates.
+    The revision may keep this many replicas even if spec.replicas is lower. It then has enough replicas for its gates
+    while it waits for promotion.
     """
     record = plan.record
     if revision != record.current or revision == record.stable:
@@ -234,10 +234,10 @@ def forget_oldest(plan: Plan) -> None:
 
 
 def prepare_layers(plan: Plan) -> None:
-    """Add actions so that each router has a backend for exactly the revisions that have replicas.
+    """Add actions that register each revision that has replicas as a backend of each router, and remove the others.
 
-    Routers that need no backends configured are skipped. A backend that the router's active or preview route uses is
-    always kept, even if its revision has no replicas, so it does not count as a difference.
+    The backend that a router's active or preview route points to is never removed, even if it has no replicas. Routers
+    that need no registration, such as a Kubernetes Service, are skipped.
     """
     if plan.workloads is None:
         return

@@ -151,8 +151,7 @@ class RolloutPolicy:
     `drain_max_seconds` is how long a scale-down waits for open connections to close. None means no limit.
 
     `sources` maps each setting's manifest field name to where its value came from: the rollout's own policy, or a
-    namespace or cluster default. When two policies are compared with `==`, only the entries of `sources` that name a
-    default are compared.
+    namespace or cluster default. `==` ignores the entries of `sources` that point to the rollout's own policy.
     """
 
     routers: tuple[RouterSpec, ...] = (RouterSpec(),)

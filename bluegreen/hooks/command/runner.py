@@ -113,7 +113,10 @@ def _bytes(text: str) -> bytes:
 
 
 def run(job: dict[str, Any]) -> dict[str, Any]:
-    """Run the hook's program, as described by `job`, until it exits. Return its exit code or its startup error."""
+    """Run the hook's program until it exits. Return its exit code, or the reason why it could not start.
+
+    `job` holds the program's `argv`, `cwd` and `env` variable names, and the `folder` for its output.
+    """
     folder = Path(job["folder"])
     argv = job["argv"]
     try:

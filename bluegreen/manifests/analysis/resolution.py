@@ -30,7 +30,7 @@ _VISIBLE: Mapping[str, tuple[str, ...]] = {"command": ("argv", "cwd"), "job": ("
 """For each provider, the query fields that other users of the machine or cluster can see during a measurement."""
 _JOB_SECRET_ADVICE = (
     "in the cluster",
-    "set it in the container's env with valueFrom: {secretKeyRef: {name: NAME, key: KEY}}",
+    "pass the secret in the container's env, with valueFrom: {secretKeyRef: {name: NAME, key: KEY}}",
 )
 
 
@@ -62,8 +62,10 @@ def resolve_analysis(
     known = merge_args(arg for template in templates for arg in template.analysis.args)
     given = _rollout_args(declared, known, rollout)
     if missing := [name for name, arg in known.items() if name not in given and not arg.given]:
-        subject = f"argument {missing[0]} has" if len(missing) == 1 else f"arguments {', '.join(missing)} have"
-        message = f"missing: the {subject} no value in the Rollout or in a template"
+        if len(missing) == 1:
+            message = f"missing: the argument {missing[0]} has no value in the Rollout or in a template"
+        else:
+            message = f"missing: the arguments {', '.join(missing)} have no value in the Rollout or in a template"
         declared.at.child("args").error(message, f"write args: [{{name: {missing[0]}, value: ...}}]", key=True)
     arguments = _arguments({**_defaults(known, given, rollout), **given})
     if missing or not _valid(declared, templates):
@@ -107,9 +109,11 @@ def resolve_templates(
 def resolve_by_itself(template: DeclaredTemplate, collector: TemplateCollector) -> ResolvedAnalysis:
     """Build an analysis from one AnalysisTemplate's own metrics, to find its errors without a rollout.
 
-    Errors that a rollout could resolve are not reported. An argument may have no value, because a rollout may supply
-    one. An argument may be undeclared, and a `dryRun` or `measurementRetention` rule may match no metric, because a
-    rollout may combine this template with others that have the missing argument or metric.
+    Three things are not reported, because they can be valid once a rollout uses the template:
+
+    - An argument without a value. The rollout may supply the value.
+    - An undeclared argument. Another template of the same analysis may declare it.
+    - A `dryRun` or `measurementRetention` rule that matches no metric. Another template may have that metric.
 
     `collector` looks up the referenced templates and remembers them, so pass a new one for each call.
     """
@@ -133,9 +137,8 @@ def _check_command_line(args: Mapping[str, str], known: Mapping[str, DeclaredArg
             problems.whole_file("--arg", message, did_you_mean(name, known, otherwise))
         elif arg.deferred is not None and (ref := arg.deferred.secret):
             message = f'the argument "{name}" is a secret, and all users of the machine can see the command line'
-            problems.whole_file(
-                "--arg", message, f"save it in DIRECTORY/{ref.name}/{ref.key} and pass --secrets DIRECTORY"
-            )
+            remedy = f"save the secret in DIRECTORY/{ref.name}/{ref.key} and pass --secrets DIRECTORY"
+            problems.whole_file("--arg", message, remedy)
 
 
 def _report_unused_settings(settings: SettingsBySource, resolved: ResolvedAnalysis) -> None:
@@ -223,7 +226,8 @@ def _resolve(
     """
     metric_fields = [(name, at) for name, part in parts for at in part.metrics]
     if len(metric_fields) > METRICS_MAX:
-        metric_fields[METRICS_MAX][1].error(f"more than {METRICS_MAX} metrics in one analysis", "remove some of them")
+        message = f"more than {METRICS_MAX} metrics in one analysis"
+        metric_fields[METRICS_MAX][1].error(message, "remove some metrics")
         return ResolvedAnalysis(templates=templates)
     resolved = list[ResolvedMetric]()
     used = set[str]()
@@ -257,9 +261,10 @@ def _check_secret_exposure(entry: ResolvedMetric, arguments: Arguments) -> bool:
     secrets = {name for name, arg in arguments.deferred.items() if arg.secret is not None}
     exposed = [at for at in visible if not secrets.isdisjoint(placeholder_names(at.value))]
     for at in exposed:
-        scope, remedy = (
-            ("on the machine", "pass it in env") if entry.metric.provider == "command" else _JOB_SECRET_ADVICE
-        )
+        if entry.metric.provider == "command":
+            scope, remedy = "on the machine", "pass the secret in the command's `env` instead"
+        else:
+            scope, remedy = _JOB_SECRET_ADVICE
         at.error(f"a secret in this field would be visible to other users {scope}", remedy)
     return not exposed
 
@@ -280,7 +285,7 @@ def _check_unique_names(metrics: Sequence[ResolvedMetric]) -> bool:
     for entry in metrics:
         if first.setdefault(entry.metric.name, entry) is not entry:
             other = first[entry.metric.name].template
-            suffix = f" (the other is in {other})" if other != entry.template else ""
+            suffix = f" (the other metric is in {other})" if other != entry.template else ""
             message = f'two metrics of this analysis are named "{entry.metric.name}"{suffix}'
-            entry.at.child("name").error(message, "give each a unique name")
+            entry.at.child("name").error(message, "give each metric a unique name")
     return len(first) == len(metrics)

@@ -29,7 +29,7 @@ def warn_of_analysis(
     reason = "active Service, which does not route to the new revision yet"
     if not before:
         wrong, right = right, wrong
-        reason = "preview Service, but the promoted revision is behind the active Service"
+        reason = "preview Service, but after the promotion live traffic goes through the active Service"
     _warn_all_dry_run(declared, resolved)
     warn_of_metrics(resolved)
     for entry in resolved.metrics:
@@ -77,7 +77,7 @@ def _warn_conditions(entry: ResolvedMetric) -> None:
             # Do not warn about a provider's default condition, which the manifest's author did not write.
             if target.value is not None:
                 message = "the condition does not depend on the measured result"
-                target.warn(message, "use result in the condition", rule="nothing-judged")
+                target.warn(message, "use the variable `result` in the condition", rule="nothing-judged")
     if not metric.success_condition and not metric.failure_condition and metric.comparison is None:
         message = "the metric has no conditions, so every measurement succeeds"
         entry.at.child("name").warn(message, "add a successCondition or a failureCondition", rule="nothing-judged")

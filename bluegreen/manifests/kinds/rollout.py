@@ -33,11 +33,12 @@ WORKLOADS = ("Deployment", "ReplicaSet", "PodTemplate")
 
 @frozen(eq=False)
 class DeclaredRollout:
-    """A Rollout as read from a manifest, before it is linked to other objects.
+    """A Rollout as read from a manifest, before the Services, templates and policies that it names are looked up.
 
-    `values` holds the fields that need no further processing, keyed by `Rollout` attribute name. `analyses` holds the
-    pre- and post-promotion analyses by field name, before their templates are looked up. `pod` is the pod template, or
-    None if it could not be read. `policy` is None if the Rollout has no `spec.policy`.
+    - `values`: the fields that need no further processing, keyed by `Rollout` attribute name.
+    - `analyses`: the pre- and post-promotion analyses, keyed by field name.
+    - `pod`: the pod template, or None if it could not be read.
+    - `policy`: the Rollout's `spec.policy`, or None if it has none.
     """
 
     at: Field
@@ -97,7 +98,7 @@ def _check_parts(spec: Field) -> None:
 
 
 def _workload_ref(at: Field) -> WorkloadRef:
-    remedies = {"kind": "write kind: Deployment", "name": "write the Deployment's name"}
+    remedies = {"kind": "write kind: Deployment", "name": "set `name` to the Deployment's name"}
     required = {key: ("workloadRef needs a kind and a name", remedy) for key, remedy in remedies.items()}
     readers = {"apiVersion": text, "kind": _workload_kind, "name": name, "scaleDown": choice(ScaleDown)}
     values = fields(at, readers, required)
@@ -124,7 +125,8 @@ def _strategy(at: Field) -> dict[str, Any]:
 
 
 def _canary(at: Field) -> None:
-    at.error("this version supports only the blueGreen strategy", "write blueGreen: {activeService: NAME}", key=True)
+    message = "this version of bluegreen supports only the blueGreen strategy"
+    at.error(message, "write blueGreen: {activeService: NAME}", key=True)
     at.document.reported.add((*at.path[:-1], "blueGreen"))  # do not also report blueGreen as missing
 
 

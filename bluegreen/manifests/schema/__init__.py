@@ -1,1 +1,1 @@
-"""Field readers and the schemas of Kubernetes types."""
+"""Functions that parse and validate single manifest fields, and the schemas of Kubernetes types such as pods."""

@@ -19,7 +19,7 @@ _SEARCHED_MAX = 300
 def hidden_character(match: re.Match[str]) -> tuple[str, str]:
     """Return the error message and remedy for a matched invisible character."""
     name = unicodedata.name(match[0], "character").lower().replace("no-break", "non-breaking")
-    return f"invisible {name} (U+{ord(match[0]):04X})", "delete it, or replace it with a normal space"
+    return f"invisible {name} (U+{ord(match[0]):04X})", "delete the character, or replace it with a normal space"
 
 
 def copied(text: str) -> tuple[str, str, int] | None:
@@ -32,6 +32,6 @@ def copied(text: str) -> tuple[str, str, int] | None:
     if match := HIDDEN.search(text):
         return *hidden_character(match), match.start()
     if match := _PLACEHOLDER.search(text):
-        remedy = "substitute it first, for example with envsubst < FILE | bluegreen lint -f -"
+        remedy = "fill in the placeholder first, for example with envsubst < FILE | bluegreen lint -f -"
         return f"the placeholder {match[0]} was not substituted", remedy, match.start()
     return None

@@ -119,12 +119,13 @@ class DocumentReader:
     def _value(self, node: Node, path: Path) -> JSON:
         self._count += 1
         if self._count > NODES_MAX:
-            raise ParseError(node.mark, f"aliases expand to more than {NODES_MAX} values", "use fewer aliases")
+            raise ParseError(node.mark, f"YAML aliases expand to more than {NODES_MAX} values", "use fewer aliases")
         if len(path) > DEPTH_MAX:
-            raise ParseError(node.mark, f"aliases nest this more than {DEPTH_MAX} levels deep", "use fewer aliases")
+            message = f"YAML aliases nest this value more than {DEPTH_MAX} levels deep"
+            raise ParseError(node.mark, message, "use fewer aliases")
         if node.tag is not None and node.tag != _SILENT_TAGS[type(node)]:
             tag = node.tag.replace(_TAG, "!!")
-            remedy = "remove the tag, or quote a string that starts with !"
+            remedy = "remove the tag, or quote the value if it is a string that starts with !"
             self._error(path, node.mark, f"the YAML tag {tag} is not supported here", remedy)
             return None
         match node:
@@ -147,7 +148,7 @@ class DocumentReader:
         except AmbiguousScalar as ambiguous:
             discreet = path[-1:] == ("value",) and not node.word.isalpha() and not {"env", "headers"}.isdisjoint(path)
             message = ambiguous.discreet if discreet else ambiguous.message
-            remedy = "put it in quotes" if discreet else ambiguous.remedy
+            remedy = "put the value in quotes" if discreet else ambiguous.remedy
             self._error(path, node.mark, message, remedy)
             return None
 
@@ -178,18 +179,17 @@ class DocumentReader:
                 value[word] = self._value(child, (*path, word))
             elif id(key) in own:
                 message = f"duplicate key, first defined on line {first[word].line + 1}"
+                remedy = "remove one of the two keys"
                 again = self._value(child, (*path, word))
                 if repr(again) == repr(value[word]):
-                    self._problems.warn(
-                        self._source, (*path, word), key.mark, message, "remove one of them", rule="given-twice"
-                    )
+                    self._problems.warn(self._source, (*path, word), key.mark, message, remedy, rule="given-twice")
                 else:
-                    self._error((*path, word), key.mark, f"{message} with a different value", "remove one of them")
+                    self._error((*path, word), key.mark, f"{message} with a different value", remedy)
         return value
 
     def _key(self, node: Node, path: Path) -> str | None:
         if not isinstance(node, ScalarNode):
-            other = "a field name cannot be a list or a mapping", "quote a string that starts with [ or {"
+            other = "a field name cannot be a list or a mapping", "quote the name if it starts with [ or {"
             self._error(path, node.mark, *(explain_braces(self._source.lines[node.mark.line]) or other))
             return None
         if _is_merge(node):
@@ -221,7 +221,8 @@ def _pairs(node: MapNode) -> Iterator[tuple[Node, Node]]:
                 merged += [mapping for mapping in maps if id(mapping) not in seen]
                 seen |= {id(mapping) for mapping in maps}
                 if len(seen) > MERGES_MAX:
-                    raise ParseError(key.mark, f"merges more than {MERGES_MAX} mappings", "use fewer merge keys")
+                    message = f"this mapping merges more than {MERGES_MAX} mappings"
+                    raise ParseError(key.mark, message, "use fewer YAML merge keys (<<)")
             else:
                 yield key, value
         waiting += reversed(merged)
@@ -276,7 +277,11 @@ def _visible_characters(source: Source, node: ScalarNode) -> Iterator[tuple[str,
 
 
 def _character_at(text: str, column: int, style: str) -> tuple[str, int]:
-    """Return the unescaped character at `column` ("" for an invalid escape) and its width in the source."""
+    """Decode the character at `column` of a line of YAML source, where it may be written as an escape sequence.
+
+    Return the character ("" for an invalid escape) and the number of columns that it takes. `style` is the YAML
+    string's quoting style, which determines the escapes.
+    """
     char = text[column]
     following = text[column + 1 : column + 2]
     if style == "'" and char == following == "'":

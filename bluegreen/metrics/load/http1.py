@@ -69,7 +69,7 @@ class HttpResponse:
             return False
         line = _LINE.match(head)
         if line is None:
-            raise MalformedResponse("invalid HTTP/1 status line")
+            raise MalformedResponse("the response has an invalid HTTP/1 status line")
         self.status = int(line[2])
         if self.status < 200:
             if self.status == 101:
@@ -105,7 +105,7 @@ class HttpResponse:
             return False
         size = line.split(b";")[0].strip()
         if not _HEX.fullmatch(size):
-            raise MalformedResponse("invalid chunk size")
+            raise MalformedResponse("the chunked response body has an invalid chunk size")
         self._left = int(size, 16) + 2  # including the CRLF after the chunk
         self._step = self._chunk if self._left > 2 else self._trailer
         return True
@@ -238,7 +238,8 @@ class HttpConnection(asyncio.Protocol):
         self.usable = False
         if self._response is not None:
             self._response.closed()
-            self._settle(None if self._response.done else ConnectionResetError("the connection was closed early"))
+            message = "the connection was closed before the HTTP response was complete"
+            self._settle(None if self._response.done else ConnectionResetError(message))
 
     def _settle(self, error: Exception | None) -> None:
         if self._done is None or self._done.done():

@@ -100,14 +100,17 @@ class Scope:
 
     Each analysis of the rollout is replaced by a `Check`, a single measurement that can have any result.
 
-    - `crashes`, `refusals`, `blind`, `outsiders`, `pod_failures`: how many engine crashes, rejected writes, component
-      outages, changes by other processes and pod failures may occur in one execution.
+    - `crashes`, `refusals`, `pod_failures`: how many engine crashes, rejected writes and pod failures may occur in one
+      execution.
+    - `blind`: how often a router or the workloads may become unreachable.
+    - `outsiders`: how many changes other processes may make.
     - `given_up`: how many writes an engine may stop waiting for. Such a write can still take effect later.
     - `commands`: the user commands that may be run. Repeat a name to allow it several times.
     - `ticks`: how often time may advance. None means no limit.
-    - `templates`: the revisions after the first, `v1`. If it is empty, the search starts with nothing deployed.
-    - `begins`: where the search starts if `templates` is not empty. With `applied`, v1 is Healthy and the next template
-      was just applied. With `promoting`, the first router routes to that template. With `promoted`, it is Healthy.
+    - `templates`: the names of the revisions to release after the initial revision, `v1`. If it is empty, the search
+      starts with nothing deployed.
+    - `begins`: how far the release of the first of `templates` has got when the search starts. `applied`: it was just
+      applied, and v1 is Healthy. `promoting`: the first router routes to it. `promoted`: it is Healthy.
     - `answers`: the possible results of a measurement. For a hook, True is success, False is failure, and None means
       that it did not start.
     - `preview`: whether routers have a preview route.
@@ -150,7 +153,9 @@ class Scope:
         if len(set(self.revisions)) < len(self.revisions):
             raise ValueError(f"templates must be unique and must not include v1, got {self.templates}")
         if "apply" in self.commands and len(self.templates) < 2 and "undo" not in self.commands:
-            raise ValueError("the command apply needs two or more templates, because the first is applied at the start")
+            raise ValueError(
+                "the command apply needs two or more templates: the search starts with the first one already applied"
+            )
 
     @property
     def revisions(self) -> tuple[RevisionId, ...]:

@@ -37,7 +37,7 @@ class Counterexample:
         Two kinds of event cannot be replayed, because the script language has no command for them. One is a decision
         made from a watch cache. The other is a measurement result that the model checker chose.
         """
-        head = [f"# {line}" for line in (f"A search found: {self.harm}", *self.notes)]
+        head = [f"# {line}" for line in (f"The model checker found: {self.harm}", *self.notes)]
         return "\n".join([*head, *self.settings, "", *(f"> {line}" for line in (*self.lines, "check"))]) + "\n"
 
 
@@ -102,7 +102,10 @@ class _ScriptWriter:
         self.lines += [f"apply {name}" for name in scope.templates[:1]]
 
     def add(self, engines: tuple[int, ...], transition: StateTransition) -> None:
-        """Add the replay commands for one step of a counterexample. `engines` has the engines' states before it."""
+        """Append the script commands that replay one step (`transition`) of the counterexample.
+
+        `engines` holds the ID of each engine's state before that step.
+        """
         values = self._space.engines.values
         who = transition.who
         changed = [(values[old], values[new]) for old, new in zip(engines, transition.engines, strict=True)]
@@ -151,10 +154,10 @@ class _ScriptWriter:
         return "workloads" if number == WORKLOADS else self._space.scope.layers[number - 1]
 
     def _add_conflicts(self, name: str, before: EngineState, after: EngineState) -> None:
-        """Add replay commands in which the engine `name` tries its saves or actions that now fail with a conflict.
+        """Add script commands that make the engine `name` attempt the writes that another actor has just invalidated.
 
-        The conflict comes from a change by someone else. `before` and `after` are the engine's states before and after
-        that change.
+        These writes, a save of the record or pending actions, fail with a conflict in the replay. `before` and `after`
+        are the engine's states before and after the other actor's change.
         """
         if before.observed is not None and after.observed is None:
             self.lines.append(f"{name} saves")

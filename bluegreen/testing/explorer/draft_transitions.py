@@ -1,10 +1,12 @@
-"""Models engines that decide from a watch cache, as the Kubernetes controller's do. `Scope.drafts` enables this.
+"""Extends the model checker with engines that decide from a watch cache, as in the Kubernetes controller.
+
+The setting `Scope.drafts` enables this. A draft is a decision that was made from cached, possibly stale, reads.
 
 An engine may use its cache after it has taken a complete snapshot, until another engine saves the record. The cache is
 never older than that snapshot. Apart from that it may lag by any amount, and may even miss the engine's own writes.
 
-The model is more permissive than the real controller: it may save any decision made from the cache, and act on it
-without confirming it. So if the model is safe, the controller is too, whichever of these decisions it accepts.
+The model allows more than the real controller does: an engine may save any draft, and act on it without confirming it
+by an uncached read. So if the model is safe, the controller is safe too.
 """
 
 from __future__ import annotations
@@ -16,7 +18,7 @@ from bluegreen.testing.explorer.decisions import DecisionInput, DecisionResult
 from bluegreen.testing.explorer.engine_transitions import SAVES, EngineTransitions
 from bluegreen.testing.explorer.states import WORKLOADS, EngineState, ObservedPart, WorldState, WorldTransition
 
-DRAFT = "{} saves a draft from its cache of "
+DRAFT = "{} saves a decision based on its stale cache of "
 """The start of the description of a step in which an engine saves a decision that it made from its watch cache.
 
 `{}` is replaced by the engine's name. The names of the components that were stale in the cache are appended.
@@ -38,7 +40,7 @@ class DraftTransitions(EngineTransitions):
                 yield step._replace(label=label)
                 if (after := self._space.engines.values[step.engine]).pending:  # an uncached read may not confirm it
                     unconfirmed = self._space.engines.intern(after._replace(pending=()))
-                    yield step._replace(label=f"{label}, and does not act on it", engine=unconfirmed)
+                    yield step._replace(label=f"{label}, and does not act on that decision", engine=unconfirmed)
 
     def _save(
         self,

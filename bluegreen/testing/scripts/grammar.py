@@ -1,4 +1,7 @@
-"""The grammar of scripts: matches command lines and parses their arguments. `FORMS` defines the whole language."""
+"""The grammar of the test scripts that drive simulated releases: matches each command line and parses its arguments.
+
+`FORMS` lists every command of the script language.
+"""
 
 from __future__ import annotations
 
@@ -63,9 +66,9 @@ def parse_commands(script: Script, rollout: Rollout) -> list[ScriptCommand]:
 
 
 def is_stepped(script: Script) -> bool:
-    """Return True if the test script runs any engine step by step, permitting one backend call at a time.
+    """Return True if the test script controls an engine step by step, instead of letting it run freely.
 
-    A script starts such an engine with the command `engine NAME`.
+    Such an engine makes each backend call only when the script allows it. The command `engine NAME` starts one.
     """
     return any(re.fullmatch(r"engine [A-Z]", step.words) for step in script.steps)
 

@@ -34,8 +34,11 @@ class NotHealthy(BluegreenError, ValueError):
 class Harness:
     """A test environment that runs engines on in-memory pods and routers (`world`) and logs all events in `trace`.
 
-    It must be created inside a running virtual-time event loop. `metrics` and `hooks` run the engines' measurements and
-    hooks. Add `(call name, count)` to `refused` to make that many matching backend calls fail, for any engine.
+    Create it inside a running virtual-time event loop. The engines take measurements with the providers in `metrics`,
+    and run hooks with the adapter `hooks`.
+
+    To make backend calls fail, append a `(call name, count)` pair to the attribute `refused`. For example,
+    `("records save", 2)` fails the next two saves of the record, whichever engine makes them.
     """
 
     def __init__(
@@ -158,9 +161,10 @@ class Harness:
         return revisions[index % len(revisions)] if revisions else None
 
     def partition(self, part: str, who: str = "") -> None:
-        """Simulate a network partition: make the backend component `part` unreachable for the engine `who`.
+        """Simulate a network partition: make one backend component unreachable for the engine named `who`.
 
-        An empty `who` means all engines. Partitions are counted, so each call must be undone by its own `heal` call.
+        `part` names the component, such as `workloads` or `metrics`. An empty `who` means all engines. Partitions are
+        counted, so each call must be undone by its own `heal` call.
         """
         self._partitions[who, part] += 1
         self._apply_partitions()

@@ -46,7 +46,7 @@ DEAD_S = 600.0
 """How long the new revision's replicas stay down in the scenarios where they all crash, in seconds."""
 SILENCES = (
     ("no-data", "has no data in any metric", Silence.NO_DATA),
-    ("nan", "has NaN in every metric", Silence.NAN),
+    ("nan", "reports NaN for every metric", Silence.NAN),
     ("errors", "is good, but every metric provider fails", Silence.ERROR),
 )
 
@@ -59,7 +59,10 @@ class _Family:
     assumptions: Assumptions
 
     def build(self, **fields: Any) -> Build:
-        """Return the simulated application version to release. It is healthy unless `fields` override its behavior."""
+        """Return a description of how the new revision behaves in a scenario, such as its startup time and metrics.
+
+        The revision is healthy by default. `fields` override attributes of the returned `Build`.
+        """
         return evolve(Build(NEXT, self.assumptions.ready_s), **fields)
 
     def horizon_s(self) -> float:
@@ -71,7 +74,7 @@ class _Family:
 
         `happenings` are extra faults to inject. `name` and `story` are appended to the scenario's name and description.
         """
-        story = f"turns bad {span(after_s)} after going live" + (f", and {story}" if story else "")
+        story = f"gets bad metrics {span(after_s)} after going live" + (f", and {story}" if story else "")
         name = f"bad-after-{span(after_s)}" + (f"-{name}" if name else "")
         for_s = declaration.horizon_s(self.rollout, self.assumptions) + after_s
         return Scenario(name, story, self.build(live_metrics=step(after_s)), happenings, for_s=for_s)
@@ -103,16 +106,17 @@ class FirstFamily(_Family):
         yield from map(self.bad_live, sorted({self.assumptions.detect_s, *bad_after_s}))
 
     def _measured(self) -> Iterator[Scenario]:
-        """Yield the release scenarios that need a rollout with metrics, such as missing data or bad metric values."""
+        """Yield the scenarios that apply only if the rollout has metrics, such as missing data or bad metric values."""
         for name, story, silence in SILENCES:
             yield Scenario(name, story, self.build(metrics=steady(silence), live_metrics=steady(silence)))
         if len(self.rollout.strategy.analyses) == 2:
             silent = self.build(live_metrics=steady(Silence.NO_DATA))
             yield Scenario("no-data-when-live", "is good, but has no metric data once it is live", silent)
         bad = self.build(metrics=steady(1.0), live_metrics=steady(1.0))
-        yield Scenario("bad-from-the-start", "is bad from the start", bad)
+        yield Scenario("bad-from-the-start", "has bad metrics from the start", bad)
         command = Ask(self.assumptions.ready_s + 5, "promote-full")
-        yield Scenario("promoted-fully", "is bad from the start, and an operator runs promote --full", bad, (command,))
+        story = "has bad metrics from the start, and an operator runs promote --full"
+        yield Scenario("promoted-fully", story, bad, (command,))
         if any(declaration.load_of(metric) for metric in self.rollout.strategy.metrics):
             story = "is good, but its preview cannot handle the load test"
             yield Scenario("preview-overloaded", story, self.build(metrics=steady(1.0)))
@@ -191,7 +195,7 @@ class SecondFamily(_Family):
         if self.good.retired_at_s is None or self.good.healthy_at_s is None:
             return
         at_s = max(self.good.retired_at_s, self.good.healthy_at_s) + 60
-        story = f"is undone {span(at_s - self.live_s)} after going live, by deploying the previous build again"
+        story = f"is rolled back {span(at_s - self.live_s)} after going live, by deploying the previous revision again"
         for name, how, command in (
             ("undo-through-the-gates", "which an operator promotes immediately", "promote"),
             ("undo-at-once", "with promote --full", "promote-full"),
@@ -209,7 +213,8 @@ class SecondFamily(_Family):
         before_s = self._first_measured_s(PRE_ANALYSIS) - (self.good.available_at_s or 0.0)
         after_s = self._first_measured_s(POST_ANALYSIS) - self.live_s
         build = self.build(metrics=step(max(before_s, 0.0)), live_metrics=step(max(after_s, 0.0)))
-        yield Scenario("good-once", "is good at the first measurement of each analysis, and bad afterwards", build)
+        story = "passes the first measurement of each analysis, and fails all later ones"
+        yield Scenario("good-once", story, build)
 
     def _first_measured_s(self, where: str) -> float:
         """Return when every metric of an analysis has been measured once, in seconds since the release started.
@@ -251,7 +256,7 @@ class SecondFamily(_Family):
         before_s = max(self.live_s - 1.5, 0.0)
         away_s = self.assumptions.away_s
         routers = [router.name for router in self.rollout.policy.routers]
-        away = f"unreachable for {span(away_s)} when traffic moves"
+        away = f"unreachable for {span(away_s)} during the traffic switch"
         faults: list[tuple[str, str, Happening]] = [
             (f"{router}-away", f"router {router} is {away}", Partition(self.live_s + 0.1, f"layer {router}", away_s))
             for router in routers
@@ -259,9 +264,9 @@ class SecondFamily(_Family):
         refused = Refuse(before_s, f"layer {routers[0]} point", 3)
         outsider = PointElsewhere(self.live_s + 30, routers[0], "stable")
         faults += [
-            ("write-refused", f"router {routers[0]} rejects three writes", refused),
+            ("write-refused", f"router {routers[0]} rejects three requests to switch traffic", refused),
             ("workloads-away", f"the workloads are {away}", Partition(before_s, "workloads", away_s)),
-            ("outsider", f"another client points router {routers[0]} back at the previous build", outsider),
+            ("outsider", f"another client points router {routers[0]} back at the previous revision", outsider),
         ]
         for name, description, fault in faults:
             yield Scenario(name, f"is good, and {description}", self.build(), (fault,))
@@ -289,7 +294,7 @@ class SecondFamily(_Family):
             ("metrics-away", f"the metric providers become {away}", Partition(at_s, "metrics", away_s)),
             ("layer-away", f"router {router} becomes {away}", Partition(at_s, f"layer {router}", away_s)),
             ("workloads-away", f"the workloads become {away}", Partition(at_s, "workloads", away_s)),
-            ("old-one-fails", f"the previous build's replicas fail for {span(away_s)} at that moment", fails),
+            ("old-one-fails", f"the previous revision's replicas fail for {span(away_s)} at that moment", fails),
         ):
             yield self.bad_live(assumed.detect_s, fault, name=name, story=story)
 

@@ -23,10 +23,10 @@ _CONFLICTS: Final = frozenset({"PriorityInUse", "RuleNotFound"})
 """The error codes that mean that another writer changed the rules first."""
 _BAD_CREDENTIALS: Final = re.compile(r"Token|Signature|AuthFailure|UnrecognizedClient|OptInRequired")
 _REMEDIES: Final = {
-    "ListenerNotFound": "set listener to the current ARN, and check that the credentials are for the same account",
-    "TargetGroupNotFound": "create the target groups that targetGroups names",
-    "TooManyRules": "request a higher quota of rules per load balancer: a rollout needs four, and briefly a fifth",
-    "InvalidTarget": "create the target groups in the replicas' network, with target type ip",
+    "ListenerNotFound": "set `listener` to the listener's current ARN, and use credentials for the same AWS account",
+    "TargetGroupNotFound": "create the target groups that are listed in the router's `targetGroups` option",
+    "TooManyRules": "request a higher quota of rules per load balancer from AWS: each rollout needs up to five rules",
+    "InvalidTarget": "create the target groups in the same network as the replicas, with target type `ip`",
 }
 
 
@@ -95,10 +95,10 @@ class ElbClient:
         if _THROTTLED.search(name):
             return self.throttle.rate_limited()
         if name in _CONFLICTS:
-            return Conflict("the listener's rules changed since they were read")
+            return Conflict("the ALB listener's rules changed since they were read")
         if _BAD_CREDENTIALS.search(name):
             await self.close()
-            remedy = "check the credentials, and the clock of this machine"
+            remedy = "check the AWS credentials, and that this machine's clock is correct, as AWS signatures require"
             return PermanentBackendError(message, remedy=remedy)
         if "AccessDenied" in name or "Unauthorized" in name:
             remedy = "grant these credentials the permissions that docs/gateways.md lists for an ALB"

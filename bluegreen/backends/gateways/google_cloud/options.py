@@ -50,11 +50,12 @@ def read(values: Mapping[str, JSON]) -> GoogleCloudOptions:
     if re.search(r"/(k8s[0-9]?-|gkegw[0-9]-)[^/]*$", url_map):
         message = "the name of this URL map shows that GKE manages it, and GKE reverts changes made by others"
         options.wrong(message, "use the gatewayApi router with its `pools` option instead", "urlMap")
-    remedy = "use the name of the URL map's path matcher for the rollout's hosts"
+    remedy = "in the URL map, find the path matcher that serves the rollout's hosts, and use its name"
     active = options.required("pathMatcher", matching(_NAME, "the name of the path matcher for live traffic", remedy))
     preview = options.optional("previewPathMatcher", matching(_NAME, "the name of a path matcher", remedy), "")
     if preview and preview == active:
-        options.wrong("must differ from pathMatcher", "name another path matcher, or remove it", "previewPathMatcher")
+        remedy = "name another path matcher, or remove previewPathMatcher"
+        options.wrong("must differ from pathMatcher", remedy, "previewPathMatcher")
     services = options.unique_names(
         "backendServices",
         _NAME,

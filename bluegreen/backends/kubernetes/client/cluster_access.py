@@ -70,16 +70,17 @@ class ClusterAccess:
         """
         url = URL(str(cluster["server"]))
         if not url.host:
-            raise ValueError("the server URL has no host")
+            raise ValueError("the `server` URL in the kubeconfig has no host")
         proxy = cluster.get("proxy-url") or str(proxy_for(url) or "") or None
         tls = TlsSettings(cluster, user) if url.scheme == "https" else None
         return cls(str(url).rstrip("/"), _authorization(user), tls, proxy)
 
 
 def new_client(access: ClusterAccess) -> ApiClient:
-    """Create a client with the TLS and proxy settings of `access`. The caller sends `access.headers`.
+    """Create an API client with the TLS and proxy settings of `access`.
 
-    Raises `ValueError`, `TypeError` or `OSError` if a certificate or key is unusable. The text may contain secrets.
+    The client does not add the authentication headers, so pass `access.headers` with each request. Raises `ValueError`,
+    `TypeError` or `OSError` if a certificate or key is unusable. The error's text may contain secrets.
     """
     # Importing the library takes about half a second and 35 MB, so only programs that connect pay for it.
     from kubernetes_asyncio.client import ApiClient

@@ -47,7 +47,10 @@ class Credentials:
         self._transport: KubeconfigTransport | None = None
 
     async def transport(self) -> KubeconfigTransport:
-        """Return a transport that uses these credentials and their renewals. Raises `BackendError`."""
+        """Return an HTTP transport to the API server that authenticates with these credentials.
+
+        The transport is updated whenever the credentials are renewed. Raises `BackendError` if they are unusable.
+        """
         access = await self._access(self._context)
         with _translating_errors(self._context):
             self._transport = KubeconfigTransport(access)
@@ -84,7 +87,7 @@ class Credentials:
         """Give the transport the current credentials. Return False if they are known to be unchanged."""
         context = find_context(self._context.name, self._kubeconfig)
         if context.cluster.get("server") != self._context.cluster.get("server"):
-            raise BackendError(f"{context} now points to another server: reconnect")
+            raise BackendError(f"{context} now points to another server: restart bluegreen to connect to that server")
         new = await self._access(context)
         if new.tls and new.tls.has_client_certificate:
             with _translating_errors(context):
@@ -109,7 +112,7 @@ async def _user_fields(context: KubeContext) -> tuple[dict[str, Any], float | No
     """
     user = dict(context.user)
     if impersonation := sorted(key for key in user if key == "as" or key.startswith("as-")):
-        remedy = "use a context with that account's own credentials"
+        remedy = "use a kubeconfig context that has the impersonated account's own credentials"
         message = f"{context} uses impersonation ({impersonation[0]}), which is not supported"
         raise PermanentBackendError(message, remedy=remedy)
     if "exec" in user:
@@ -120,7 +123,7 @@ async def _user_fields(context: KubeContext) -> tuple[dict[str, Any], float | No
             return {**user, "token": Path(path).read_text().strip()}, TOKEN_FILE_TTL_S
     if provider := user.pop("auth-provider", None):
         if not (token := (provider.get("config") or {}).get("id-token")):
-            remedy = "use the provider's exec plugin"
+            remedy = "in the kubeconfig, use the provider's exec plugin instead of auth-provider"
             message = f"{context} uses an auth-provider that kubectl no longer supports"
             raise PermanentBackendError(message, remedy=remedy)
         user["token"] = token
@@ -137,5 +140,6 @@ def _translating_errors(context: KubeContext) -> Generator[None]:
         yield
     except (ValueError, TypeError, LookupError, OSError) as error:  # SSLError is an OSError
         missing = f"{error.filename} cannot be read" if isinstance(error, OSError) and error.filename else ""
-        why = missing or "it has an invalid certificate, key or address"
-        raise PermanentBackendError(f"{context} cannot be used: {why}", remedy="log in again") from None
+        why = missing or "its settings contain an invalid certificate, key or address"
+        remedy = "correct the kubeconfig, or log in again"
+        raise PermanentBackendError(f"{context} cannot be used: {why}", remedy=remedy) from None

@@ -65,7 +65,7 @@ class RevisionServices:
         await caches.newer(SERVICE, self._namespace, version, labels=f"{ROLLOUT_LABEL}={self._rollout}")
 
     async def _list(self) -> dict[RevisionId, Object]:
-        """Return the Services that are named after a revision, regardless of their selectors."""
+        """Return the per-revision Services by revision. They are recognized by name, such as `shop-abc123`."""
         services, _ = await self._api.list(SERVICE, self._namespace, labels=HASH_LABEL)
         named = ((RevisionId(service["metadata"]["labels"][HASH_LABEL]), service) for service in services)
         return {

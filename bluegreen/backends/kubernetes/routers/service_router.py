@@ -123,8 +123,8 @@ class ServiceRouter:
         except NotFound as error:
             services, self._versions[name] = await self._api.list(SERVICE, namespace, fields=f"metadata.name={name}")
             if not services:
-                what = f"the {slot} Service {namespace}/{name} does not exist"
-                raise Missing(f"{what}: create it, and its selector is set automatically") from error
+                message = f"the {slot} Service {namespace}/{name} does not exist"
+                raise Missing(f"{message}: create it; bluegreen will set its selector") from error
             service = services[0]
         self._versions[name] = service["metadata"]["resourceVersion"]
         return service
@@ -166,7 +166,8 @@ def services_of(router: RouterContext) -> Mapping[Slot, str]:
     """Return the names of the active Service and, if there is one, the preview Service. Raises `SpecError`."""
     strategy = router.rollout.strategy
     given = router.options or {Slot.ACTIVE: strategy.active_service, Slot.PREVIEW: strategy.preview_service or None}
-    problems = [Problem((key,), "unknown field: use active and preview") for key in given if key not in set(Slot)]
+    unknown = "unknown field: the `service` router has only the options `active` and `preview`"
+    problems = [Problem((key,), unknown) for key in given if key not in set(Slot)]
     names = {slot: given[slot] for slot in Slot if given.get(slot) is not None}
     for slot, name in names.items():
         if not isinstance(name, str) or not name:
@@ -177,9 +178,8 @@ def services_of(router: RouterContext) -> Mapping[Slot, str]:
         )
     others = [spec.options.get(Slot.ACTIVE) for spec in router.rollout.policy.routers if spec.kind == "service"]
     if Slot.PREVIEW in names and names[Slot.PREVIEW] in (names.get(Slot.ACTIVE), strategy.active_service, *others):
-        problems.append(
-            Problem((Slot.PREVIEW,), "this Service has live traffic", "use another Service, or no preview Service")
-        )
+        message = "this Service has live traffic, so it cannot be the preview Service"
+        problems.append(Problem((Slot.PREVIEW,), message, "name another Service, or use no preview Service"))
     if problems:
         raise SpecError(problems)
     return names

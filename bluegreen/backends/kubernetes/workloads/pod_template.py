@@ -1,7 +1,7 @@
-"""Compares pod templates, and adds or removes the fields that belong to a revision.
+"""Compares pod templates, and adds or removes the labels and anti-affinity rules that are specific to one revision.
 
-The API server adds defaults to a template and normalises quantities. Neither changes its meaning, so a revision's ID
-is a hash of the template without those differences.
+The API server adds defaults to a template and normalises quantities, such as `1000m` to `1`. Neither changes the
+template's meaning, so the hash that serves as a revision's ID ignores those differences.
 """
 
 from __future__ import annotations

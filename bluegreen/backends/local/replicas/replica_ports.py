@@ -41,7 +41,7 @@ def reserve_port(place: Place, store: StateStore) -> tuple[int, socket.socket]:
                 name.close()
                 raise
         name.close()
-    raise OSError(errno.EADDRINUSE, "this machine has no free port left")
+    raise OSError(errno.EADDRINUSE, "no free port for a replica was found on this machine")
 
 
 def _ports_above_ephemeral_range() -> range:

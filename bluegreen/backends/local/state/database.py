@@ -96,7 +96,8 @@ def translate_errors(path: Path) -> Generator[None]:
         if code in _TRANSIENT or isinstance(error, sqlite3.ProgrammingError):  # ProgrammingError: connection is closed
             raise BackendError(f"the rollout's database is temporarily unavailable: {error}") from error
         raise RecordDamaged(
-            f"{path} cannot be used: {error}; nothing was changed. Restore it from a backup, or delete its folder"
+            f"{path} cannot be used: {error}; nothing was changed. "
+            "Restore this database from a backup, or delete its folder to start again without the rollout's state"
         ) from error
 
 

@@ -61,7 +61,10 @@ def last_line(path: Path) -> str:
 
 
 def last_lines(path: Path, start: int, lines: int = 20, characters: int = 2000) -> str:
-    """Return the last non-blank lines of a log after byte offset `start`, with control characters removed."""
+    """Return the end of a log, without blank lines and control characters.
+
+    Only text after byte offset `start` is used. The result is limited to `lines` lines and `characters` characters.
+    """
     with suppress(FileNotFoundError), path.open("rb") as file:
         size = file.seek(0, os.SEEK_END)
         start = start if start <= size else 0  # the log was truncated

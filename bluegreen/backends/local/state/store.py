@@ -289,4 +289,6 @@ def _parsing_row(kind: str) -> Generator[None]:
     try:
         yield
     except (IndexError, TypeError, ValueError, RecursionError) as error:
-        raise RecordDamaged(f"cannot read a stored {kind}: {error}; nothing was changed") from error
+        raise RecordDamaged(
+            f"cannot read a stored {kind} from the rollout's database: {error}; nothing was changed"
+        ) from error

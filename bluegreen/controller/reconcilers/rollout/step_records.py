@@ -66,12 +66,13 @@ class StepRecords:
         version = self._current_version()
         if record is None or rollout is None:
             remedy = "edit or delete the Rollout object instead"
-            raise PermanentBackendError("the engine cannot remove the spec or record of a Rollout", remedy=remedy)
+            message = "the engine cannot clear a rollout's spec or record, because the Rollout object stores them"
+            raise PermanentBackendError(message, remedy=remedy)
         await self._defaults.check(self._store.stored_record(version.body), record)
         return await self._store.save(version.spec, record, self._snapshot, if_version=if_version)
 
     def on_event(self, event: Event) -> None:
-        """Remember the snapshot of the current step. `save` builds the status from it."""
+        """Keep the snapshot from a `SnapshotTaken` event, so that `save` can build the Rollout's status from it."""
         if isinstance(event, SnapshotTaken):
             self._snapshot = event.snapshot
 

@@ -66,14 +66,14 @@ class HooksHarness:
 
         `step_key` is the idempotency key of this hook run. `by` is the adapter to call, by default the one under test.
         """
-        await self.calls.done((by or self.adapter).start(step_key, hook), f"start {step_key.run} {step_key.number}")
+        await self.calls.done((by or self.adapter).start(step_key, hook), f"start of {_describe(step_key)}")
 
     async def poll(self, step_key: Key, by: Hooks | None = None) -> Outcome | None:
         """Return the result of the hook run identified by `step_key`, or None if it is still running.
 
         `by` is the adapter to call, by default the one under test.
         """
-        outcome = await self.calls.done((by or self.adapter).poll(step_key), f"poll {step_key.run} {step_key.number}")
+        outcome = await self.calls.done((by or self.adapter).poll(step_key), f"poll of {_describe(step_key)}")
         if outcome is not None:
             _check_outcome(outcome, step_key)
         return outcome
@@ -84,7 +84,7 @@ class HooksHarness:
         The call must succeed whether the hook is running, has finished or was never started. `by` is the adapter to
         call, by default the one under test.
         """
-        await self.calls.done((by or self.adapter).cancel(step_key), f"cancel {step_key.run} {step_key.number}")
+        await self.calls.done((by or self.adapter).cancel(step_key), f"cancellation of {_describe(step_key)}")
 
     async def outcome(self, step_key: Key, by: Hooks | None = None) -> Outcome:
         """Wait for the hook run identified by `step_key` to finish, and return its result.
@@ -98,7 +98,7 @@ class HooksHarness:
                 outcomes.append(outcome)
             return bool(outcomes)
 
-        await self.calls.until(finished, f"hook {step_key.run} {step_key.number} to finish")
+        await self.calls.until(finished, f"{_describe(step_key)} to finish")
         return outcomes[0]
 
     async def success(self, step_key: Key, by: Hooks | None = None) -> Outcome:
@@ -107,7 +107,7 @@ class HooksHarness:
         `by` is the adapter to poll, by default the one under test.
         """
         outcome = await self.outcome(step_key, by)
-        must(not outcome.error, f"hook {step_key.run} {step_key.number}: expected success, got error {outcome.error!r}")
+        must(not outcome.error, f"{_describe(step_key)}: expected success, got error {outcome.error!r}")
         return outcome
 
     async def must_have_run_once(self, mark: str, when: str) -> None:
@@ -144,6 +144,10 @@ def key(run: str, number: int = 0, attempt: int = 1, revision: str = "bbb", metr
 def result_of(outcome: Outcome) -> tuple[JSON, str, bool]:
     """Return (value, error message, whether it may be retried) for a finished hook run, to compare two results."""
     return outcome.value, outcome.error, outcome.retry
+
+
+def _describe(step_key: Key) -> str:
+    return f"hook {step_key.run} (run {step_key.number})"
 
 
 def _check_outcome(outcome: Outcome, step_key: Key) -> None:

@@ -76,7 +76,8 @@ class RouterHarness:
 
         The router also keeps the backends that its active and preview routes point to.
         """
-        await self.calls.done(self.adapter.prepare(targets), f"prepare {[target.revision for target in targets]}")
+        revisions = [target.revision for target in targets]
+        await self.calls.done(self.adapter.prepare(targets), f"prepare() for revisions {revisions}")
 
     async def begin(self) -> list[Slot]:
         """Put the router into the starting state for a test, and return the routes that it has.
@@ -114,7 +115,7 @@ def must_route_to(state: RouterState, slot: Slot, revision: Shown | None, when: 
     `when` describes the situation in the error message.
     """
     actual = revision_at(state, slot)
-    must(actual == revision, f"{when}: expected {slot} to route to {revision}, got {actual}")
+    must(actual == revision, f"{when}: expected the {slot} route to point to {revision}, got {actual}")
 
 
 def other_slot(slot: Slot) -> Slot:

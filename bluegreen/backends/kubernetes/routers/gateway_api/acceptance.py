@@ -13,7 +13,7 @@ _IDENTITY: Final = ("kind", "name", "sectionName", "port")
 def acceptance_problem(route: Object) -> str:
     """Return why the route's current generation is not accepted, or "" if every parent has accepted it.
 
-    Accepted does not mean propagated: requests follow up to several seconds later, and no status reports when.
+    Even after a route is accepted, the gateway may need several seconds to apply it. No status field reports when.
     """
     return "; ".join(
         problem for parent in route["spec"].get("parentRefs") or () for problem in _problems(route, parent)

@@ -49,7 +49,10 @@ def _concerns(rule: RouteRule, rollout: Rollout, options: GatewayApiOptions, swi
 
 
 def is_ours(service: str, options: GatewayApiOptions) -> bool:
-    """Return True if the router uses this Service to reach a revision."""
+    """Return True if the `gatewayApi` router's options cover this Service.
+
+    That is a Service in `pools`, the root Service, or a per-revision Service whose name starts with the root's name.
+    """
     root = options.root_service
     return service in options.pools or (bool(root) and (service == root or service.startswith(f"{root}-")))
 
@@ -63,18 +66,19 @@ def _rule_problems(
             message = f"this route points to Service {service}, whose selector the `service` router already switches"
             unswitched = options.root_service or " or ".join(options.pools)
             remedy = (
-                "remove the `gatewayApi` router, which this route does not need; or, to let the gateway switch, "
-                f"write `name: {unswitched}`"
+                f"to switch traffic at the gateway, write `name: {unswitched}` in backendRefs; "
+                "otherwise remove the `gatewayApi` router, which this route does not need"
             )
             yield Problem((*path, "backendRefs"), message, remedy)
             return
     if not rule.backends:
         service = options.root_service or options.pools[0]
         remedy = f"write backendRefs: [{{name: {service}, port: ...}}]"
-        yield Problem((*path, "backendRefs"), "the rule has no backend, so the port is unknown", remedy)
+        message = "the rule has no backend, so bluegreen cannot tell which port to route to"
+        yield Problem((*path, "backendRefs"), message, remedy)
     if rule.body.get("sessionPersistence"):
         message = "sessionPersistence keeps each client on its first revision, even after a promotion or a rollback"
-        remedy = "remove it, and store sessions where all revisions can read them"
+        remedy = "remove sessionPersistence, and store sessions where all revisions can read them"
         yield Problem((*path, "sessionPersistence"), message, remedy)
 
 
