@@ -36,7 +36,7 @@ from bluegreen.errors import IllegalCommand, Problem, SpecError, StaleCommand
 
 def _must_be_current(record: Record, revision: RevisionId, command: str) -> None:
     if revision != record.current:
-        current = f"the current one is revision {record.current}" if record.current else "no release has started yet"
+        current = f"the current revision is {record.current}" if record.current else "no release has started yet"
         raise StaleCommand(f"cannot {command} revision {revision}: {current}; check the status and try again")
 
 
@@ -77,9 +77,10 @@ def approve(record: Record, revision: RevisionId, by: str, now: datetime, *, gat
 
 
 def promote_full(record: Record, revision: RevisionId, by: str, now: datetime) -> Record:
-    """Skip every gate of this attempt, and record who requested it. From Degraded, start a new attempt without gates.
+    """Return the record with every gate of this attempt skipped. The history notes who requested it (`by`).
 
-    The revision must still be available before traffic moves to it.
+    If the attempt has already failed (Degraded), this requests a new attempt without gates. In both cases, traffic
+    moves to the revision only once its replicas are available.
     """
     _must_be_current(record, revision, "fully promote")
     phase = record.phase
@@ -153,7 +154,7 @@ def failed(record: Record, reason: Reason, why: str, now: datetime) -> Record:
 def retry(record: Record, revision: RevisionId, by: str, now: datetime) -> Record:
     """Return the record with a request for a new attempt to release the same revision.
 
-    The new attempt does not start while a traffic switch that the last attempt requested could still be applied.
+    The new attempt waits until no delayed traffic switch from the previous attempt can still take effect.
     """
     _must_be_current(record, revision, "retry")
     if not isinstance(record.phase, Degraded):
@@ -161,7 +162,10 @@ def retry(record: Record, revision: RevisionId, by: str, now: datetime) -> Recor
             f"revision {revision} is {type(record.phase).__name__}: only a Degraded rollout can be retried"
         )
     if record.phase.reason is Reason.FROZEN:
-        raise IllegalCommand(f"revision {revision} is frozen: use abort to roll back, or promote --full to accept it")
+        raise IllegalCommand(
+            f"revision {revision} failed, but is frozen with traffic left in place (onFailure: freeze), so it cannot "
+            "be retried: use abort to roll back, or promote --full to accept the revision"
+        )
     if record.request:
         return record
     return noted(evolve(record, request=Request("retry", revision, by, now)), stored_text.RETRIED, now, by=by)
@@ -181,9 +185,10 @@ def resume(rollout: Rollout) -> Rollout:
 
 
 def keep_pause(rollout: Rollout, stored: Rollout | None) -> Rollout:
-    """Return the newly applied `rollout`, paused if a human operator had paused the `stored` rollout that it replaces.
+    """Carry a manual pause over from the `stored` rollout to the newly applied `rollout`, and return the result.
 
-    This keeps a routine manifest update from ending a manual pause. To end the pause, apply the result of `resume`.
+    This keeps a routine manifest update from ending a pause that an operator set. The pause is not carried over if
+    `rollout` was returned by `resume`.
     """
     if rollout.paused_by_hand is None and stored is not None and stored.paused and stored.paused_by_hand:
         return pause(rollout)
@@ -191,9 +196,10 @@ def keep_pause(rollout: Rollout, stored: Rollout | None) -> Rollout:
 
 
 def set_image(rollout: Rollout, image: str, container: str | None = None) -> Rollout:
-    """Return the rollout with a new image.
+    """Return a copy of the rollout in which the container named `container` uses `image`.
 
-    Raises `SpecError` if the container is ambiguous or the image name has unprintable characters.
+    `container` may be omitted if there is only one. Raises `SpecError` if the container cannot be determined, or if the
+    image name has unprintable characters.
     """
     if not image.isprintable():  # such as an unpaired surrogate, which could not be stored
         raise SpecError([Problem(("image",), f"{image!a} is not a valid image name", "use a name such as shop:v2")])
@@ -209,11 +215,11 @@ class UndoChoice:
 
 
 def choose_undo(record: Record, workloads: WorkloadsState, to_revision: int | RevisionId | None = None) -> UndoChoice:
-    """Choose the revision that `undo` rolls back to. `to_revision` selects one by ordinal or ID.
+    """Choose the revision that `undo` rolls back to. `to_revision` selects one by its sequence number or its ID.
 
-    Without `to_revision`, the first of these that differs from the declared revision is chosen:
+    Without `to_revision`, the first of these is chosen, skipping the revision of the current pod template:
 
-    1. the previous revision, if it is retained
+    1. the previously stable revision, if it is still running
     2. the stable revision
     3. the newest revision that served traffic and was never rolled back
     4. the newest revision that has not failed
@@ -269,5 +275,7 @@ def undo(
     """
     chosen = choose_undo(record, workloads, to_revision).revision
     if chosen.template is None:
-        raise IllegalCommand(f"the pod template of revision {chosen.ordinal} ({chosen.id}) is no longer stored")
+        raise IllegalCommand(
+            f"cannot roll back: the pod template of revision {chosen.ordinal} ({chosen.id}) is no longer stored"
+        )
     return rollout.with_template(chosen.template)

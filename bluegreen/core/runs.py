@@ -45,8 +45,8 @@ class ResultKind(StrEnum):
 class Measurement:
     """One measurement and its verdict.
 
-    `value` is the raw value, shortened by `json_values.truncated`. `labels` holds the names of its series. `why`
-    explains the verdict. A `skipped` measurement counts as neither a success nor a failure.
+    `value` is the query's result, shortened for storage if it is large. `labels` identifies the time series in that
+    result. `why` explains the verdict. A `skipped` measurement counts as neither a success nor a failure.
     """
 
     number: int
@@ -104,7 +104,7 @@ class MetricResult:
         """
         if self.phase.is_terminal:
             return self
-        message = f"metric {self.name}: stopped because the run is {phase}"
+        message = f"metric {self.name}: stopped because the analysis run ended as {phase}"
         return evolve(self, phase=AnalysisPhase.INCONCLUSIVE, half=(), message=message)
 
 
@@ -112,9 +112,9 @@ class MetricResult:
 class AnalysisRun:
     """One run of an analysis. `name` is the gate's name, and `number` counts its runs within an attempt from 0.
 
-    `definition` is a digest of the analysis as declared when the run started. If the declaration changes, a new run
-    starts. `again` is how many reruns a human operator had requested when this run started, so that a further request
-    can be detected.
+    `definition` is a hash of the analysis configuration when the run started. If the configuration changes, a new run
+    starts. `again` is the number of reruns that operators had requested when this run started. If that number grows, a
+    new run starts too.
     """
 
     name: str
@@ -135,7 +135,10 @@ class AnalysisRun:
         return f"{self.name}.{self.number}" if self.number else self.name
 
     def ended(self, now: datetime, why: str) -> AnalysisRun:
-        """Return the run as finished. A run that has no verdict yet becomes inconclusive, never successful."""
+        """Return a copy of the run that is marked as finished, with `why` as the reason.
+
+        A run that has no verdict yet becomes inconclusive, never successful. A finished run is returned unchanged.
+        """
         if self.phase.is_terminal:
             return self
         phase = AnalysisPhase.INCONCLUSIVE

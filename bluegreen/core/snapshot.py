@@ -47,12 +47,12 @@ NOTHING = Nothing()
 EVERYTHING = Everything()
 
 Shown: TypeAlias = RevisionId | Nothing | Everything | Foreign
-"""The target that a slot routes to. A revision is represented by its ID."""
+"""The destination of an active or preview route. A revision is represented by its ID."""
 
 
 @frozen
 class Target:
-    """A revision as a routing target. `addresses` holds the sorted `host:port` of its available replicas."""
+    """A revision that a router can send traffic to, with the sorted `host:port` of its available replicas."""
 
     revision: RevisionId
     addresses: tuple[str, ...] = ()
@@ -66,15 +66,15 @@ class RouterState:
     - `version`: the concurrency token (like resourceVersion) for updating the active route. Every accepted write to the
       object changes it, and it never repeats.
     - `preview_version`: the concurrency token of the preview route, if that is stored in a separate object.
-    - `converged`: the router reports that the active route is in effect.
-    - `probed`: `converged` includes an HTTP probe's check that new connections reach the active revision.
+    - `converged`: the router reports that the latest change to the active route has taken effect.
+    - `probed`: an HTTP probe was also used to check that new connections reach the active revision.
     - `prepared`: the revisions that the router has a backend for, or None if it needs no backends configured.
-    - `drained`: no request is known to be in flight to any revision but the active one.
-    - `in_flight`: the revisions with requests in flight, if the router can distinguish them.
-    - `note`: text for operators, such as why the router has not converged.
-    - `preview_followed`: whether the preview route is in effect, or None if the router cannot report that.
-    - `settle_s`: seconds for which the router may still use the old route after it reports convergence. None means the
-      policy's `settleSeconds`.
+    - `drained`: the router knows of no requests in flight to revisions other than the active one.
+    - `in_flight`: the revisions with requests in flight, or None if the router cannot count them per revision.
+    - `note`: text for operators, such as why a change has not taken effect yet.
+    - `preview_followed`: like `converged`, but for the preview route. None if the router cannot report that.
+    - `settle_s`: seconds for which traffic may still take the old route after `converged` becomes True. None means the
+      `settleSeconds` value of the rollout's policy.
     """
 
     active: Shown
@@ -191,13 +191,14 @@ class Key:
 class Outcome:
     """The result of a measurement or a hook. It appears in every snapshot until it has been saved in the record.
 
-    Exactly one of these is true:
+    There are three cases:
 
-    - `value` is the result.
-    - `no_data` is True, and `value` is the provider's representation of an empty result.
-    - `error` is not empty. `retry` then says whether the error is transient.
+    - Success: `value` holds the result.
+    - No data: `no_data` is True, and `value` is the provider's form of an empty result, such as `[]`.
+    - Error: `error` holds the message, and `retry` says whether the error is transient.
 
-    `labels` holds the names of the series, if they have any. `value` and `labels` are encoded by `json_values.encoded`.
+    `labels` identifies the time series in `value`, if any. Both are valid JSON, because `json_values.encoded` has
+    replaced values such as NaN.
     """
 
     key: Key
@@ -214,8 +215,8 @@ class Outcome:
 class ActionFailure:
     """An action, such as a scale-up or a traffic switch, that the backend rejected.
 
-    - `what`: a description of the action. It names a revision as `revision ID`, or a router as `layer NAME`. The state
-      machine searches for these phrases to find out which object is affected.
+    - `what`: a description of the action. It contains `revision ID` for a revision, or `layer NAME` for a router. The
+      engine searches the description for these phrases to find out which revision or router is affected.
     - `permanent`: the action will keep failing until a human operator fixes the cause given in `error`.
     - `unexpected`: the exception is probably a bug in the adapter.
     """
@@ -232,8 +233,8 @@ class Snapshot:
     """One observation of the workloads and all routers of a rollout.
 
     - `layers`: the routers, in promotion order.
-    - `running_since`: when this engine's clock started. Deadlines do not count time before that.
-    - `outcomes`: the results of finished measurements and hooks that the record has not acknowledged yet.
+    - `running_since`: when this engine started. Time before that does not count towards deadlines.
+    - `outcomes`: the results of finished measurements and hooks that have not been saved in the record yet.
     - `running`: the keys of the measurements and hooks that are still running.
     - `troubles`: the actions that failed on their last try.
     """

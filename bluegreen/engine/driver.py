@@ -54,8 +54,10 @@ Two engines whose clocks differ could otherwise undo each other's work as fast a
 class Step:
     """The result of one reconcile step: the observation, the decision, and when to run the next step.
 
-    `again_s` is the delay in seconds before a retry. It is 0 if the observation is already out of date. `contended`
-    means that another process is also writing the record: it saved between this engine's previous save and this step's.
+    `again_s` is the number of seconds until a failed action should be retried, or None if there is nothing to retry.
+    It is 0 if the next step should run at once, because the observation is already out of date.
+
+    `contended` is True if another process has saved the record since this engine last saved it.
     """
 
     look: Observation
@@ -82,11 +84,11 @@ class Step:
         )
 
     def wait_s(self, now: datetime, *, watched: bool, missed_s: float = POLL_SETTLED_S) -> float:
-        """Return the maximum seconds to wait before the next reconcile step.
+        """Return the maximum number of seconds to wait before the next reconcile step.
 
-        This is the time until the next timer, retry or poll, whichever is first. Set `watched` if the caller is
-        notified of changes, or expects none. Polling is then only a fallback for missed notifications, and happens
-        every `missed_s` seconds.
+        This is the time until the next timer, retry or poll, whichever is first. Normally the caller polls every
+        second. Pass `watched=True` if the caller is notified of changes, or expects no changes. It then polls only
+        every `missed_s` seconds, in case a notification was missed.
         """
         if self.again_s == 0.0:
             return 0.0
@@ -221,7 +223,7 @@ class Driver:
                     wait_s = POLL_BUSY_S
             except Exception as error:
                 self.last_error = error_text(error, LOOK_TIMEOUT_S)
-                self._unexpected.log("observing or deciding", error)
+                self._unexpected.log("a reconcile step", error)
                 retries += 1
                 wait_s = min(0.25 * 2 ** min(retries, 10), POLL_SETTLED_S)
                 self.emit(Failed("observe, decide and save", error, wait_s))
@@ -296,7 +298,7 @@ class Driver:
             try:
                 observer(event)
             except Exception:
-                log.exception("an observer failed")
+                log.exception("an observer callback raised an exception while handling an engine event; continuing")
 
     def _task_finished(self, outcome: Outcome) -> None:
         self.emit(Finished(outcome))

@@ -15,7 +15,7 @@ from yarl import URL
 
 from bluegreen.errors import PermanentBackendError
 
-PROXY_LOGIN: Final = "add the user name and password to the proxy's variable: http://USER:PASSWORD@HOST:PORT"
+PROXY_LOGIN: Final = "add the user name and password to HTTP_PROXY or HTTPS_PROXY: http://USER:PASSWORD@HOST:PORT"
 """The remedy for HTTP 407 from a proxy."""
 _SEPARATOR: Final = re.compile(r"[\s,]+")
 
@@ -38,7 +38,7 @@ def proxy_for(url: URL) -> URL | None:
         variable = f"{url.scheme.upper()}_PROXY"
         raise PermanentBackendError(
             f"the environment variable {variable} is not a valid HTTP proxy",
-            remedy="set it to http://HOST:PORT, or add the host to NO_PROXY",
+            remedy=f"set {variable} to http://HOST:PORT, or add the target host to NO_PROXY",
         )
     return proxy
 

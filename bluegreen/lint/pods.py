@@ -112,7 +112,10 @@ def migrates_at_start(context: Surroundings) -> Iterator[Hit]:
 
 
 def works_in_both(context: Surroundings) -> Iterator[Hit]:
-    """Find queue workers, which process live jobs as soon as the preview starts."""
+    """Find containers that run a queue worker or job scheduler.
+
+    Such a container takes real jobs as soon as its preview pod starts, before the revision has been promoted.
+    """
     for container in context.containers():
         if _matches_command(_command_words(container), WORKERS):
             yield Hit(container, {"container": container.at("name").text or "a container"})

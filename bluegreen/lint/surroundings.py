@@ -82,7 +82,10 @@ class ObjectIndex:
                 self._by_word.setdefault(word, set()).add(index)
 
     def around(self, rollout: Rollout) -> list[JSON]:
-        """Return the objects that may be related to a rollout, in their original order."""
+        """Return the indexed objects that mention the rollout, its Services, routers, workload or images by name.
+
+        The objects keep their original order.
+        """
         strategy = rollout.strategy
         reference = rollout.workload_ref
         names = {rollout.name, strategy.active_service, strategy.preview_service, reference.name if reference else ""}

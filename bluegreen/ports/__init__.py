@@ -1,4 +1,6 @@
-"""The ports: protocols that adapters implement, and the types they need. Adapters do not inherit from anything.
+"""The interfaces ("ports") that backend adapters implement, and the types that they use.
+
+The interfaces are `typing.Protocol` classes, so an adapter does not need to inherit from them.
 
 Every method must be safe to call again after it failed or was cancelled at any await, and safe to call from two engines
 at once. An adapter raises `Conflict` if the concurrency token (like resourceVersion) passed to it is out of date,
@@ -82,7 +84,7 @@ __all__ = [
 
 
 class Workloads(Protocol):
-    """The port that creates, scales and deletes the revisions of one rollout."""
+    """The interface for creating, scaling and deleting the revisions of one rollout."""
 
     async def observe(self, rollout: Rollout) -> WorkloadsState:
         """Read all revisions, bypassing any cache, and compute the revision ID of `rollout.template`. Changes nothing.
@@ -149,7 +151,7 @@ class Router(Protocol):
 
 @runtime_checkable
 class Watched(Protocol):
-    """An adapter that can report when its state may have changed. Adapters without this method are polled."""
+    """An adapter whose `changed` method reports when its state may have changed. Other adapters are polled."""
 
     async def changed(self) -> None:
         """Wait until the state may have changed since the last `observe` or `load`, or since the adapter was created.
@@ -174,10 +176,17 @@ class Stored:
 
 
 class Records(Protocol):
-    """The interface for storing the record. It also stores the applied Rollout, unless Kubernetes does that."""
+    """The interface for storing a rollout's record.
+
+    It also stores the last applied Rollout spec, except where that is already stored as a Kubernetes object.
+    """
 
     async def load(self) -> Stored:
-        """Return the latest saved record and Rollout. Raises `RecordFromTheFuture` or `RecordDamaged`."""
+        """Return the latest saved record and Rollout.
+
+        Raises `RecordFromTheFuture` if they were saved in a format that only a newer bluegreen can read, and
+        `RecordDamaged` if they are corrupt.
+        """
         ...
 
     async def save(self, record: Record | None, rollout: Rollout | None, *, if_version: str) -> str:
@@ -210,7 +219,7 @@ class Reading:
 
 
 class MetricProvider(Protocol):
-    """The port for a source of measurements, such as Prometheus."""
+    """The interface for a source of measurements, such as Prometheus."""
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON | NoData | Reading:
         """Take one measurement. Numbers may be NaN or infinite. The same query may be repeated at any time.
@@ -222,15 +231,18 @@ class MetricProvider(Protocol):
 
 
 class Secrets(Protocol):
-    """The port that reads secrets. Values are read again on every use."""
+    """The interface for reading secrets. A value is read again each time it is needed."""
 
     async def read(self, name: str, key: str) -> str:
-        """Return one key's value from a Secret. Raises `BackendError`, or `PermanentBackendError` if it is absent."""
+        """Return the value of `key` in the Secret `name`.
+
+        Raises `PermanentBackendError` if the Secret or key does not exist, and `BackendError` for a transient error.
+        """
         ...
 
 
 class Hooks(Protocol):
-    """The port that runs hooks, such as a migration job, a webhook or a command. Each hook is identified by its key.
+    """The interface for running hooks, such as a migration job, a webhook or a command. A `Key` identifies each run.
 
     A hook is started at most once per key, even if several engines request it or they crash in between.
     """
@@ -257,7 +269,7 @@ class Hooks(Protocol):
 
 @frozen
 class Backend:
-    """The set of adapters that an engine uses. `routers` must be in promotion order."""
+    """The set of adapters that an engine uses. List `routers` in the order in which a promotion switches them."""
 
     workloads: Workloads
     routers: tuple[Router, ...]
@@ -270,4 +282,6 @@ class Backend:
         given: object = self.routers
         if not isinstance(given, tuple):
             actual = type(given).__name__
-            raise TypeError(f"routers must be a tuple in promotion order, got {actual}: write (router,)")
+            raise TypeError(
+                f"routers must be a tuple in promotion order, got {actual}: for one router, write routers=(router,)"
+            )

@@ -40,7 +40,10 @@ class LocalRecords:
         self._watch.mark()
         row = self._connection.execute("SELECT version, record, rollout FROM stored").fetchone()
         if row is None or not all(isinstance(row[name], str | None) for name in ("record", "rollout")):
-            raise RecordDamaged("the rollout's stored state is missing or is not text; nothing was changed")
+            raise RecordDamaged(
+                "the rollout's SQLite database is damaged: its stored state is missing or is not text; "
+                "nothing was changed"
+            )
         version = str(row["version"])
         self._seen.observe(version)
         record = load_record(row["record"]) if row["record"] is not None else None

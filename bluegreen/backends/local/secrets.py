@@ -40,7 +40,8 @@ class DirectorySecrets:
         try:
             text = content.decode()
         except UnicodeDecodeError:  # do not chain this error: its message quotes bytes of the secret
-            raise PermanentBackendError(f"secret {name}/{key} is not valid text", remedy="save it as UTF-8") from None
+            remedy = "save the secret's file as UTF-8"
+            raise PermanentBackendError(f"secret {name}/{key} is not valid text", remedy=remedy) from None
         return text.removesuffix("\n").removesuffix("\r")
 
     def _path(self, name: str, key: str) -> Path:

@@ -26,7 +26,7 @@ from bluegreen.engine import Engine
 from bluegreen.views.rollout import summary
 
 name_argument = click.argument("name", required=False)
-revision_option = click.option("--revision", metavar="ID", help="ID of the revision. Default: the one in progress.")
+revision_option = click.option("--revision", metavar="ID", help="Revision to act on. Default: the one being released.")
 
 
 @click.command("promote")
@@ -60,7 +60,7 @@ async def promote(
 @click.command("approve")
 @name_argument
 @revision_option
-@click.option("--gate", required=True, help="Name of the gate.")
+@click.option("--gate", required=True, help="Name of the gate to approve.")
 @release_command
 async def approve(
     common: CommonOptions,

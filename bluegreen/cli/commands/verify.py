@@ -32,9 +32,11 @@ _PROGRESS_INTERVAL_S = 5.0
 
 @click.command("verify")
 @manifest_option
-@click.option("--assume", "assume", multiple=True, metavar="NAME=VALUE,...", help="Override an assumption.")
+@click.option(
+    "--assume", "assume", multiple=True, metavar="NAME=VALUE,...", help="Override a value that the simulations assume."
+)
 @click.option("--scenario", metavar="NAME", help="Print only the timeline of this scenario.")
-@click.option("--strict", is_flag=True, help="Treat warnings as faults.")
+@click.option("--strict", is_flag=True, help="Exit with code 3 for warnings too, not only for faults.")
 @click.option(
     "--processes",
     type=click.IntRange(1, 64),
@@ -102,7 +104,7 @@ async def _run_verification(rollout: Rollout, assumptions: Assumptions, processe
         elapsed_s = time.monotonic() - began_s
         if elapsed_s >= reported_s + (_PROGRESS_INTERVAL_S if reported_s else _FIRST_PROGRESS_S):
             reported_s = elapsed_s
-            click.echo(f"{rollout.name}: {done} of {total} scenarios so far ({name})", err=True)
+            click.echo(f"{rollout.name}: simulated {done} of {total} scenarios so far (latest: {name})", err=True)
 
     try:
         return await asyncio.to_thread(verified, rollout, assumptions, processes=processes, progress=progress)

@@ -56,8 +56,8 @@ class _Namespace:
 class ArgoPresence:
     """Decides for each Rollout whether this controller may reconcile it, or must leave it to Argo's controller.
 
-    `rollouts` returns the cached Rollouts of a namespace that this controller is responsible for. Delays are measured
-    with `clock`.
+    `rollouts` is a function that takes a namespace and returns the cached Rollouts in it that this controller is
+    responsible for. Delays are measured with `clock`.
     """
 
     def __init__(self, api: Api, rollouts: Callable[[str], Iterable[Object]], clock: Clock) -> None:
@@ -112,7 +112,7 @@ class ArgoPresence:
         elif state.probed_at_s is not None and now_s >= state.probed_at_s + ANSWER_S:
             state.gone = True
             state.at_work = False
-            log.info("namespace %s: the Argo Rollouts controller has stopped writing; taking over", namespace)
+            log.info("namespace %s: the Argo Rollouts controller is no longer active; bluegreen takes over", namespace)
             return None
         elif state.at_work and not _has_standby_condition(declared) and not await self._probe(declared):
             return AGAIN_S
@@ -121,8 +121,8 @@ class ArgoPresence:
     def _init_namespace(self, namespace: str) -> _Namespace:
         """Start tracking whether Argo's controller is active in a namespace.
 
-        It counts as gone from the start if it was not the last writer of any Rollout there, or if it has stopped
-        renewing its Lease.
+        Argo's controller is assumed to be inactive, without a test, in two cases: it was not the last writer of any
+        Rollout in the namespace, or it has stopped renewing its leader election Lease.
         """
         written_at = max(map(written_by_argo, self._rollouts(namespace)), default="")
         gone = not written_at or self.renews_lease() is False
@@ -138,8 +138,8 @@ class ArgoPresence:
         name = declared["metadata"]["name"]
         log.warning(
             "namespace %s: standing by because the Argo Rollouts controller is active there (it has just written "
-            "Rollout %s), and two controllers would undo each other's changes. Scale it to 0; its rollouts are taken "
-            "over one minute after its last write",
+            "Rollout %s), and two controllers would undo each other's changes. Scale the Argo Rollouts controller to "
+            "0 replicas; bluegreen takes over the Rollouts one minute after Argo's last write",
             namespace,
             name,
         )
@@ -167,7 +167,7 @@ _STANDBY_CONDITION: Final = Condition(
     STANDBY,
     "True",
     "ArgoRolloutsAtWork",
-    "The Argo Rollouts controller wrote this Rollout last. bluegreen takes over one minute after its last write",
+    "The Argo Rollouts controller wrote this Rollout last. bluegreen takes over one minute after Argo's last write",
 )
 
 

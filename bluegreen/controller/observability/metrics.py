@@ -44,7 +44,10 @@ WORKQUEUE_S: Final = tuple(10.0**power for power in range(-8, 4))
 
 
 class ControllerMetrics:
-    """All metrics of one controller, in their own registry. An object's metrics disappear when it is deleted."""
+    """All Prometheus metrics of one controller, in a separate registry.
+
+    The metrics of a Rollout or other Kubernetes object are removed when that object is deleted.
+    """
 
     def __init__(self) -> None:
         self._rollouts = ObjectMetrics(ROLLOUT_GAUGES, rollout_row, "rollout")
@@ -97,7 +100,7 @@ class ControllerMetrics:
             "go_memstats_heap_alloc_bytes", "Resident memory of this process, for Argo's dashboard.", registry=registry
         )
         memory.set_function(resident_bytes)
-        info = Gauge("argo_rollouts_controller_info", "The running version.", ["version"], registry=registry)
+        info = Gauge("argo_rollouts_controller_info", "Version of this controller.", ["version"], registry=registry)
         info.labels(_version()).set(1)
 
     def on_event(
@@ -177,11 +180,11 @@ class WorkqueueMetrics:
 
         self._adds = counter("adds", "Number of objects taken from the work queue to be reconciled.")
         self._retries = counter("retries", "Number of objects requeued after a failed reconcile.")
-        self._waited = histogram("queue_duration_seconds", "Time a due object waits in the work queue for a worker.")
+        self._waited = histogram("queue_duration_seconds", "Time an object waits for a worker once it is due.")
         self._worked = histogram("work_duration_seconds", "Time taken to reconcile an object from the work queue.")
 
     def on_done(self, timing: WorkTiming, *, failed: bool) -> None:
-        """Update the work queue metrics after one key has been processed."""
+        """Update the work queue metrics after one object from the queue has been reconciled."""
         self._adds.inc()
         self._waited.observe(timing.waited_s)
         self._worked.observe(timing.took_s)
@@ -189,7 +192,7 @@ class WorkqueueMetrics:
             self._retries.inc()
 
     async def write(self, page: MetricsPage, queue: WorkQueue[Any]) -> None:
-        """Write the queue's current gauges to the page."""
+        """Add the work queue's gauges to the metrics page: its depth, and the time spent on reconciles in progress."""
         in_progress_s = queue.in_hand_s()
         for suffix, help_text, value in (
             ("depth", "Number of objects in the work queue that are due for a reconcile.", queue.due()),

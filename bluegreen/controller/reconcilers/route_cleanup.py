@@ -1,7 +1,7 @@
 """Cleans up an Istio VirtualService that no Rollout uses any more, so that it routes to all revisions again.
 
-The rules are the same as in `service_cleanup`, except that nothing is scaled down. The cleanup waits while it would
-send traffic to the pods of a revision that the routes currently exclude.
+The cleanup is postponed as long as it would send traffic to pods of a revision that the routes currently exclude.
+`service_cleanup` does the same for Services. Unlike that module, this one never scales anything down.
 """
 
 from __future__ import annotations
@@ -33,7 +33,11 @@ log = logging.getLogger("bluegreen")
 
 
 class RouteCleanup(CleanupReconciler):
-    """Reconciles one VirtualService with the managed-by annotation. It has the same interface as `Reconciler`."""
+    """Reconciles one Istio VirtualService that a Rollout has marked with its managed-by annotation.
+
+    Once no Rollout uses the VirtualService, its routes are reset to reach all revisions. The controller calls this
+    class through the same methods as a Rollout's `Reconciler`.
+    """
 
     __slots__ = ()
 
@@ -72,12 +76,14 @@ class RouteCleanup(CleanupReconciler):
         if not successor and await self._is_needed(routes, rollouts):
             return AGAIN_S
         await routes.release(to=successor)
-        outcome = (
-            f"Rollout {successor} takes it over"
-            if successor
-            else "no Rollout uses it any more, so it now routes to all revisions"
-        )
-        log.info("VirtualService %s, previously managed by Rollout %s: %s", self._key, routes.owner, outcome)
+        if successor:
+            log.info("VirtualService %s passes from Rollout %s to Rollout %s", self._key, routes.owner, successor)
+        else:
+            log.info(
+                "VirtualService %s now routes to all revisions, because Rollout %s no longer uses it",
+                self._key,
+                routes.owner,
+            )
         return None
 
     async def _is_needed(self, routes: PointedRoutes, rollouts: list[Object]) -> bool:

@@ -124,7 +124,8 @@ def _by_conditions(
         if holds:
             return phase, _describe(program, variables, passed=phase is AnalysisPhase.SUCCESSFUL, expected=False)
     if success and failure:
-        return AnalysisPhase.INCONCLUSIVE, f"{brief(value)}: neither {success.source} nor {failure.source}"
+        why = f"got {brief(value)}, which meets neither `{success.source}` nor `{failure.source}`"
+        return AnalysisPhase.INCONCLUSIVE, why
     if success:
         return AnalysisPhase.FAILED, _describe(success, variables, passed=False, expected=True)
     if failure:
@@ -135,9 +136,9 @@ def _by_conditions(
 def _remedy(program: Program, value: JSON) -> str:
     """Return a hint for a condition that treats a single value as a list, or a list as a single value."""
     if isinstance(value, list) and program.list_fault:
-        return ". The result is a list: write result[0]"
+        return ". The result is a list: in the condition, write result[0]"
     if isinstance(value, int | float) and "result[" in program.cel:
-        return ". The result is a single number: write result"
+        return ". The result is a single number: in the condition, write result without an index"
     return ""
 
 
@@ -168,11 +169,11 @@ def _judge_no_data(metric: Metric, outcome: Outcome, success: Program | None, fa
     """
     match metric.on_no_data:
         case OnNoData.PASS:
-            return Judged(AnalysisPhase.SUCCESSFUL, ResultKind.NO_DATA, "no data, which is configured to pass")
+            return Judged(AnalysisPhase.SUCCESSFUL, ResultKind.NO_DATA, "no data, which onNoData treats as a success")
         case OnNoData.FAIL:
-            return Judged(AnalysisPhase.FAILED, ResultKind.NO_DATA, "no data, which is configured to fail")
+            return Judged(AnalysisPhase.FAILED, ResultKind.NO_DATA, "no data, which onNoData treats as a failure")
         case OnNoData.SKIP:
-            why = "no data, which is configured to be skipped"
+            why = "no data, so the measurement is skipped, as onNoData specifies"
             return Judged(AnalysisPhase.INCONCLUSIVE, ResultKind.NO_DATA, why, skipped=True)
         case OnNoData.INCONCLUSIVE:
             return Judged(AnalysisPhase.INCONCLUSIVE, ResultKind.NO_DATA, "no data")
@@ -215,18 +216,24 @@ def _judge_each_series(outcome: Outcome, success: Program | None, failure: Progr
     verdict. The other series stay in the list, because a condition may also test its length.
     """
     values = outcome.value
-    prefix = f"got {len(outcome.value)} series"
+    count = len(outcome.value)
     if len(values) > SERIES_MAX:
-        why = f"{prefix}, but the condition reads only the first. Aggregate them: the limit is {SERIES_MAX}"
+        why = (
+            f"got {count} series, but the condition reads only the first, and at most {SERIES_MAX} can be checked "
+            "separately. Aggregate the series in the query"
+        )
         return Judged(AnalysisPhase.INCONCLUSIVE, ResultKind.SEVERAL, why, sample=True)
     orderings = ([series, *values[:index], *values[index + 1 :]] for index, series in enumerate(values))
     verdicts = [_by_conditions(success, failure, ordering, outcome.labels) for ordering in orderings]
     phases = {phase for phase, _ in verdicts}
     if len(phases) == 1:
         summary = _summarize(outcome.value, verdicts)
-        return _judged_value(phases.pop(), ResultKind.SEVERAL, f"{prefix} with the same verdict: {summary}")
+        return _judged_value(phases.pop(), ResultKind.SEVERAL, f"got {count} series with the same verdict: {summary}")
     tally = ", ".join(f"{sum(other is phase for other, _ in verdicts)} {phase}" for phase in sorted(phases))
-    why = f"{prefix}, but the condition reads only the first: {tally}. Aggregate them, or test all in the condition"
+    why = (
+        f"got {count} series with different verdicts ({tally}), but the condition reads only the first. "
+        "Aggregate the series in the query, or test all of them in the condition"
+    )
     return Judged(AnalysisPhase.INCONCLUSIVE, ResultKind.SEVERAL, why, sample=True)
 
 

@@ -70,12 +70,12 @@ def args(at: Field) -> tuple[DeclaredArg, ...]:
     """Read an `args` list and report duplicate names. Raises `Unreadable` if the field is not a list."""
     if at.is_mapping:
         at.type_error("a list", "write args: [{name: NAME, value: VALUE}]")
-    at.limit(ARGS_MAX, "arguments", "remove some of them")
+    at.limit(ARGS_MAX, "arguments", "remove some arguments")
     declared = items(at, _arg)
     seen = set[str]()
     for arg in declared:
         if arg.name in seen:
-            arg.at.child("name").error(f'duplicate argument "{arg.name}"', "remove one of them")
+            arg.at.child("name").error(f'duplicate argument "{arg.name}"', "rename or remove one of the two arguments")
         seen.add(arg.name)
     return declared
 
@@ -84,7 +84,7 @@ def _arg(at: Field) -> DeclaredArg:
     values = fields(at, {"name": _arg_name, "value": _value, "valueFrom": _value_from})
     at.require("name", "an argument needs a name")
     if "value" in values and "valueFrom" in values:
-        at.child("valueFrom").error("value and valueFrom cannot both be set", "remove one of them", key=True)
+        at.child("valueFrom").error("value and valueFrom cannot both be set", "remove value or valueFrom", key=True)
     kind, value = values.get("valueFrom", ("", None))
     argument = str(values.get("name", ""))
     deferred = None
@@ -115,7 +115,7 @@ def _value_from(at: Field) -> tuple[str, JSON]:
         {"secretKeyRef": secret_key_ref, "fieldRef": _field_ref, "podTemplateHashValue": choice(PodTemplateHash)},
     )
     if at.valid and len(values) != 1:
-        message = "only one source is allowed" if values else "missing: a source for the value is required"
+        message = "the value can have only one source" if values else "missing: a source for the value is required"
         at.error(message, "set one of secretKeyRef, fieldRef or podTemplateHashValue")
     if len(values) != 1:
         raise Unreadable
@@ -167,7 +167,7 @@ def arg_value(arg: DeclaredArg, rollout: Field | None) -> str | Arg:
         return arg.value or ""
     path_field = arg.at.child("valueFrom").child("fieldRef").child("fieldPath")
     if rollout is None:
-        remedy = f"set a value, or pass --arg {arg.name}=VALUE"
+        remedy = f"replace valueFrom with a value, or pass --arg {arg.name}=VALUE"
         path_field.fail("fieldRef cannot be resolved without a Rollout", remedy)
     steps = _split_path(arg.field_path)
     value: JSON = rollout.value
@@ -181,7 +181,8 @@ def arg_value(arg: DeclaredArg, rollout: Field | None) -> str | Arg:
             path_field.fail("field not found in the Rollout", did_you_mean(step, keys, otherwise))
         value = child
     if isinstance(value, dict | list):
-        path_field.fail("the path must select a string or a number, not a mapping or a list", "select a nested field")
+        remedy = "extend the path to a single value inside that mapping or list"
+        path_field.fail("the path must select a string or a number, not a mapping or a list", remedy)
     if steps[:2] == _TEMPLATE:
         return Arg(arg.name, field=arg.field_path)
     return value if isinstance(value, str) else repr_json(value)
@@ -205,5 +206,5 @@ def merge_args(declared: Iterable[DeclaredArg]) -> dict[str, DeclaredArg]:
         elif arg.given and arg.source != first.source:
             message = f'the argument "{arg.name}" has a different value in another template of this analysis'
             value_field = arg.at.child("value" if arg.value is not None else "valueFrom")
-            value_field.error(message, "set it in only one template, or use the same value in both", key=True)
+            value_field.error(message, "set the argument in only one template, or use the same value in both", key=True)
     return merged

@@ -1,4 +1,7 @@
-"""Settings that apply to metrics by name: an analysis's `dryRun` and `measurementRetention`, a policy's `metrics`."""
+"""Read and apply the settings that select metrics by name.
+
+These are the `dryRun` and `measurementRetention` lists of an analysis, and the `metrics` field of a RolloutPolicy.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,10 @@ _RETENTION = 10
 
 @frozen(eq=False)
 class MetricRule:
-    """A `dryRun` or `measurementRetention` rule. As in Argo, the RE2 `pattern` can match anywhere in a metric name."""
+    """One entry of an analysis's `dryRun` or `measurementRetention` list. It selects metrics by name.
+
+    `pattern` is an RE2 regular expression. As in Argo, it can match any part of a metric's name.
+    """
 
     at: Field
     pattern: str
@@ -81,7 +87,7 @@ def report_repeated_rules(rules: Iterable[MetricRule]) -> None:
     for rule in rules:
         if rule.pattern in seen:
             message = f'duplicate rule for "{shortened(rule.pattern)}"'
-            rule.at.child("metricName").error(message, "remove one of them")
+            rule.at.child("metricName").error(message, "keep only one rule with this metricName")
         seen.add(rule.pattern)
 
 
@@ -95,7 +101,8 @@ def apply_rules(
     for rule in (*dry_run, *retention):
         if not any(rule.matches(metric) for metric in metrics):
             names = shortened(", ".join(metric.name for metric in metrics[:10]), 100)
-            rule.at.child("metricName").error("matches no metric of this analysis", f"available: {names}")
+            message = "this name or pattern matches no metric of this analysis"
+            rule.at.child("metricName").error(message, f"available: {names}")
     for metric in metrics:
         kept = [rule.limit or _RETENTION for rule in retention if rule.matches(metric)]
         dry = metric.dry_run or any(rule.matches(metric) for rule in dry_run)
@@ -148,9 +155,8 @@ def merge_settings(policies: Iterable[SettingsByMetric]) -> SettingsByMetric:
     for by_metric in policies:
         for key, settings in by_metric.items():
             if merged.setdefault(key, settings).fields != settings.fields:
-                settings.at.error(
-                    "another policy has different settings for this metric", "remove one of them", key=True
-                )
+                message = "another policy has different settings for this metric"
+                settings.at.error(message, "configure the metric in only one policy", key=True)
     return merged
 
 
@@ -193,7 +199,8 @@ def _comparison(at: Field) -> Comparison:
 
 def _fraction(at: Field) -> float:
     if isinstance(at.value, bool) or not isinstance(at.value, int | float):
-        at.type_error("a number", "0.25 means 25%" if at.path[-1] == "tolerance" else "a typical value is 0.98")
+        remedy = "write a fraction: 0.25 means 25%" if at.path[-1] == "tolerance" else "a typical value is 0.98"
+        at.type_error("a number", remedy)
     return float(at.value)
 
 

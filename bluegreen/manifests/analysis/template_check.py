@@ -8,10 +8,10 @@ from bluegreen.manifests.analysis.warnings import warn_of_metrics
 
 
 def check_template(template: DeclaredTemplate, collector: TemplateCollector) -> None:
-    """Report the errors and warnings that an AnalysisTemplate has whatever values its arguments get.
+    """Validate an AnalysisTemplate on its own, and report the problems that do not depend on argument values.
 
-    If it refers to other templates, only their arguments are checked, not their metrics. `collector` looks up those
-    templates and remembers them, so pass a new one for each call.
+    If the template includes other templates, their arguments are checked too, but their metrics are not. `collector`
+    looks up the included templates and remembers them, so pass a new collector for each call.
     """
     resolved = resolve_by_itself(template, collector)
     if resolved.analysis is not None:

@@ -57,7 +57,7 @@ def check_selector(at: Field, labels: Mapping[str, str] | None) -> None:
     for key, value in parsed.get("matchLabels", {}).items():
         if labels.get(key) != value:
             actual = f"{key}: {labels[key]}" if key in labels else f"no label {key}"
-            message = f"selects {key}: {value}, but the template's pods have {actual}"
+            message = f"the selector requires {key}: {value}, but the template's pods have {actual}"
             at.child("matchLabels").child(key).error(message, "make the selector match spec.template.metadata.labels")
     for expression in at.child("matchExpressions").children():
         with suppress(Unreadable):

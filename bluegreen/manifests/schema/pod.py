@@ -14,7 +14,7 @@ from bluegreen.manifests.schema.pod_types import check_type
 
 @frozen
 class PodTemplate:
-    """A pod template as written, with the labels and port names that Services and selectors are checked against."""
+    """A pod template from a manifest, with its labels and port names extracted to validate selectors and Services."""
 
     template: Mapping[str, JSON]
     labels: Mapping[str, str]
@@ -33,9 +33,10 @@ def pod(at: Field) -> PodTemplate:
     if not spec.is_mapping:
         raise Unreadable
     if spec.child("restartPolicy").value not in (None, "", "Always"):
-        spec.child("restartPolicy").error("a rollout supports only Always", "remove it")
+        spec.child("restartPolicy").error("a rollout supports only Always", "remove restartPolicy, or set it to Always")
     if spec.child("activeDeadlineSeconds").value is not None:
-        spec.child("activeDeadlineSeconds").error("not supported in a rollout's pod template", "remove it", key=True)
+        message = "not supported in a rollout's pod template"
+        spec.child("activeDeadlineSeconds").error(message, "remove activeDeadlineSeconds", key=True)
     given = [(str(label.path[-1]), label.value or "") for label in at.child("metadata").child("labels").children()]
     labels = {key: value for key, value in given if isinstance(value, str)}
     names = [port.child("name").value for container in rows(spec, "containers") for port in rows(container, "ports")]
@@ -64,6 +65,6 @@ def _job_metadata(at: Field) -> None:
         if child.path[-1] not in ("labels", "annotations") and child.value is not None:
             child.error(
                 "only labels and annotations can be set: the Job's name and namespace are generated",
-                "remove it",
+                "remove this field",
                 key=True,
             )

@@ -1,4 +1,7 @@
-"""Readers for single values. Each takes a `Field` and returns its value, or reports an error and raises."""
+"""Functions that validate one manifest field each, such as a name, a port or a number of seconds.
+
+Each takes a `Field` and returns its value. If the value is invalid, it reports an error and raises `Unreadable`.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,7 @@ N = TypeVar("N", int, float)
 
 
 def unchecked(names: str) -> dict[str, Reader]:
-    """Return readers that accept any value, for the space-separated field names in `names`."""
+    """Map each of the space-separated field names in `names` to a reader function that accepts any value."""
     return dict.fromkeys(names.split(), anything)
 
 
@@ -44,18 +47,18 @@ def text(at: Field) -> str:
         return at.value
     if isinstance(at.value, bool | int | float):
         # Do not suggest the parsed form of a float, because 1.10 has become 1.1.
-        remedy = "put it in quotes" if isinstance(at.value, float) else f'write "{repr_json(at.value)}" in quotes'
+        remedy = "quote the value" if isinstance(at.value, float) else f'write "{repr_json(at.value)}" in quotes'
         at.type_error("a string", remedy)
     at.type_error("a string")
 
 
 def any_text(at: Field) -> str:
-    """Read a string that may be empty. Errors do not show a numeric value, because it may be a secret."""
+    """Read a string that may be empty. If the value is a number, the error omits it, because it may be a secret."""
     if isinstance(at.value, str):
         return at.value
     if isinstance(at.value, bool | int | float):
         actual = repr_json(at.value) if isinstance(at.value, bool) else "a number"
-        at.fail(f"expected a string, found {actual}", "put it in quotes")
+        at.fail(f"expected a string, found {actual}", "quote the value")
     at.type_error("a string")
 
 

@@ -14,13 +14,13 @@ _STAND_INS: Final = range(0x10FFFD, 0x10F000, -1)
 
 
 def hide_pairs(text: str) -> tuple[str, Callable[[str, str], str]]:
-    """Mask JSON's escaped surrogate pairs, which the YAML parser would reject.
+    """Hide JSON's escaped surrogate pairs from the YAML parser, which would reject them.
 
-    The replacement has the same length, so line and column numbers stay correct. Return the masked text and a function
-    that undoes the masking in a parsed scalar.
+    JSON writes characters such as emoji as a pair of escapes. Each pair is replaced by a placeholder of the same
+    length, so that line and column numbers stay correct.
 
-    That function takes the scalar and its YAML quoting style. It decodes the pairs only in double-quoted scalars,
-    because other styles have no escapes.
+    Return the new text, and a function that restores the pairs in a parsed YAML scalar. That function takes the scalar
+    and its quoting style. It decodes a pair only in a double-quoted scalar, because other styles have no escapes.
     """
     if not _UNESCAPED_PAIR.search(text):
         return text, lambda word, style: word

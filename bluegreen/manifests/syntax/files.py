@@ -32,14 +32,17 @@ _UNPRINTABLE = re.compile("[^\t\n\r\x20-\x7e\x85\xa0-\ud7ff\ue000-\ufefe\uff00-\
 
 
 def from_text(text: str, name: str, problems: ProblemList) -> Source | None:
-    """Wrap a string in a `Source`. Report an error and return None if it is too long or has control characters."""
+    """Return a `Source` (a manifest's name and text, ready for parsing) for the string `text`.
+
+    If the text is too long or has control characters, add an error to `problems` and return None.
+    """
     text = text.removeprefix("\ufeff")
     if len(text) > FILE_BYTES_MAX:
         _report_too_large(name, problems)
         return None
     if bad := _UNPRINTABLE.search(text):
         message = f"the character U+{ord(bad[0]):04X} is not allowed in a manifest"
-        remedy = "is this a binary file?" if bad[0] == "\0" else "delete it; an editor may not show it"
+        remedy = "is this a binary file?" if bad[0] == "\0" else "delete the character; editors may not display it"
         # Do not show the line, because the data around stray bytes could be anything.
         problems.unread(Source(name, ""), Mark.at(text, bad.start()), message, remedy)
         return None
@@ -58,7 +61,7 @@ def from_paths(paths: Iterable[StrPath], problems: ProblemList, namespace: str =
         for name, in_directory in _files(os.fspath(path), problems):
             if (real_path := _real_path(name)) in seen:
                 if name == STDIN:
-                    problems.whole_file(STDIN, "standard input can be read only once", "pass - only once")
+                    problems.whole_file(STDIN, "standard input can be read only once", "pass `-f -` only once")
                 continue
             seen.add(real_path)
             data = _read_bytes(name, problems)
@@ -74,13 +77,16 @@ def from_paths(paths: Iterable[StrPath], problems: ProblemList, namespace: str =
                 remedy = "check the output of the previous command in the pipeline"
                 problems.whole_file(STDIN, "standard input is empty", remedy)
             if in_directory and len(data) > FILE_BYTES_MAX and b"apiVersion" not in data:
-                problems.note(name, "skipped: not a manifest")
+                problems.note(name, "skipped: this file is not a Kubernetes manifest")
             elif (text := _decode(data, name, problems)) is not None and (source := from_text(text, name, problems)):
                 yield evolve(source, folder=_folder(name), namespace=namespace, found=in_directory)
 
 
 def _files(path: str, problems: ProblemList) -> list[tuple[str, bool]]:
-    """List the files at a path, each with a flag that is true if it was found by listing a directory."""
+    """Return a `(name, in_directory)` pair for each manifest file at `path`, which is a file, a directory or `-`.
+
+    `in_directory` is True if the file was found by listing a directory, and False if the user named it.
+    """
     if path in _STDIN_PATHS:
         return [(STDIN, False)]
     if re.match("https?://", path):
@@ -102,7 +108,7 @@ def _files(path: str, problems: ProblemList) -> list[tuple[str, bool]]:
             str(location), "the directory has no .yaml, .yml or .json files", "pass a file or another directory"
         )
     for entry in patches.intersection(names):
-        problems.note(entry, "skipped: kustomize patch")
+        problems.note(entry, "skipped: this file is a kustomize patch, not a complete manifest")
     return [(entry, True) for entry in names if entry not in patches]
 
 
@@ -130,7 +136,10 @@ def _is_manifest(path: Path) -> bool:
 
 
 def _read_bytes(name: str, problems: ProblemList) -> bytes:
-    """Read a file, up to one byte beyond the size limit. Report an error and return no bytes if reading fails."""
+    """Return the content of a file or of standard input. On failure, add an error to `problems` and return `b""`.
+
+    Reading stops one byte past the size limit, which is enough for the caller to detect an oversized file.
+    """
     try:
         if name == STDIN:
             return sys.stdin.buffer.read(FILE_BYTES_MAX + 1)
@@ -167,10 +176,11 @@ def _decode(data: bytes, name: str, problems: ProblemList) -> str | None:
         try:
             return data.decode("utf-16")
         except UnicodeDecodeError:
-            problems.whole_file(name, "has a UTF-16 byte order mark, but is not valid UTF-16", "save it as UTF-8")
+            message = "the file has a UTF-16 byte order mark, but is not valid UTF-16"
+            problems.whole_file(name, message, "save the file as UTF-8")
             return None
     if 0 in data[:2]:
-        problems.whole_file(name, "looks like UTF-16 without a byte order mark", "save it as UTF-8")
+        problems.whole_file(name, "the file looks like UTF-16 without a byte order mark", "save the file as UTF-8")
         return None
     data = data.removeprefix(b"\xef\xbb\xbf")
     try:

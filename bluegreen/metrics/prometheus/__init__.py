@@ -52,10 +52,10 @@ class _PrometheusQuery:
 
 
 class Prometheus(HttpProvider):
-    """The `prometheus` metric provider, with Argo's fields.
+    """The `prometheus` metric provider. It accepts the same configuration fields as in Argo Rollouts.
 
-    A vector becomes a list of numbers, a matrix one flat list, and a scalar a number. The labels of each series are
-    returned together with the values.
+    An instant vector is returned as a list of numbers, a range vector (matrix) as one flat list of all its samples,
+    and a scalar as a number. The labels of each series are returned together with the values.
     """
 
     def __init__(self, context: Context) -> None:
@@ -92,7 +92,10 @@ class Prometheus(HttpProvider):
 
     @staticmethod
     def gives_list(query: Mapping[str, JSON]) -> bool:
-        """Return True if the result is certain to be a list: for a range query, or a query that cannot be a scalar."""
+        """Return True if the query is certain to return a list of values, and not a single number.
+
+        That is the case for a range query, and for a PromQL expression that cannot evaluate to a scalar.
+        """
         return bool(query.get("rangeQuery")) or promql.gives_list(str(query.get("query") or ""))
 
     @staticmethod
@@ -155,7 +158,7 @@ def _check_complete(document: Mapping[str, Any], reply: Reply) -> None:
     Partial data is not evaluated, because the missing part could be what shows that the revision is unhealthy.
     """
     if document.get("isPartial"):
-        raise BackendError(f"{reply.place} returned a partial response: some of its stores are down")
+        raise BackendError(f"{reply.place} returned a partial response, because some of its data stores are down")
     warnings = document.get("warnings") or []
     warnings = [str(warning) for warning in (warnings if isinstance(warnings, list) else [warnings])]
     for warning in warnings:
@@ -169,20 +172,21 @@ def _check_complete(document: Mapping[str, Any], reply: Reply) -> None:
 
 def _parse_result(kind: Any, result: Any, reply: Reply) -> NoData | Reading:
     if not isinstance(kind, str):
-        raise TypeError("expected a string")
+        raise TypeError("expected resultType to be a string")
     if kind == "scalar":
         return Reading(float(result[1]))
     if kind not in ("vector", "matrix"):
-        message = f"{reply.place} returned a result of type {reply.excerpt(kind)}"
+        message = f"{reply.place} returned a result of type {reply.excerpt(kind)}, which is not supported"
         raise PermanentBackendError(message, remedy="use a query that returns numbers")
     if not isinstance(result, list):
-        raise TypeError("expected a list of series")
+        raise TypeError("expected the result to be a list of series")
     values = list[float]()
     labels = list[JSON]()
     for series in result:
         if "histogram" in series or "histograms" in series:
             raise PermanentBackendError(
-                "the query returns native histograms", remedy="query a number, such as histogram_quantile(0.99, ...)"
+                "the query returns native histograms, which conditions cannot evaluate",
+                remedy="make the query return a number, for example with histogram_quantile(0.99, ...)",
             )
         for _, value in [series["value"]] if kind == "vector" else series["values"]:
             values.append(float(value))
@@ -194,5 +198,5 @@ def _range_params(parsed: _Range, now: float) -> dict[str, str]:
     start = moment(parsed.start, now)
     end = moment(parsed.end, now)
     if start > end:
-        raise PermanentBackendError("the range of the query ends before it starts", remedy="swap start and end")
+        raise PermanentBackendError("the query's time range ends before it starts", remedy="swap start and end")
     return {"start": f"{start:.3f}", "end": f"{end:.3f}", "step": f"{duration(parsed.step):.3f}"}

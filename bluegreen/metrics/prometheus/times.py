@@ -94,7 +94,7 @@ def _sum(tokens: Iterator[re.Match[str]], now: float, *, nested: bool = False) -
         if token["sign"] == ")" and nested:
             return total
         if token["sign"] not in ("+", "-"):
-            raise ValueError("expected + or -")
+            raise ValueError("expected + or - between the terms of a time expression")
         other = _term(next(tokens, None), tokens, now)
         minus = token["sign"] == "-"
         if other.is_moment and (minus or total.is_moment):
@@ -102,13 +102,13 @@ def _sum(tokens: Iterator[re.Match[str]], now: float, *, nested: bool = False) -
         seconds = total.seconds - other.seconds if minus else total.seconds + other.seconds
         total = _Quantity(seconds, total.is_moment or other.is_moment)
     if nested:
-        raise ValueError("expected a closing parenthesis")
+        raise ValueError("expected a closing parenthesis in a time expression")
     return total
 
 
 def _term(token: re.Match[str] | None, tokens: Iterator[re.Match[str]], now: float) -> _Quantity:
     if token is None or token["sign"] not in (None, "("):
-        raise ValueError("expected a time or a duration")
+        raise ValueError("expected a time or a duration in a time expression, such as now() or 5m")
     if token["sign"]:
         return _sum(tokens, now, nested=True)
     if token["now"]:

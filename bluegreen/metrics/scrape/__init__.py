@@ -123,7 +123,10 @@ class Scrape:
             if isinstance(before, _Scraped) and isinstance(after, _Scraped):
                 pairs.append(Pair(before.samples, after.samples, max(after.at - before.at, 0.001)))
         if not pairs:
-            raise BackendError("no replica of the revision was available for both scrapes")
+            raise BackendError(
+                "no replica of the revision stayed available for the whole measurement, "
+                "which scrapes each replica twice"
+            )
         return pairs
 
     async def _scrape_all(self, query: _ScrapeQuery, addresses: Sequence[str]) -> dict[str, _Scraped | BackendError]:
@@ -156,9 +159,9 @@ class Scrape:
                 raise BackendError(f"{place} returned HTTP {response.status} instead of its metrics")
             target = url.join(URL(response.headers.get("Location", "")))
             if target.origin() != url.origin():
-                raise BackendError(f"{place} redirects to another server with HTTP {response.status}")
+                raise BackendError(f"{place} redirects the metrics request to another server (HTTP {response.status})")
             url = target
-        raise BackendError(f"{place} redirects too many times")
+        raise BackendError(f"{place} redirects the metrics request too many times")
 
 
 def _values(query: _ScrapeQuery, pairs: Sequence[Pair]) -> dict[str, float | None]:

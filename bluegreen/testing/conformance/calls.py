@@ -154,7 +154,10 @@ class Calls:
         return succeeded[0]
 
     async def until(self, condition: Callable[[], Awaitable[bool]], what: str) -> None:
-        """Poll until `condition` returns True. On timeout, raise a `ConformanceError` saying "expected `what`"."""
+        """Poll until `condition` returns True, and raise `ConformanceError` on timeout.
+
+        `what` describes the awaited event for the error message, such as "the hook to finish".
+        """
 
         async def waiting() -> None:
             while not await condition():  # noqa: ASYNC110  (an adapter need not signal changes)
@@ -222,7 +225,7 @@ async def no_change_is_missed(
         try:
             await asyncio.wait([waiting], timeout=TASK_START_S)
             await change()
-            await calls.done(waiting, f"changed() (waiting while {what})")
+            await calls.done(waiting, f"changed() (already waiting when {what})")
         finally:
             await _cancel_and_wait(waiting, calls)
         await observe()
@@ -265,7 +268,7 @@ async def must_fail_cleanly(measuring: Awaitable[object], what: str, secret: str
         else:
             raise ConformanceError(f"{what}: expected BackendError, but the call returned {answer!r:.200}")
     if _contains_secret(secret, *lines):
-        raise ConformanceError(f"{what}: the secret was written to the log")
+        raise ConformanceError(f"{what}: the provider leaked the query's secret into the log")
     return failed
 
 
@@ -273,7 +276,7 @@ def _check_error(error: BackendError, what: str, secret: str) -> None:
     must_be_descriptive(error, what)
     if _contains_secret(secret, str(error), repr(error), *traceback.format_exception(error)):
         # Do not chain the original error, which may contain the secret.
-        raise ConformanceError(f"{what}: the secret appears in the error or in one of its causes") from None
+        raise ConformanceError(f"{what}: the query's secret appears in the error or in one of its causes") from None
 
 
 def _contains_secret(secret: str, *texts: str) -> bool:

@@ -1,4 +1,4 @@
-"""Breadth-first search of the state graph, so that the first counterexample is one of the shortest."""
+"""The model checker's search. It is breadth-first, so it finds a shortest path to an invariant violation."""
 
 from __future__ import annotations
 
@@ -43,8 +43,9 @@ class Explored:
     - `depth`: the number of steps in the longest path.
     - `decisions`: the number of distinct inputs on which `decide` was called.
     - `complete`: whether the search covered every state within its bounds.
-    - `ways`: the phase changes reached, as `(old, new)` pairs, including those within a single decision.
-    - `exercised`: how often each kind of action, phase and event occurred, and how often each invariant applied.
+    - `ways`: the rollout phase transitions that occurred, as `(old, new)` pairs. One decision can make several.
+    - `exercised`: coverage counts. They say how often each kind of action, phase and event occurred, and how often each
+      invariant was relevant.
     """
 
     states: int

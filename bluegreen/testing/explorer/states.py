@@ -45,10 +45,11 @@ class LayerState(NamedTuple):
 
 
 class WorldState(NamedTuple):
-    """The state that all engines share: the workloads, the routers and the stored record.
+    """The part of a model checker state that all engines share: the workloads, the routers and the stored record.
 
-    - `outstanding`: for each router and revision, flags for the writes to it that are not yet confirmed. `FRESH` marks
-      a write that carries the object's current concurrency token, and `STALE` one with an outdated token.
+    - `outstanding`: one entry per router and revision, with flags for writes that were requested but not confirmed.
+      `FRESH` means that such a write could still succeed, because its concurrency token (like resourceVersion) is
+      current. `STALE` means that its token is outdated.
     - `hidden`: a bit mask of the components (the workloads and each router) that are unreachable.
     - `declared`: the index of the revision that the rollout's pod template specifies.
     - `record_id`: the ID of the stored record.
@@ -69,11 +70,12 @@ class WorldState(NamedTuple):
 
 
 class PendingAction(NamedTuple):
-    """An action that an engine has decided on, but that has not taken effect yet.
+    """An action that an engine in the model checker has decided on, but that has not taken effect yet.
 
-    - `on`: the index of the router, revision, measurement or hook that it acts on.
-    - `amount`: the replica count, or a bit mask of the revisions to configure router backends for.
-    - `attempt`: the attempt number of a write that promotes a revision, otherwise 0.
+    - `on`: the index of the router, revision, measurement or hook that the action applies to.
+    - `amount`: for a scaling action, the replica count. For an action that configures a router's backends, a bit mask
+      of the revisions that need a backend.
+    - `attempt`: for a traffic switch that promotes a revision, the number of the attempt. Otherwise 0.
     - `seen`: the router's state when the action was decided.
     """
 
@@ -86,12 +88,12 @@ class PendingAction(NamedTuple):
 
 
 class ObservedPart(NamedTuple):
-    """What a modelled engine got when it read one router, or the workloads (all revisions).
+    """The result of one read by an engine in the model checker. A read covers one router, or all revisions.
 
     - `value`: the state that was read, or None if the read failed.
-    - `fresh`: one bit for the router, or one per revision. It is set if that object is unchanged since the read.
-    - `outstanding`: flags for the unconfirmed writes to each of those objects at the time of the read. It is None if
-      the engine has not loaded the record yet, because the record is what lists those writes.
+    - `fresh`: a bit mask with one bit per object that was read. A bit is set if that object has not changed since.
+    - `outstanding`: for each of those objects, flags for the writes that were requested but not yet confirmed at the
+      time of the read. The record lists such writes, so this is None until the engine has loaded the record.
     """
 
     value: LayerState | Workloads | None
@@ -100,9 +102,10 @@ class ObservedPart(NamedTuple):
 
 
 class LoadedRecord(NamedTuple):
-    """A modelled engine's outdated copy of the record, kept after someone else has saved a newer one.
+    """An outdated copy of the record that an engine in the model checker still holds after a newer one was saved.
 
-    It is only needed in searches that turn off conflict checks, where the engine can overwrite the newer record.
+    Normally the engine's next save would be rejected as a conflict. The copy matters only in searches that turn off
+    conflict checks, where that save overwrites the newer record.
     """
 
     record_id: int
@@ -115,9 +118,9 @@ class EngineState(NamedTuple):
 
     - `age`: the uptime of its process, in seconds.
     - `tasks`: its measurements and hooks.
-    - `observed`: its reads of routers and workloads that have since become outdated. Reads that are still accurate are
-      not stored, because repeating them gives the same result.
-    - `pending`: the actions that it is about to run. An engine never has both `observed` and `pending`.
+    - `observed`: the results of its reads of routers and workloads, but only those that are now outdated. An accurate
+      result need not be stored, because reading again would give the same result.
+    - `pending`: the actions that it has decided on and is about to run. While there are any, `observed` is unset.
     - `cache`: the outdated values that its watch cache may still return, or None if it has no such cache.
     """
 
@@ -130,14 +133,15 @@ class EngineState(NamedTuple):
 
 
 class Change(NamedTuple):
-    """Describes one change in the model, so that the model checker can compute how it affects each running engine.
+    """One change to the model checker's shared state. It is used to work out which of an engine's reads are outdated.
 
-    `part` says what changed, and which other fields apply:
+    There are three kinds of change, which `part` distinguishes:
 
-    - The index of a router or of the workloads. `before` and `after` are the old and new values. `rewritten` is a bit
-      mask that says which revisions, or whether the router, got a new concurrency token.
-    - `RECORD`: the record was saved. `loaded` is the previous record. `decided` is set if an engine, not a user, saved.
-    - `TIME`: time advanced by `seconds`.
+    - A router or the workloads changed, and `part` is that component's index. `before` and `after` are its old and new
+      values. `rewritten` is a bit mask of the objects that got a new concurrency token (like resourceVersion).
+    - The record was saved, and `part` is `RECORD`. `loaded` is the previous record. `decided` is True if an engine
+      saved the record, and False if a user's command did.
+    - Time advanced by `seconds`, and `part` is `TIME`.
     """
 
     part: int
@@ -154,13 +158,14 @@ TIME = -2
 
 
 class WorldTransition(NamedTuple):
-    """One step of the model, such as an engine saving the record or a pod failing.
+    """One step in the model checker, such as an engine saving the record or a pod failing.
 
-    - `label`: a description of the step, worded as a command of a counterexample's replay script.
+    - `label`: a description of the step. It is also the command that replays the step in a test script.
     - `world`: the ID of the resulting state of the workloads, routers and record.
     - `engine`: the ID of the new state of the engine that took the step, or -1 if no engine did.
     - `change`: the ID of the `Change` that other engines can notice, or 0 for none.
-    - `cost`: the index in `Scope.costs` of the limit that the step counts against, or 0 for none.
+    - `cost`: a search limits how often some events, such as crashes, may occur. This is the index in `Scope.costs` of
+      the limit that the step counts against, or 0 if the step is unlimited.
     - `violation`: a description of the invariant that the step violates, if any.
     """
 

@@ -82,7 +82,10 @@ class StateGraph:
         return len(self._by_world)
 
     def steps(self) -> Iterator[WorldTransition]:
-        """Yield every transition computed so far. The same event appears once for each state in which it can occur."""
+        """Yield every state transition that the model checker has computed so far.
+
+        An event, such as a pod failure, is yielded once for each state in which it can occur.
+        """
         for table in (self._by_world.values(), self._by_engine.values()):
             for steps in table:
                 yield from steps
@@ -182,10 +185,10 @@ class StateGraph:
     # For counterexamples.
 
     def transitions(self, state: int, engines: tuple[int, ...]) -> Iterator[StateTransition]:
-        """Yield every transition from `state`. `engines` lists the IDs of the engines' states, in the order to keep.
+        """Yield every transition from `state`, keeping track of which engine takes each step.
 
-        The search normally sorts the engines, because they are interchangeable. This method does not, so that a
-        counterexample can say which engine took each step.
+        `engines` holds the ID of each engine's current state. The search normally sorts these IDs, because engines are
+        interchangeable. This method keeps their order, so that a counterexample can name each engine consistently.
         """
         world = state >> WORLD_SHIFT
         for step in self._by_world.get(world) or self._expand_world(world):
@@ -199,7 +202,10 @@ class StateGraph:
                     yield StateTransition(step, index, combination)
 
     def target(self, before: int, transition: StateTransition) -> int:
-        """Return the state that the transition leads to from `before`, or -1 if it would exceed a search limit."""
+        """Return the state that `transition` leads to from the state `before`.
+
+        Return -1 if the transition is an event, such as a crash, that has already occurred as often as is allowed.
+        """
         budget = before & BUDGET_MASK
         remaining = self._pay(budget, transition.step.cost) if transition.step.cost else budget
         return (
@@ -215,8 +221,8 @@ def pack(world: int, group: int, budget: int) -> int:
     `world` identifies the workloads, routers and record, `group` the states of all engines, and `budget` the numbers of
     faults and commands that may still occur.
     """
-    assert group <= GROUP_MASK, "search too large: the ID of the engines' states overflows its bit field"
-    assert budget <= BUDGET_MASK, "search too large: the ID of the fault allowance overflows its bit field"
+    assert group <= GROUP_MASK, "search too large: too many combinations of engine states; reduce the scope"
+    assert budget <= BUDGET_MASK, "search too large: too many combinations of fault counts; allow fewer faults"
     return world << WORLD_SHIFT | group << GROUP_SHIFT | budget
 
 
@@ -237,26 +243,30 @@ _BEGINS: Final[Mapping[str, Callable[[StateSpace, WorldState], bool]]] = {
 
 
 def _initial_world(space: StateSpace, engines: EngineTransitions) -> int:
-    """Return the ID of the state of the workloads, routers and record from which the search starts.
+    """Return the ID of the model checker's starting state, which covers the workloads, the routers and the record.
 
-    It is found by running one engine without faults up to the point that `Scope.begins` names. Raises `ValueError` if
-    the rollout does not get there.
+    To compute it, one engine runs without faults until the release reaches the point that `Scope.begins` names:
+    `applied`, `promoting` or `promoted`. Raises `ValueError` if the release never reaches that point.
     """
     empty = space.worlds.intern(space.empty())
     if not space.scope.templates:
         return empty
     fault_free = LivenessCheck(space, engines)
     if violation := fault_free.violation(empty):
-        raise ValueError(f"the rollout does not settle even without faults: {violation}")
+        raise ValueError(f"the initial deployment never finishes even without faults: {violation}")
     *_, settled = fault_free.worlds(empty)
     record = space.records.record(space.worlds.values[settled].record_id)
     if record is None or not isinstance(record.phase, Healthy):
-        raise ValueError(f"v1 does not become Healthy even without faults; its phase is {record and record.phase}")
+        phase = record and record.phase
+        raise ValueError(f"the initial revision v1 does not become Healthy even without faults; its phase is {phase}")
     applied = space.worlds.intern(space.worlds.values[settled]._replace(declared=1))
     begins = _BEGINS[space.scope.begins]
     initial = next(
         (number for number in fault_free.worlds(applied) if begins(space, space.worlds.values[number])), None
     )
     if initial is None:
-        raise ValueError(f"the rollout does not reach the starting point {space.scope.begins!r} without intervention")
+        raise ValueError(
+            f"cannot start the search at begins={space.scope.begins!r}: "
+            "the release does not get that far without a manual command"
+        )
     return initial

@@ -49,7 +49,10 @@ class ScriptRuntime(Harness):
         self.revision(self.first_build)
 
     async def begin(self) -> None:
-        """Set up the initial deployment that the script's `begin` setting describes, and set the clock to 0:00."""
+        """Set up the state from which the test script starts, such as v1 already deployed, and set the clock to 0:00.
+
+        The script's `begin` setting selects that state.
+        """
         if self.scene.begin != "nothing is deployed":
             await self.first_deployment()
         if self.scene.pods == "ready when told":
@@ -81,7 +84,7 @@ class ScriptRuntime(Harness):
         return revision
 
     def pods(self, build: str) -> MemoryRevision:
-        """Return the in-memory revision, with its pods, of an application version such as `v2`.
+        """Return the simulated revision, with its pods, that runs the application version `build`, such as `v2`.
 
         Raises `ValueError` if that version is not deployed.
         """
@@ -105,7 +108,10 @@ class ScriptRuntime(Harness):
     # Engines.
 
     async def start(self, who: str = "A", *, clock_s: float = 0.0, stepped: bool = False) -> EngineProcess:
-        """Start an engine. If `stepped` is set, each of its backend calls waits until a script command runs it."""
+        """Start an engine named `who`, and return its simulated process.
+
+        If `stepped` is True, each of the engine's backend calls blocks until the test script lets it proceed.
+        """
         process = await super().start(who, clock_s=clock_s)
         scheduler = CallScheduler(who, self.transcript, process.proxy, stepped=stepped)
         if previous := self.schedulers.get(who):
@@ -125,7 +131,7 @@ class ScriptRuntime(Harness):
         return process
 
     async def wake(self, who: str) -> None:
-        """Wake an idle engine, so that it starts a new observation."""
+        """Wake the idle engine named `who`, so that it runs its next reconcile step now."""
         self.process(who).engine._driver.wake.set()
         await settle()
 
@@ -171,7 +177,8 @@ class ScriptRuntime(Harness):
     async def end_faults(self) -> None:
         """End all injected faults, so that the rollout can finish.
 
-        Engines that the script runs call by call are killed, stalled engines resume, and pods can become ready again.
+        Stalled engines resume, and pods can become ready again. Engines that the test script was stepping through one
+        backend call at a time are killed.
         """
         await self._cancel_scheduled()
         for who, scheduler in self.schedulers.items():

@@ -114,10 +114,12 @@ class FaultInjector:
             case StaleLooks():
                 process.reader.stale_looks = fault.looks
                 process.reader.age = fault.age
-                self._harness.trace.note(f"gets stale observations (count {fault.looks}, age {fault.age})", fault.who)
+                note = f"gets stale data in its next {fault.looks} snapshots, from {fault.age} snapshots earlier"
+                self._harness.trace.note(note, fault.who)
             case RepeatedOutcomes():
                 process.reader.repeats = fault.looks
-                self._harness.trace.note(f"gets earlier outcomes again (count {fault.looks})", fault.who)
+                note = f"gets old measurement and hook results again in its next {fault.looks} snapshots"
+                self._harness.trace.note(note, fault.who)
 
     async def _restart(self, process: EngineProcess, fault: Crash) -> None:
         """Start a replacement engine after `process` has died."""
@@ -138,7 +140,7 @@ class FaultInjector:
         match fault:
             case PodsFail(_, build, count, for_s):
                 if world.revisions[revision].ready_after_s < NEVER:  # recovery must not make a never-ready build ready
-                    note = f"fails {count} of {build} for {for_s:g} s"
+                    note = f"makes {count} of the pods of {build} fail for {for_s:g} s"
                     outsider(note, lambda: world.fail(revision, count, for_s=for_s))
             case ScaleElsewhere(_, build, replicas):
                 outsider(f"scales {build} to {replicas}", lambda: world.scale_elsewhere(revision, replicas))
@@ -156,7 +158,7 @@ class FaultInjector:
             world.layers[layer].converge_after_s = fault.converge_after_s
             harness.trace.note(f"now takes {fault.converge_after_s:g} s to propagate changes", f"layer {layer}")
         elif target := _TARGETS.get(fault.at) or self._revision(fault.at):
-            note = f"points {fault.slot} of {layer} at {fault.at}"
+            note = f"points the {fault.slot} route of router {layer} at {fault.at}"
             harness.outsider(note, lambda: world.point_elsewhere(layer, target, slot=fault.slot))
 
     # Operator commands.
@@ -174,7 +176,8 @@ class FaultInjector:
                     await self.release(build)
             case "scale":
                 await self._harness.declare(
-                    f"scales it to {argument}", lambda rollout: evolve(rollout, replicas=int(argument))
+                    f"scales the rollout to {argument} replicas",
+                    lambda rollout: evolve(rollout, replicas=int(argument)),
                 )
             case "approve":
                 await self._harness.command("approve", gate=argument)

@@ -1,4 +1,4 @@
-"""Run soak scenarios for consecutive seeds on several processes, up to a number of runs or a time limit."""
+"""Run a soak test: many random simulations, one per seed, in parallel processes until a run count or time limit."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ PROGRESS_EVERY_S: Final = 5.0
 
 @frozen
 class SoakRun:
-    """The result of one soak run.
+    """The result of one random simulation in a soak test.
 
     `virtual_s` is the simulated time and `cpu_s` the CPU time, both in seconds. `moments` is the number of entries in
     the simulation's log. `found` is the failure, or None if the run passed.

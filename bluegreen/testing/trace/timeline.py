@@ -1,4 +1,7 @@
-"""Formats a trace as text: a table of traffic, replicas and phases over time, or one detailed line per event."""
+"""Formats a simulation's event log (its trace) as text.
+
+There are two formats: a table of traffic, replicas and phases over time, and one detailed line per event.
+"""
 
 from __future__ import annotations
 
@@ -26,8 +29,8 @@ The timeline omits these notes.
 class Row:
     """One row of the table that shows a test's traffic, replicas and phases over time.
 
-    A row reports either an intervention or a change of state. For an intervention, `who` names the actor and `why` says
-    what it did. Otherwise `why` is the rollout's status message.
+    A row shows either an outside event, such as a fault or a user's command, or a change of state. For an event, `who`
+    names the actor and `why` says what the actor did. For a change of state, `why` is the rollout's status message.
 
     `live` maps each router to the destination of its live traffic. `replicas` maps each revision to its available and
     desired replica counts.
@@ -56,9 +59,10 @@ class Row:
 
 
 def timeline_rows(moments: Sequence[Moment], names: Mapping[RevisionId, str]) -> Iterator[Row]:
-    """Yield a timeline row for each note in the trace, and each change of phase, live traffic or replica counts.
+    """Convert a simulation's log entries (`moments`) into the rows of a timeline table.
 
-    Times are relative to the first entry of `moments`. `names` maps revision IDs to display names.
+    There is a row for each noted event, such as a fault or a user's command, and for each change of phase, live traffic
+    or replica counts. Times are relative to the first entry. `names` maps revision IDs to display names.
     """
     last: Row | None = None
     for moment in moments:
@@ -184,9 +188,9 @@ def _record_text(record: Record | None) -> str:
         return "no record"
     pending = " ".join(f"{write.object}@{write.token}" for write in record.outstanding)
     return (
-        f"{type(record.phase).__name__} {record.attempt}, stable {record.stable}, current {record.current}"
+        f"{type(record.phase).__name__}, attempt {record.attempt}, stable {record.stable}, current {record.current}"
         + (f", previous {record.previous}" if record.previous else "")
-        + (f", pending writes {pending}" if pending else "")
+        + (f", unconfirmed writes {pending}" if pending else "")
         + (f", {reason}" if (reason := getattr(record.phase, "reason", "")) else "")
     )
 

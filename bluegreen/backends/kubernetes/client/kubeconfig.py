@@ -28,7 +28,8 @@ _PATHS: Final = ("certificate-authority", "client-certificate", "client-key", "t
 class KubeContext:
     """One kubeconfig context: its namespace, and its cluster and user entries with paths made absolute.
 
-    `name` is empty for a pod's service account. `folder` is the base for the user's other relative paths.
+    `name` is empty for a pod's service account. `folder` is the directory of the file that defines the user entry. Any
+    relative paths that remain in that entry, such as a credential command, are relative to `folder`.
     """
 
     name: str
@@ -42,10 +43,11 @@ class KubeContext:
 
 
 def find_context(context: str | None = None, kubeconfig: str | None = None) -> KubeContext:
-    """Return the named context, or the current one.
+    """Return the kubeconfig context named `context`, or the current context if no name is given.
 
-    The file is `kubeconfig`, or those in `KUBECONFIG`, or ~/.kube/config. If none exists, the pod's service account
-    is used. Raises `PermanentBackendError`.
+    It is read from the file `kubeconfig`, else from the files in `KUBECONFIG`, else from ~/.kube/config. In a pod
+    without such a file, the pod's service account is used, unless a context or file was named. Raises
+    `PermanentBackendError` if no usable context is found.
     """
     default = os.path.expanduser("~/.kube/config")  # unlike Path.home(), this works for a user without a home
     search_path = kubeconfig or os.environ.get("KUBECONFIG") or default
@@ -83,11 +85,12 @@ def _select_context(context: str | None, files: list[Path]) -> KubeContext:
     if not context:
         known = ", ".join(sections["contexts"]) or "none"
         raise PermanentBackendError(f"{where}: no current context is set", remedy=f"choose one of: {known}")
-    _, chosen = _entry(sections["contexts"], context, f"{where}: there is no context")
-    error = f"{where}: the context {context!r} refers to a missing"
-    cluster_folder, cluster = _entry(sections["clusters"], chosen.get("cluster", ""), f"{error} cluster")
+    _, chosen = _entry(sections["contexts"], context, f"{where}: there is no context named")
+    missing_cluster = f"{where}: the context {context!r} refers to a missing cluster"
+    missing_user = f"{where}: the context {context!r} refers to a missing user"
+    cluster_folder, cluster = _entry(sections["clusters"], chosen.get("cluster", ""), missing_cluster)
     user_name = chosen.get("user")
-    user_folder, user = _entry(sections["users"], user_name, f"{error} user") if user_name else (Path(), {})
+    user_folder, user = _entry(sections["users"], user_name, missing_user) if user_name else (Path(), {})
     namespace = chosen.get("namespace") or "default"
     return KubeContext(
         context, namespace, _absolute(cluster, cluster_folder), _absolute(user, user_folder), user_folder
@@ -101,7 +104,8 @@ def _read(file: Path) -> Mapping[str, Any]:
         if all(isinstance(entry["name"], str) for section in sections for entry in section):
             return dict(tree)
     except OSError as error:
-        raise PermanentBackendError(f"{file} cannot be read: {error.strerror}", remedy="check the file") from None
+        remedy = "check the file's permissions"
+        raise PermanentBackendError(f"kubeconfig {file} cannot be read: {error.strerror}", remedy=remedy) from None
     except (yaml.YAMLError, ValueError, TypeError, LookupError, AttributeError):
         pass
     raise PermanentBackendError(f"{file} is not a valid kubeconfig", remedy="run kubectl config view for details")

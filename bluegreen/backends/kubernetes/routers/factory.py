@@ -34,7 +34,10 @@ _OPTIONS: Final[Mapping[str, Callable[[RouterContext], object]]] = {
 
 
 def routers_of(rollout: Rollout, api: Api, caches: Informers, secrets: Secrets | None = None) -> tuple[Router, ...]:
-    """Return the routers in promotion order. Raises `SpecError` with every problem in their options."""
+    """Create the routers that the rollout's policy lists, in the order in which a promotion switches them.
+
+    Raises one `SpecError` that lists every problem in the routers' options.
+    """
     built_in = {kind: lambda context, maker=maker: maker(api, caches, context) for kind, maker in _BUILT_IN.items()}
     routers, problems = _make_all(rollout, built_in, secrets)
     if problems:
@@ -68,8 +71,8 @@ def _plugin(kind: str, rollout: Rollout) -> RouterFactory:
         known = ", ".join(sorted({*_BUILT_IN, *installed(ROUTERS)}))
         raise SpecError([Problem((), f"unknown router {kind}", f"available: {known}")])
     if rollout.workload_ref is None and container_port(rollout, rollout.template) is None:
-        remedy = "add ports: [{containerPort: ...}] to the template"
-        raise SpecError([Problem((), "this router needs the pods' addresses, but they have no port", remedy)])
+        remedy = "add ports: [{containerPort: ...}] to a container in the pod template"
+        raise SpecError([Problem((), "this router connects directly to pods, but the pods declare no port", remedy)])
     try:
         maker: RouterFactory = find(ROUTERS, kind)
     except NoSuchPlugin as error:

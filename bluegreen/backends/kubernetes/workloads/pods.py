@@ -67,8 +67,8 @@ def _revision(pod: Object) -> str:
 def ready_addresses(pods: Iterable[Object], available: int, port: int | None) -> tuple[str, ...]:
     """Return the sorted `ip:port` addresses of the available pods.
 
-    `available` is how many pods are available. Pods do not report that themselves, so this takes that many ready pods,
-    starting with the one that has been ready longest.
+    `available` is the ReplicaSet's count of available pods. A pod's status shows only whether it is ready, so the
+    `available` pods that have been ready longest are taken to be the available ones.
     """
     ready = sorted((since, pod["status"]["podIP"]) for pod in pods if (since := ready_since(pod)))
     if port is None:
@@ -105,7 +105,7 @@ def _unready_reason(pod: Object) -> str:
     if scheduled.get("status") == "False":
         return f"cannot be scheduled: {_shorten(scheduled.get('message') or scheduled.get('reason') or '')}"
     if status.get("phase") == "Failed":
-        return f"it failed: {_shorten(' '.join(filter(None, (status.get('reason'), status.get('message')))))}"
+        return f"the pod failed: {_shorten(' '.join(filter(None, (status.get('reason'), status.get('message')))))}"
     images = {
         container["name"]: container["image"]
         for kind in ("initContainers", "containers")

@@ -35,9 +35,10 @@ EPHEMERAL_METADATA: Final = "rollout.argoproj.io/ephemeral-metadata"
 
 @frozen
 class ReplicaSetRevision:
-    """A revision backed by a ReplicaSet, or by the workload that `workloadRef` names.
+    """One revision of a rollout, with the Kubernetes object (`body`) that runs its pods.
 
-    `text` is its declared template as JSON, or `{}` if that is unknown.
+    That object is a ReplicaSet, or the workload that the Rollout's `workloadRef` names, such as a Deployment. `text`
+    is the pod template as the user wrote it, as JSON, or `{}` if that is unknown.
     """
 
     id: RevisionId
@@ -68,7 +69,7 @@ class ReplicaSetRevision:
 
     @property
     def digest(self) -> str:
-        """The template's hash, which equivalent templates share."""
+        """A hash of this revision's pod template. Equivalent templates have the same hash."""
         return template_hash(self.text)
 
     def is_template_of(self, template: Mapping[str, JSON]) -> bool:
@@ -102,7 +103,10 @@ class ReplicaSetRevision:
         return status
 
     def count(self, what: str) -> int:
-        """Return `availableReplicas` or `readyReplicas`, capped at the desired number in case the status is stale."""
+        """Return the ReplicaSet's status field named `what`: `availableReplicas` or `readyReplicas`.
+
+        The result is capped at the desired number of replicas, because the status may be stale.
+        """
         return min(int(self.status.get(what, 0)), self.replicas)
 
     @property
@@ -114,7 +118,10 @@ class ReplicaSetRevision:
 
 
 def revision_of(body: Object) -> RevisionId | None:
-    """Return the revision label of a ReplicaSet's template, or else of the ReplicaSet itself, or None."""
+    """Return a ReplicaSet's revision ID from its `rollouts-pod-template-hash` label, or None if it has no such label.
+
+    The pod template's labels are checked first, and then the ReplicaSet's own labels.
+    """
     for source in (body["spec"]["template"], body):
         labels = labels_of(source)
         if HASH_LABEL in labels:
@@ -149,7 +156,10 @@ def declared_template_text(body: Object) -> str:
 
 
 def ephemeral_metadata_in(body: Object) -> Mapping[str, Mapping[str, str]]:
-    """Return the labels and annotations that a ReplicaSet's template has only while it is active or the preview."""
+    """Return the temporary labels and annotations that were added to a ReplicaSet's pod template.
+
+    They come from the Rollout's `activeMetadata` or `previewMetadata`, and stay only while the revision has that role.
+    """
     text = annotations_of(body).get(EPHEMERAL_METADATA)
     metadata: Mapping[str, Mapping[str, str]] = {} if text is None else json.loads(text)
     return metadata

@@ -91,7 +91,7 @@ class Proxy:
         self.caddy.must_run()
         route = SlotRoute.new(revision, self._pools().get(revision, ()) if revision else ())
         if revision and not route.addresses:
-            raise BackendError(f"revision {revision} has no ready replica")
+            raise BackendError(f"cannot route traffic to revision {revision}: it has no ready replica")
         await self._replace(slot, route, if_version)
         await self.refresh()  # a replica may have stopped in the meantime
 
@@ -197,7 +197,7 @@ class Proxy:
             self.caddy.save_config(desired)
             await self.caddy.replace(desired)
         if self._old.exist():
-            log.warning("replacing the proxies of an older bluegreen version in %s", self.caddy.folder.parent)
+            log.warning("replacing the proxy processes that an older bluegreen started in %s", self.caddy.folder.parent)
             await self._old.stop(GRACE_S)
 
     async def supervise(self, listen: Mapping[Slot, str], trusted_proxies: Sequence[str] = ()) -> None:
@@ -208,7 +208,7 @@ class Proxy:
                 # Code that changes a pool calls refresh() itself. This periodic call repairs a refresh that failed.
                 succeeded = check % REFRESH_EVERY > 0 or await self.refresh()
                 if self._process is None or not process.alive(self._process):
-                    log.warning("the proxy in %s died; restarting it", self.caddy.folder)
+                    log.warning("the Caddy proxy with state directory %s exited; restarting it", self.caddy.folder)
                     await self.start(listen, trusted_proxies)
             except Exception as error:  # this loop must survive any error, because nothing else restarts the proxy
                 log.error("%s", error)

@@ -46,7 +46,7 @@ SAVABLE_ACTIONS: Final[Mapping[type, Collection[type]]] = {
 
 @frozen
 class CachedDecision:
-    """A snapshot from the cache, and the decision that was made on it."""
+    """The engine's next decision for a rollout, with the snapshot from the informer cache that it is based on."""
 
     draft: Draft
     settled: bool
@@ -87,7 +87,7 @@ class CachedDecision:
         Call this only if `can_be_saved` returns True. Raises the same errors as `Engine.step`.
         """
         workloads = engine.backend.workloads
-        assert isinstance(workloads, ReplicaSets), "the controller's engines always use ReplicaSets"
+        assert isinstance(workloads, ReplicaSets), "the controller's workloads adapter must be a ReplicaSets instance"
         workloads.continue_from(self.workloads)
         return await engine.step(self.draft)
 
@@ -121,7 +121,7 @@ async def decide_from_cache(
     Raises `BackendError` if an object is missing from the cache or is invalid.
     """
     rollout = stored.rollout
-    assert rollout is not None, "a Rollout object always has a spec"
+    assert rollout is not None, "the state loaded from a Rollout object must include its spec"
     workloads = ReplicaSets(cache, caches, rollout, drives=False)
     state = await workloads.observe(rollout)
     routers = [

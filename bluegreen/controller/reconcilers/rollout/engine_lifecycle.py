@@ -119,5 +119,5 @@ class CommandsRefused:
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON:
         """Always raise `PermanentBackendError`, because the controller does not run `command` metrics."""
-        remedy = "use job: {spec: ...} instead, which runs in the rollout's namespace"
+        remedy = "use a job metric (job: {spec: ...}) instead, which runs as a Job in the rollout's namespace"
         raise PermanentBackendError("the controller does not run command metrics", remedy=remedy)

@@ -1,4 +1,8 @@
-"""Chooses the spec to reconcile a Rollout object with: the declared spec, a fallback, or the canary handover spec."""
+"""Chooses which spec the controller uses to reconcile a Rollout object.
+
+Normally that is the object's own spec. A substitute is used while that spec is invalid, and while a Rollout that was
+changed to the canary strategy is handed over to another controller.
+"""
 
 from __future__ import annotations
 
@@ -38,8 +42,9 @@ class ResolvedSpec:
 class SpecResolver:
     """Chooses the spec to reconcile one Rollout object with. All reads come from the informer cache.
 
-    Normally that is the object's own spec. A substitute is used while that spec is invalid, or while the Rollout is
-    handed to another controller. A substitute is not linted, and keeps the warnings of the last valid spec.
+    Normally that is the object's own spec. A substitute spec is used while the object's spec is invalid, or while a
+    Rollout that was changed to the canary strategy is handed over to another controller. The substitute is not linted,
+    so the status keeps showing the lint warnings of the last valid spec.
     """
 
     __slots__ = ("_cache", "_clock", "_defaults", "_invalid_since_s", "_linter", "_problems", "_specs", "_warnings")

@@ -22,10 +22,13 @@ from bluegreen.ports import Records, Stored
 
 
 def effective_record(body: Object, rollout: Rollout, record: Record | None, now: datetime) -> Record | None:
-    """Return `record`, updated with what others have changed in the Rollout object `body` since it was saved.
+    """Return `record`, updated for changes that others made to the Rollout object `body` after the record was saved.
 
-    Three things are applied: a takeover from Argo's controller, requests that clients wrote into the status (such as an
-    abort), and the abort that follows a switch to the canary strategy. If none applies, `record` itself is returned.
+    - If Argo's controller has managed the Rollout since then, the state that it left in the status is adopted.
+    - Requests that clients wrote into the status, such as an abort, are applied.
+    - If the Rollout was changed to the canary strategy, the release in progress is aborted.
+
+    If none of these applies, `record` itself is returned.
     """
     record = latest_record(body, rollout, record, now)
     if record is None:
@@ -68,7 +71,7 @@ class StatusRecords:
 
     async def save(self, record: Record | None, rollout: Rollout | None, *, if_version: str) -> str:
         """Raise `PermanentBackendError`, because only the controller writes the record."""
-        remedy = f"edit {self.kind.name} {self.namespace}/{self.name} instead"
+        remedy = f"to change the rollout, edit the object {self.kind.name} {self.namespace}/{self.name} in the cluster"
         raise PermanentBackendError("only the controller can save the record of a Rollout object", remedy=remedy)
 
 

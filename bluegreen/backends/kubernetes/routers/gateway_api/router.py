@@ -86,7 +86,10 @@ class GatewayApiRouter:
         if rules.version != if_version:
             raise Conflict(f"{self._where} changed since it was read")
         if empty and not rules.backends.service_of(revision):
-            raise BackendError(f"router {self.name} cannot clear the preview: its empty placeholder Service is missing")
+            raise BackendError(
+                f"router {self.name} cannot disconnect the preview route: "
+                "the placeholder Service without pods, which the route should point to, is missing"
+            )
         if not empty and revision not in rules.prepared():
             raise BackendError(f"router {self.name} has no backend for revision {revision} yet")
         mirrors = bool(self._options.mirror_percent)
@@ -106,9 +109,10 @@ class GatewayApiRouter:
         )
 
     async def _set_backends(self, rules: SlotRules, revisions: Collection[RevisionId], *, more: bool) -> SlotRules:
-        """Remove the `backendRefs` that get no requests and belong to none of `revisions`. Return the updated rules.
+        """Patch the route so that it no longer lists unused backends, and return its updated rules.
 
-        With `more`, also add a `backendRef` with weight 0 for each of `revisions` that has none.
+        A `backendRef` is removed if it gets no requests and its revision is not in `revisions`. If `more` is True, each
+        revision in `revisions` that has no `backendRef` also gets one, with weight 0.
         """
         if not (steps := rules.naming(revisions, more=more)):
             return rules
@@ -137,13 +141,16 @@ class GatewayApiRouter:
         return await self._rules((await self._find())[0])
 
     async def _find(self) -> tuple[Object | None, str]:
-        """Return the route or None, and the resourceVersion at which it was read."""
+        """Fetch the HTTPRoute or GRPCRoute. Return it (None if it does not exist) and the read's resourceVersion."""
         by_name = f"metadata.name={self._options.route}"
         routes, version = await self._api.list(self._options.kind, self._rollout.namespace, fields=by_name)
         return (routes[0] if routes else None), version
 
     async def _rules(self, route: Object | None) -> SlotRules:
-        """Sort the route's rules into active and preview. Raises `PermanentBackendError` if it cannot be switched."""
+        """Return the rules of the HTTPRoute or GRPCRoute, grouped into active and preview rules.
+
+        Raises `PermanentBackendError` if the route does not exist, or is configured in a way that prevents switching.
+        """
         if route is None:
             raise Missing(f"{self._where} does not exist: create it, and the release continues")
         if errors := problems(route, self._rollout, self._options, await self._service_profiles(route)):

@@ -119,7 +119,10 @@ class SlotRules:
         return frozenset(service_in(ref, self._namespace) for ref in refs) - {""}
 
     def prepared(self) -> frozenset[RevisionId]:
-        """Return the revisions ready for a switch: their Service is a backend of all active and preview rules."""
+        """Return the revisions that traffic can be switched to.
+
+        A revision qualifies if its Service is listed in the `backendRefs` of every active and preview rule.
+        """
         rules = [{service_in(ref, self._namespace) for ref in rule.backends} for rule in (*self.active, *self.preview)]
         return frozenset(
             RevisionId(shown)
@@ -128,19 +131,20 @@ class SlotRules:
         )
 
     def is_settled(self, revisions: Collection[RevisionId]) -> bool:
-        """Return True if exactly these `revisions` have a Service and are listed in every active and preview rule.
+        """Return True if the route is already set up for `revisions`, so no backend has to be added or removed.
 
-        In that case nothing has to be created or removed before a switch.
+        Each of these revisions must have a Service that every active and preview rule lists, and no other revision may
+        have a Service. If a placeholder Service for an empty preview is needed, it must exist too.
         """
         reached = {target for target in self.backends.services.values() if isinstance(target, str)}
         empty = self.backends.service_of(NOTHING) or not (self.options.has_preview and self.options.root_service)
         return bool(empty) and reached == set(revisions) == self.prepared()
 
     def naming(self, revisions: Collection[RevisionId], *, more: bool) -> list[Object]:
-        """Return a JSON patch that removes the `backendRefs` that get no requests and belong to none of `revisions`.
+        """Return a JSON patch that removes unused backends from the route's active and preview rules.
 
-        With `more`, the patch also adds a `backendRef` with weight 0 for each of `revisions` that has none. Only the
-        active and preview rules are changed.
+        A `backendRef` is removed if it gets no requests and its revision is not in `revisions`. If `more` is True, each
+        revision in `revisions` that has no `backendRef` also gets one, with weight 0.
         """
         services = {self.backends.service_of(revision) for revision in revisions} | set(self.options.pools)
         steps = list[Object]()
@@ -165,9 +169,10 @@ class SlotRules:
         return steps or [self._renewed(self.active[0])]
 
     def _renewed(self, rule: RouteRule) -> Object:
-        """Return a patch that sets one new weight on the rule's backends that get requests, and adds or removes none.
+        """Return a patch operation that changes the rule's weights without changing which backends get requests.
 
-        This changes the route's `generation`, so that a delayed write based on an earlier read is rejected.
+        Every backend that gets requests is given the same new weight. The purpose is to increment the route's
+        `generation`, so that a delayed write based on an earlier read is rejected.
         """
         weight = _new_weight(rule)
         return _set(

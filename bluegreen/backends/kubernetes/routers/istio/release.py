@@ -22,7 +22,10 @@ from bluegreen.core.spec import RevisionId
 
 
 class PointedRoutes:
-    """A VirtualService as it was read, for undoing a rollout's changes to it. `revisions` are those it routes to."""
+    """A copy of a VirtualService whose routes a rollout has pinned to revisions, with methods to unpin them.
+
+    `revisions` holds the revisions that the routes refer to. `owner` is the name of the Rollout that manages them.
+    """
 
     def __init__(self, client: IstioClient, virtual_service: Object, roots: Iterable[Root]) -> None:
         self._client = client
@@ -35,7 +38,10 @@ class PointedRoutes:
 
     @classmethod
     async def read(cls, api: Api, namespace: str, name: str) -> PointedRoutes:
-        """Read the VirtualService and the destinations that it may use. Raises `NotFound`."""
+        """Fetch the named VirtualService, and the DestinationRules and per-revision Services in its namespace.
+
+        Raises `NotFound` if the VirtualService does not exist.
+        """
         client = IstioClient(api, namespace)
         virtual_service = await client.get(VIRTUAL_SERVICE, name)
         roots = [root_of(rule, namespace) for rule in await client.all(DESTINATION_RULE)]
@@ -56,13 +62,19 @@ class PointedRoutes:
         await self._client.patch(VIRTUAL_SERVICE, self._virtual_service, *steps, notes={MANAGED_BY: None})
 
     def steps(self) -> Iterator[Object]:
-        """Yield the JSON patch that removes all revisions from the routes. Other destinations are kept."""
+        """Yield JSON patch operations that make the routes reach the pods of all revisions, not one specific revision.
+
+        Mirrors to a revision are removed. Destinations that no rollout wrote are unchanged.
+        """
         for route in routes_of(self._virtual_service):
             if any(self._root(destination) for destination in (*route.destinations, *route.mirrors)):
                 yield {"op": "replace", "path": route.pointer, "value": self._without_revisions(route)}
 
     def _without_revisions(self, route: Route) -> Mapping[str, object]:
-        """Return the route without any revision-specific destination or mirror."""
+        """Return a copy of the route that targets the Service for all revisions instead of any specific revision.
+
+        Mirrors to a specific revision are removed.
+        """
         body = dict(route.body)
         entries = [(entry, self._root(entry["destination"])) for entry in body.get("route") or ()]
         body["route"] = [
@@ -76,9 +88,9 @@ class PointedRoutes:
         return body
 
     def _root(self, destination: Object) -> Root | None:
-        """Return the rollout's Service and revisions (a `Root`) that a VirtualService destination belongs to.
+        """Find the Service that a VirtualService destination refers to, if a rollout wrote that destination.
 
-        Return None if the destination was not written by a rollout.
+        Return a `Root`, which describes that Service and the revisions behind it. Return None for other destinations.
         """
         for root in self._roots:
             shown = root.shown(destination)

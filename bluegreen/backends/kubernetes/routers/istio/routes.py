@@ -84,7 +84,7 @@ def preview_routes(virtual_service: Object, options: Options) -> tuple[Route, ..
 
 
 def picks(match: Match, route: Route) -> bool:
-    """Return True if one of the route's match conditions has this port and all these SNI hosts."""
+    """Return True if the TLS or TCP route has a match condition with the port and all the SNI hosts in `match`."""
     return any(
         match.port in (None, condition.get("port")) and match.sni_hosts <= set(condition.get("sniHosts") or ())
         for condition in route.body.get("match") or ()
@@ -154,7 +154,10 @@ class SlotRoutes:
                 yield from self._mirror_steps(route, _revision(mirrored), {"value": percentage})
 
     def _mirror_steps(self, route: Route, revision: RevisionId | Nothing, percentage: Object) -> Iterator[Object]:
-        """Yield the patch that mirrors a route's requests to the revision, keeping its other mirrors."""
+        """Yield JSON patch operations that mirror `percentage` of the route's requests to `revision`.
+
+        Unrelated entries in the route's `mirrors` list are kept.
+        """
         managed = next(entry for entry in route.destinations if self.root.shown(entry) is not None)
         switched = self.root.pointed(managed, revision)
         if several := route.body.get("mirrors"):  # Istio rejects `mirror` together with `mirrors`
