@@ -1,14 +1,14 @@
 """The Kubernetes controller. It reconciles the Rollout objects of a cluster, each with its own engine.
 
 Invariants
-    1. Traffic only moves, and a revision is only scaled down, if the rules in `bluegreen.core.decide` require it on an
-       uncached read by the engine. `cached_decision` describes what the cache may be used for.
+    1. The engine moves traffic or scales a revision down only after an uncached read, and only as the rules in
+       `bluegreen.core.decide` require. `cached_decision` describes what the cache may be used for.
     2. The record is stored in the Rollout's status, in the condition `bluegreen.dev/Record`. It is saved before any
        action, unless observing the cluster would produce it again. Every write carries the resourceVersion that it was
        based on. After a conflict, the object is read again.
     3. Each object is reconciled by one task at a time. A failure is retried with backoff and delays no other object.
     4. Only the leader writes, except for Events. Every write checks the Lease, so a stalled process writes nothing.
-    5. An invalid spec only closes the gates. Scaling, aborts and scale-downs continue.
+    5. An invalid spec only stops gates from passing. Scaling, aborts and scale-downs continue.
     6. Events, metrics and AnalysisRun objects never block a release.
 
 How a change to a Rollout object is processed

@@ -18,7 +18,10 @@ from bluegreen.errors import BackendError, RolloutDegraded
 T = TypeVar("T")
 RETRY_DELAY_S: Final = 0.5
 """Seconds before retrying a transient backend error that does not specify its own delay."""
-_UNCONFIRMED: Final = "the rollout may have been applied, in which case the release continues once an engine runs"
+_UNCONFIRMED: Final = (
+    "the rollout may have been applied, but that was not confirmed. "
+    "If it was applied, the release continues as soon as an engine reconciles the rollout"
+)
 
 
 class ReleaseResult(StrEnum):
@@ -56,7 +59,7 @@ async def release(
     timeout_s: float | None = None,
     by: str = "",
 ) -> ReleaseReport:
-    """Apply the rollout and wait until the release ends. Either `engine` or another process may reconcile it.
+    """Apply the rollout and wait until the release ends. The work may be done by `engine` or by another process.
 
     `check` is your own test of the preview. It is called once, when the release is waiting for manual promotion and the
     preview is confirmed to route to the new revision. True promotes the revision and False aborts it. An exception also

@@ -16,7 +16,9 @@ _ALB_TYPE: Final = "alb.ingress.kubernetes.io/target-type"
 _NLB: Final = "service.beta.kubernetes.io/aws-load-balancer-"
 _NEG: Final = "cloud.google.com/neg"
 
-_BINDING_REMEDY: Final = "switch traffic at the load balancer: in the policy's routers, replace service with alb"
+_BINDING_REMEDY: Final = (
+    "switch traffic at the load balancer: in the policy, replace the service router with the alb router"
+)
 _NLB_REMEDY: Final = f"set {_NLB}nlb-target-type: instance, so that traffic follows the Service through kube-proxy"
 _MANAGED_REMEDY: Final = (
     "switch traffic at the load balancer: in the policy, replace the service router with the gatewayApi router, "

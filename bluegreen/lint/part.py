@@ -1,4 +1,4 @@
-"""Lenient access to arbitrary JSON that tracks the path of each value."""
+"""Lets lint rules read nested fields of Kubernetes objects without type checks, and tracks each field's path."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from bluegreen.core.spec import JSON
 class Part:
     """A value inside a Kubernetes object. A missing value, or one of the wrong type, reads as empty and never raises.
 
-    `path` is the value's location in the object. `owner` is the original object, or None for the rollout itself.
+    `path` is the value's location in the object. `owner` is the whole object, or None if the value is in the rollout.
     """
 
     value: JSON

@@ -49,7 +49,7 @@ class Rule:
 
 @frozen(eq=False)
 class Finding:
-    """A lint warning and the original object that it is about. `owner` is None for the rollout itself."""
+    """A lint warning. `owner` is the Kubernetes object that it is about, or None if it is about the rollout itself."""
 
     problem: Problem
     owner: Mapping[str, JSON] | None = None

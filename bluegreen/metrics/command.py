@@ -65,7 +65,11 @@ class Command:
         self._context = context
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON:
-        """Run the program. Raises `PermanentBackendError` if it or `cwd` is missing, and `BackendError` on timeout."""
+        """Run the program that the query specifies, and return its exit code and output.
+
+        Raises `PermanentBackendError` if the program or its working directory is missing, and `BackendError` on a
+        timeout.
+        """
         command = parse_query("command", query, _read)
         try:
             async with asyncio.timeout(command.timeout_s):
@@ -97,7 +101,7 @@ def _read(fields: Fields) -> _CommandQuery:
         fields.text("cwd", "."),
     )
     if command.argv and not command.argv[0]:
-        fields.wrong("the first item must name the program", "add the program's name", "argv", 0)
+        fields.wrong("the first item of argv is empty", "set it to the name or path of the program to run", "argv", 0)
     for name in command.env:
         if "=" in name:
             fields.wrong("a variable name must not contain =", "", "env", name)
@@ -124,7 +128,7 @@ class _Tail(asyncio.Protocol):
         self.closed.set()
 
     def text(self) -> str:
-        """Return the kept text. If it was truncated, drop the partial line or word at its start."""
+        """Return the buffered output as text. If earlier output was discarded, drop the partial first line or word."""
         text = self._kept.decode(errors="replace").strip()
         return _without_cut_word(text) if self.truncated else text
 
@@ -152,9 +156,10 @@ async def _run(command: _CommandQuery, folder: str) -> JSON:
 
 @asynccontextmanager
 async def _tail(size_max: int) -> AsyncGenerator[tuple[_Tail, FileIO]]:
-    """Create a pipe for a program's output. Yield a `_Tail` that keeps its last `size_max` bytes, and its write end.
+    """Create a pipe for a program's output, and yield `(tail, write_end)`.
 
-    The pipe stays open until the write end is closed.
+    `tail` keeps the last `size_max` bytes that come through the pipe. It sees the end of the output only after
+    `write_end` is closed.
     """
     readable, writable = os.pipe()
     tail = _Tail(size_max)
@@ -179,11 +184,12 @@ async def _start(command: _CommandQuery, folder: str, output: FileIO, errors: Fi
             start_new_session=True,
         )
     except (FileNotFoundError, NotADirectoryError):
-        remedy = "check the program's path, and that cwd exists"
+        remedy = "check the paths in the command metric's `argv` and `cwd`"
         raise PermanentBackendError("the program or its working directory was not found", remedy=remedy) from None
     except PermissionError:
         raise PermanentBackendError(
-            "permission denied when starting the program", remedy="make it executable"
+            "permission denied when starting the program",
+            remedy="make the program executable, for example with chmod +x",
         ) from None
     except OSError as error:
         raise BackendError(f"the program could not be started: {error.strerror or type(error).__name__}") from None

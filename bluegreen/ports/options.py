@@ -30,7 +30,7 @@ class Expected:
 
 
 def matching(pattern: str, description: str, remedy: str = "") -> Expected:
-    """Return a rule that accepts a string if the regular expression matches all of it."""
+    """Return a validation rule that accepts a string if the regular expression `pattern` matches all of it."""
     return Expected(description, lambda value: isinstance(value, str) and bool(re.fullmatch(pattern, value)), remedy)
 
 
@@ -112,7 +112,7 @@ class OptionReader:
         `remedy` says how to fix it.
         """
         is_list = Expected(description, lambda value: isinstance(value, list) and len(value) in sizes, remedy)
-        is_name = matching(pattern, f"a valid entry of {key}", remedy)
+        is_name = matching(pattern, f"a valid entry in the `{key}` list", remedy)
         names = self.required(key, is_list)
         for index, name in enumerate(names):
             if self._check(name, is_name, key, index) and name in names[:index]:
@@ -120,20 +120,24 @@ class OptionReader:
         return tuple(name for name in names if isinstance(name, str))
 
     def secret_ref(self, key: str, *, wanted: bool = False) -> SecretKeyRef | None:
-        """Return the reference in `{valueFrom: {secretKeyRef: {name: ..., key: ...}}}`, or None if there is none."""
+        """Return the Secret reference in the field `key`, or None if the field is absent or invalid.
+
+        The format is `{valueFrom: {secretKeyRef: {name: ..., key: ...}}}`. If `wanted` is true, the field is required.
+        """
         remedy = f"use {key}: {{valueFrom: {{secretKeyRef: {{name: NAME, key: KEY}}}}}}"
-        expected = Expected(
-            "a reference to a Secret, never the secret itself", lambda ref: bool(_parse_ref(ref)), remedy
-        )
+        expected = Expected("a reference to a Secret, not the secret value", lambda ref: bool(_parse_ref(ref)), remedy)
         return _parse_ref(self.required(key, expected) if wanted else self.optional(key, expected, None))
 
     def section(self, key: str, *, wanted: bool = False) -> Self | None:
-        """Return a reader for the mapping in a field, or None if the field is absent or is not a mapping."""
+        """Return a reader for the nested mapping in the field `key`, or None if it is absent or is not a mapping.
+
+        If `wanted` is true, an absent field is recorded as a problem.
+        """
         value = self.json(key, wanted=wanted)
         return None if value is None else self._section(value, key)
 
     def sections(self, key: str) -> list[Self]:
-        """Return a reader for each mapping in an optional list."""
+        """Read the optional field `key` as a list of mappings, and return a reader for each mapping."""
         readers = (self._section(item, key, index) for index, item in self._items(key))
         return [reader for reader in readers if reader is not None]
 
@@ -147,7 +151,7 @@ class OptionReader:
         return reader
 
     def refuse_unknown(self) -> None:
-        """Record a problem for each field of this mapping that has not been read."""
+        """Record an "unknown field" problem for each field of this mapping that the caller has not asked for."""
         for key, value in self._values.items():
             if key not in self._known and not (value is None and self._ignore_nulls):
                 remedy = did_you_mean(str(key), self._known, f"valid fields: {', '.join(sorted(self._known))}")

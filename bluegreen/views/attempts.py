@@ -71,11 +71,13 @@ def _result(entry: Entry, result: str) -> str:
 
 
 def _rollback_result(entry: Entry, stable: RevisionId | None, seen: list[RevisionId | None]) -> str:
-    """Classify the release that the history entry `entry` starts, in Argo Rollouts' terms.
+    """Return Argo Rollouts' name for the kind of rollback that a release is. `entry` is its first history entry.
 
-    Returns `FastRolledBack` for a return to the stable revision, or a fast-tracked return to an earlier one. Returns
-    `RolledBack` for any other revision that is older than the stable one, and an empty string otherwise. `seen` lists
-    the revisions of the earlier history entries, in order.
+    - `FastRolledBack`: it returns to the stable revision, or to an earlier revision with the gates skipped.
+    - `RolledBack`: it returns to a revision that is older than the stable one, and the gates apply.
+    - "": it is not a rollback.
+
+    `seen` lists the revisions of the earlier history entries, in order.
     """
     if entry.revision == stable or stored_text.FAST_TRACK in entry.why:
         return "FastRolledBack"

@@ -60,7 +60,7 @@ class Nginx(FileRouter):
         name = self._label
         status = ", ".join(f'"{value}"' for value in (routes.stamp, *(f"${name}_{slot}" for slot in Slot)))
         lines = [
-            "# A rollout writes this file. What you change here counts, once nginx is reloaded.",
+            "# A rollout writes this file. Manual edits take effect when nginx is next reloaded.",
             f"map \"\" ${name}_status {{ default '[{status}]'; }}",
             *(f'map "" ${name}_{slot} {{ default "{pool}"; }}' for slot, pool in routes.slots.items()),
         ]
@@ -70,7 +70,7 @@ class Nginx(FileRouter):
         return "\n".join((*lines, ""))
 
     def parse(self, text: str) -> FileRoutes:
-        """Parse the included file, ignoring comments and whitespace."""
+        """Parse the routes from the nginx configuration file that this router writes. Comments are ignored."""
         text = re.sub(r"^\s*#.*", "", text, flags=re.MULTILINE)
         maps = dict(re.findall(r'map\s+""\s+\$(\w+)\s*\{\s*default\s+["\']?(.*?)["\']?\s*;\s*\}', text))
         upstreams = re.findall(r"upstream\s+(\S+)\s*\{(.*?)\}", text, re.DOTALL)
@@ -87,7 +87,8 @@ class Nginx(FileRouter):
         status = response.json_or_none()
         if not response.ok or not isinstance(status, list):
             message = f"{response.place} returned HTTP {response.status} without the routing status"
-            remedy = f"add to the status server block: location = /.bluegreen {{ return 200 ${self._label}_status; }}"
+            location = f"location = /.bluegreen {{ return 200 ${self._label}_status; }}"
+            remedy = f"add this to the nginx server block that serves the router's `status` URL: {location}"
             raise PermanentBackendError(message, remedy=remedy)
         return LoadedRoutes(tuple(map(str, status)))
 
@@ -107,7 +108,7 @@ class Nginx(FileRouter):
             reason = next((line for line in stderr.splitlines() if "[emerg]" in line), stderr)
             raise PermanentBackendError(
                 f"nginx's configuration is invalid, so nothing was written: {safe_excerpt(reason)}",
-                remedy="correct it, and check it with nginx -t",
+                remedy="fix the configuration, and test it with nginx -t",
             )
         if not self._warned and (advice := _cuts_connections(stderr, result.stdout.decode(errors="replace"))):
             log.warning("router %s: each traffic switch closes clients' keep-alive connections: %s", self.name, advice)
@@ -119,7 +120,8 @@ class Nginx(FileRouter):
             os.kill(self._master().pid, signal.SIGHUP)
         except OSError as error:
             raise PermanentBackendError(
-                f"cannot reload nginx: {error.strerror}", remedy="run as root, or as the user who started nginx"
+                f"cannot reload nginx: {error.strerror}",
+                remedy="run bluegreen as root, or as the user who started nginx",
             ) from None
 
     def _master(self) -> _Master:
@@ -131,8 +133,8 @@ class Nginx(FileRouter):
             pid = 0
             title = ""
         if not title.startswith(_MASTER):
-            remedy = "start nginx on this machine, and set `pid` to the PID file in its configuration"
-            raise BackendError(f"{self._pid} does not point to a running nginx ({remedy})")
+            remedy = "start nginx on this machine, and set the router's `pid` option to the path of nginx's PID file"
+            raise BackendError(f"the PID file {self._pid} does not point to a running nginx ({remedy})")
         return _Master(pid, tuple(word for option in re.findall(r" (-[cp]) (\S+)", title) for word in option))
 
 

@@ -34,8 +34,8 @@ class LocalPlan:
 def check(rollout: Rollout, *, lowest_port: int | None = None) -> tuple[list[Problem], list[Problem]]:
     """Validate the rollout for the local backend and return (errors, warnings), without starting or changing anything.
 
-    A program that cannot start is only a warning, because it may be fixed before the release. `lowest_port` is the
-    lowest port that a Service may listen on. If it is None, the system's limit is used.
+    If the container's command cannot be run, that is only a warning, because it may be fixed before the release.
+    `lowest_port` is the lowest port that a Service may listen on. If it is None, the system's limit is used.
     """
     local_plan, findings = plan(rollout, lowest_port=lowest_port)
     folder = place("", rollout.name, rollout.namespace).folder.name
@@ -50,7 +50,10 @@ def check(rollout: Rollout, *, lowest_port: int | None = None) -> tuple[list[Pro
 
 
 def plan(rollout: Rollout, *, lowest_port: int | None = None) -> tuple[LocalPlan | None, Findings]:
-    """Return the settings for running the rollout locally, or None if it has errors, and the errors and warnings."""
+    """Return `(settings, findings)` for running the rollout on this machine.
+
+    `findings` holds the errors and warnings. `settings` is None if there are errors.
+    """
     findings = Findings()
     if rollout.workload_ref is not None:
         message = f"the local backend cannot read a pod template from a {rollout.workload_ref.kind}"
@@ -112,9 +115,9 @@ def _service(rollout: Rollout, name: str) -> Service | None:
 
 
 def _main_port(rollout: Rollout, findings: Findings) -> int | None:
-    """Return the container port that the rollout's Services target.
+    """Return the container port that the rollout's Services target, or None. Errors are added to `findings`.
 
-    Local replicas share one machine, so they cannot all listen on the container port. Each gets a unique port instead.
+    Local replicas share one machine, so the backend later replaces this port with a unique one for each replica.
     """
     containers = (rollout.template.get("spec") or {}).get("containers") or [{}]
     container: Mapping[str, JSON] = containers[0] if isinstance(containers[0], Mapping) else {}
@@ -150,8 +153,8 @@ def _listen_addresses(rollout: Rollout, findings: Findings, lowest: int) -> dict
     errors: list[tuple[FieldPath, str]] = []
     for name in configured:
         if name not in slots(rollout):
-            known = " and ".join(slots(rollout))
-            findings.refuse((*LISTEN, name), f"this rollout has no Service named {name!r}", f"its Services: {known}")
+            known = ", ".join(slots(rollout))
+            findings.refuse((*LISTEN, name), f"this rollout has no Service named {name!r}", f"choose from: {known}")
     for name in slots(rollout):
         service = _service(rollout, name)
         path: FieldPath = (*LISTEN, name) if name in configured else ("Service", name, "spec", "ports", 0, "port")
@@ -196,5 +199,5 @@ def _router_probe(rollout: Rollout, findings: Findings) -> ProbeSpec | None:
             findings.refuse(path, message, USE_A_CLUSTER)
         elif router.options:
             message = "the service router takes no options on the local backend"
-            findings.refuse((*path, "service"), message, "write service: {}")
+            findings.refuse((*path, "service"), message, "remove the options: write `service: {}`")
     return routers[0].probe

@@ -47,7 +47,7 @@ async def simulate(
 ) -> Exit:
     """Simulate one release and print a timeline of phases, traffic and replicas.
 
-    Nothing is started. Builds, routers, metrics and operators are simulated in virtual time. At the start, the
+    Nothing is deployed. Replicas, routers, metrics and user commands are simulated in virtual time. At the start, the
     manifest's template is live under the name `stable`. A revision named `next` is then released. The same seed gives
     the same output.
 
@@ -118,10 +118,10 @@ def _result_lines(trace: Trace, world: SimulatedWorld) -> Iterator[str]:
 
     facts = _result(trace, world)
     yield f"Result: {facts['phase']}" + (f": {facts['message']}" if facts["message"] else "")
-    live = f"Revision next had live traffic for {format_clock(facts['live_s'])}"
+    live = f"The new revision (next) had live traffic for {format_clock(facts['live_s'])}"
     rollback_s = facts["rollback_s"]
     yield live + (f"; the rollback took {format_clock(rollback_s)}" if rollback_s is not None else "")
     if facts["bad_live_s"]:
-        yield f"A bad build was live for {format_clock(facts['bad_live_s'])}"
+        yield f"A faulty revision had live traffic for {format_clock(facts['bad_live_s'])}"
     if facts["dark_s"]:
         yield f"Downtime: no replica served live traffic for {format_clock(facts['dark_s'])}"

@@ -28,7 +28,7 @@ _REVISIONS_MAX = 10
 def tree(view: RolloutView, now: datetime, no_supervisor: str = "") -> RenderableType:
     """Render the rollout's phase, routers, gates, revisions and replicas. Countdowns are relative to `now`.
 
-    `no_supervisor` replaces the default warning that is shown if the rollout has no supervisor.
+    A warning is shown if no process (supervisor) is reconciling the rollout. `no_supervisor` overrides its text.
     """
     root = Tree(_title(view, now), guide_style="dim")
     for notice in _notices(view, no_supervisor or no_supervisor_notice()):
@@ -129,7 +129,7 @@ def _layer(view: RolloutView, layer: LayerView) -> Text:
     traffic = view.no_traffic_text if layer.active == NO_TARGET else f"live traffic on {view.describe(layer.active)}"
     line.append(f"  {traffic}", style="not bold")
     if not layer.converged:
-        line.append("  not propagated yet", style="not bold yellow")
+        line.append("  the routing change has not propagated yet", style="not bold yellow")
     elif not layer.drained:
         line.append("  requests to another revision are still in flight", style="not bold dim")
     if layer.preview is not None:

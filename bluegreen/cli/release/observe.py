@@ -1,4 +1,4 @@
-"""Observes a rollout without reconciling it, and computes the decision that a supervisor would make."""
+"""Observes a rollout without changing it, and computes what its engine would decide next."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from bluegreen.views.rollout import RolloutView, view_of
 
 @frozen
 class RolloutState:
-    """One observation of a rollout. `decision` is what a supervisor would decide, or None if there is no record."""
+    """One observation of a rollout. `decision` is what the engine would do next, or None if there is no record."""
 
     observation: Observation
     at: datetime
@@ -36,9 +36,9 @@ class RolloutState:
     def view(self, ending: Ending = NOT_DONE) -> RolloutView:
         """Return the rollout's state for display.
 
-        Normally this is based on the stored record. If the CLI command is about to exit (`ending` has an exit code), it
-        is based on the record that the engine would save next. The exit code is derived from that record too, so the
-        two agree.
+        While the CLI command is still waiting, the state comes from the stored record. Once `ending` has an exit code,
+        the state comes from the record that the engine would save next. The exit code is based on that same record, so
+        the final output agrees with the exit code.
         """
         decided = self.decision is not None and ending.code is not None
         record = self.decision.record if self.decision and decided else self.observation.stored.record
@@ -51,10 +51,11 @@ class RolloutState:
         return ending_of(goal, self.observation.rollout, self.decision, self.observation.snapshot, self.at)
 
     def _is_saved(self, decided: Record) -> bool:
-        """Return True if the supervisor has already saved `decided`, the record that this process expects it to save.
+        """Return True if the stored record has caught up with `decided`, the record that this CLI process computed.
 
-        Only the phase, the revisions, the attempt and the pending user request are compared. A CLI command waits for
-        this before it exits, so that the user's next command does not see an older state.
+        Another process reconciles the rollout and saves the record. A CLI command waits for that save before it exits,
+        so that the user's next command does not see an older state. Only the phase, the revisions, the attempt and the
+        pending user request are compared.
         """
         stored = self.observation.stored.record
 
@@ -73,7 +74,7 @@ class RolloutReader:
         self._world = WorldReader(rollout, backend, self._clock, Tasks(backend, self._clock, lambda _outcome: None))
 
     async def read(self) -> RolloutState:
-        """Observe the rollout once. Errors from loading the record propagate."""
+        """Observe the rollout once, and return its state. An error while loading the record is raised to the caller."""
         observation = await self._world.observe()
         driver = await self._handle.driver()
         return RolloutState(observation, self._clock.now(), driver)

@@ -1,4 +1,4 @@
-"""Selects the store and the rollout that the command line names."""
+"""Finds the rollout that a CLI command refers to, in a Kubernetes cluster or a local state directory."""
 
 from __future__ import annotations
 

@@ -44,11 +44,11 @@ class SpecReader:
     async def read(
         self, api: Api, declared: Object, defaults: Sequence[Object] = (), *, own_policy: bool = True
     ) -> Loaded:
-        """Return the rollout that an object declares, with its warnings. Templates and policy are fetched from `api`.
+        """Parse the Rollout object `declared`, and return the rollout with any warnings.
 
-        `defaults` are the policies that apply where the rollout's own policy sets nothing. If `own_policy` is False,
-        the rollout's RolloutPolicy object is not fetched. Raises `SpecError` with all problems, or `BackendError` if
-        `api` fails.
+        Its AnalysisTemplates are fetched from `api`. So is its RolloutPolicy, unless `own_policy` is False. `defaults`
+        are RolloutPolicy objects that supply the settings that the rollout's own policy omits. Raises `SpecError` with
+        all problems, or `BackendError` if `api` fails.
         """
         policies = await _fetch_policies(api, declared) if own_policy else []
         objects = [_as_authored(declared), *await _fetch_templates(api, declared), *policies, *defaults]
@@ -66,8 +66,8 @@ class SpecReader:
     async def read_without_analysis(self, api: Api, declared: Object, routers: Sequence[JSON] = ()) -> Rollout:
         """Parse a Rollout object, ignoring its analysis templates and everything in its policy except the routers.
 
-        This still works when those parts are missing or invalid. If `routers` is not empty, it replaces the policy's
-        routers. Raises the same errors as `read`.
+        This works even if the ignored parts are missing or invalid. If `routers` is not empty, it replaces the policy's
+        routers. Raises `SpecError` if the rest is invalid, or `BackendError` if `api` fails.
         """
         spec = dict(declared["spec"])
         policies = [spec.pop("policy", None), *(body.get("spec") for body in await _fetch_policies(api, declared))]
@@ -82,7 +82,7 @@ class SpecReader:
         return self._parse([_as_authored({**declared, "spec": spec}), *policy_objects]).rollouts[0]
 
     def _parse(self, objects: list[Object], uid: str = "") -> Loaded:
-        """Parse the objects, or return the cached result if they are unchanged.
+        """Parse a Rollout and its related Kubernetes objects, or return the cached result if they are unchanged.
 
         `uid` is the UID of the Rollout. If given, it is the cache key, so that only one result per Rollout is kept.
         """

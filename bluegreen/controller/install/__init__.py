@@ -114,7 +114,7 @@ def _with_metadata(body: Object, namespace: str) -> Object:
 
 
 def _workload_objects(image: str, *, instance: str, watched: str) -> list[Object]:
-    """Return the Deployment, with one leader and one standby pod, and its related objects.
+    """Return the controller's Deployment, with one leader and one standby pod, and its related objects.
 
     `watched` is the only namespace that the controller watches. An empty string means all namespaces.
     """

@@ -2,7 +2,7 @@
 
 Analysis (the declaration) + measured values -> AnalysisRun (the results) -> a gate's answer
 
-Verdicts match Argo's wherever Argo's are sound. The differences are:
+Verdicts are the same as in Argo Rollouts, except for these deliberate differences:
 
 - No data, NaN or infinity, multiple series and a failed query are all treated as distinct results.
 - Terminating a run never makes it successful.

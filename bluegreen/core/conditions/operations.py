@@ -49,7 +49,9 @@ class Budget:
         """Subtract `steps` from the budget. Raises `EvaluationError` if the budget is exceeded."""
         self._left -= steps
         if self._left < 0:
-            raise EvaluationError("evaluation limit exceeded: the value is too large for this condition")
+            raise EvaluationError(
+                "evaluation limit exceeded: the condition takes too many steps; simplify it, or use a smaller result"
+            )
 
 
 def to_cel_value(value: JSON) -> Value:
@@ -145,7 +147,7 @@ def calculate(operation: str, function: Callable[..., int | float], *values: Val
 def remainder(dividend: float, divisor: float) -> int | float:
     """Return the remainder of an integer division, with the sign of the dividend."""
     if not isinstance(dividend, int) or not isinstance(divisor, int):
-        raise EvaluationError("% expects integers")
+        raise EvaluationError("the operator % expects integers")
     magnitude = abs(dividend) % abs(divisor)
     return -magnitude if dividend < 0 else magnitude
 
@@ -197,8 +199,8 @@ def item(container: Value, key: Value) -> Value:
 def convert_number(value: Value, *, whole: bool, not_finite: bool) -> Value:
     """Convert a number or a string to a double or, if `whole` is true, to an integer (truncating any fraction).
 
-    A string such as "NaN" or "Inf" is accepted only if `not_finite` is true. The caller sets that flag if the metric
-    condition calls `isNaN` or `isInf`. In any other condition, such a value could pass by accident.
+    A string such as "NaN" or "Inf" is accepted only if `not_finite` is true. The caller sets that flag if the metric's
+    condition tests for such values with `isNaN` or `isInf`. Without that test, they could pass a gate by accident.
     """
     if not isinstance(value, StringType):
         numeric = number(value, "int" if whole else "double")
@@ -253,7 +255,7 @@ def to_duration(value: Value) -> CelDuration:
     """Convert a string such as `1h30m` to a duration. Raises `EvaluationError` if it is invalid."""
     duration = parse_duration(str(value)) if isinstance(value, StringType) else None
     if duration is None:
-        raise EvaluationError(f"{describe(value)} is not a valid duration")
+        raise EvaluationError(f"{describe(value)} is not a valid duration: expected a string such as '90s' or '1h30m'")
     return duration
 
 
@@ -275,5 +277,8 @@ def aggregate(operation: str, values: Iterable[Value]) -> Value:
 
 
 def _sum_in_order(terms: Iterable[int | float]) -> int | float:
-    """Add from left to right, as expr-lang does. The rounding of the built-in sum() varies between Python versions."""
+    """Add the terms from left to right, so that floats are rounded as in Argo's expression language (expr-lang).
+
+    The built-in `sum()` is not used, because its rounding varies between Python versions.
+    """
     return reduce(operator.add, terms, 0)

@@ -38,7 +38,7 @@ class Decision:
 
 @define
 class Plan:
-    """The inputs of one decision and its result so far. A plan exists only inside one call of `decide`."""
+    """The working state of one call of `decide`: its inputs, and the record and actions that it has built so far."""
 
     rollout: Rollout
     record: Record
@@ -108,7 +108,7 @@ class Plan:
         return any(write.object.startswith("layer:") for write in self.record.outstanding)
 
     def passed(self, since: datetime, seconds: float) -> bool:
-        """Return True if `seconds` have elapsed since `since`. If not, ask to decide again when they have."""
+        """Return True if `seconds` have elapsed since `since`. If not, schedule another decision for that time."""
         try:
             due = since + timedelta(seconds=seconds)
         except OverflowError:  # beyond the largest datetime, so it is never due
@@ -121,7 +121,8 @@ class Plan:
     def in_time(self, since: datetime, seconds: float) -> bool:
         """Return True if a deadline of `seconds`, counted from `since`, has not expired yet.
 
-        If the engine started after `since`, the deadline counts from its start, so that downtime causes no timeout.
+        If the engine was started after `since`, count from that start instead. A release therefore does not time out
+        just because no engine was running.
         """
         return not self.passed(max(since, self.snapshot.running_since), seconds)
 
@@ -140,7 +141,7 @@ class Plan:
         self.record = Record(*values)  # `evolve` takes twice as long, and this runs in every decision
 
     def enter(self, phase: Phase) -> None:
-        """Set the rollout's phase (such as Paused) in the record. If the phase is the same, update its details."""
+        """Store `phase`, such as Paused with its reason and message, as the rollout's phase in the record."""
         if phase != self.record.phase:
             self.remember(phase=phase)
 
@@ -150,7 +151,7 @@ class Plan:
             self.remember(phase=evolve(self.record.phase, message=message))
 
     def note(self, what: str, *, by: str = "", why: str = "") -> None:
-        """Add an entry to the history."""
+        """Add an entry to the rollout's history in the record: `what` happened, who caused it (`by`), and `why`."""
         self.record = noted(self.record, what, self.now, by=by, why=why)
 
     def archive_runs(self, runs: Iterable[AnalysisRun]) -> None:

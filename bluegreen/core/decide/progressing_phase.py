@@ -24,7 +24,8 @@ If the stable revision is dead, the next revision does not wait for traffic to r
 """
 _PAUSED_MESSAGE = "spec.paused is set, so no promotion will start"
 _RECOVERY_ADVICE = (
-    "; live traffic is not affected. The release continues automatically if it recovers; use abort to stop it"
+    "; live traffic is not affected. The release continues automatically once the problem is resolved. "
+    "To stop the release, use abort"
 )
 
 
@@ -106,8 +107,9 @@ def _prepare(plan: Plan, current: RevisionId, stable: RevisionId | None, forced:
 def _start_failure(plan: Plan, current: RevisionId) -> str:
     """Return why the revision being released cannot start, or "" if the engine should keep trying to start it.
 
-    The engine never gives up on a revision that has served before, has live traffic, or may be needed for a rollback.
-    If the start failure dates from an earlier attempt, the revision gets one more try.
+    The result is "" unless the backend reports that the revision cannot start. Even then, the engine keeps trying if
+    the revision has served before, has live traffic, or may be needed for a rollback. If the backend's report is left
+    over from an earlier attempt, the engine tries once more.
     """
     state = plan.revisions.get(current)
     record = plan.record
@@ -129,8 +131,8 @@ def _preview_size(plan: Plan) -> int:
 def _may_prepare(plan: Plan, stable: RevisionId | None) -> bool:
     """Return True if the new revision may be scaled up now, without waiting for a rollback to the stable revision.
 
-    There is no need to wait if every observed router already routes to the stable revision. There is no point in
-    waiting if the stable revision still has no available replicas after `DEAD_AFTER_S` seconds.
+    That is normally the case once every observed router routes to the stable revision. If the stable revision has no
+    available replicas, the rollback cannot happen, so the wait ends after `DEAD_AFTER_S` seconds.
     """
     if stable is None:
         return True
@@ -162,7 +164,7 @@ def _wait_for_rollback(plan: Plan, current: RevisionId, stable: RevisionId | Non
 
 def _wait_for_replicas(plan: Plan, current: RevisionId) -> None:
     if plan.rollout.replicas == 0:
-        _keep_progressing(plan, f"spec.replicas is 0; revision {current} waits until it is raised")
+        _keep_progressing(plan, f"spec.replicas is 0; revision {current} waits until spec.replicas is raised")
         return
     if plan.workloads is None:
         _keep_progressing(plan, "cannot observe the workloads, so promotion is on hold", working=False)
@@ -226,7 +228,7 @@ def _progress_deadline_passed(plan: Plan) -> None:
 
 
 def _degrade(plan: Plan, reason: Reason, why: str, advice: str = _RECOVERY_ADVICE) -> None:
-    """Enter Degraded without ending the attempt, which continues automatically as soon as it can."""
+    """Set the phase to Degraded without failing the attempt, so that it continues once the problem is resolved."""
     phase = plan.record.phase
     if isinstance(phase, Degraded) and phase.reason is reason:
         return
@@ -285,6 +287,7 @@ def _return_to_stable(plan: Plan, stable: RevisionId) -> None:
         why = stranded(plan, stable)
         plan.set_message(f"rolling traffic back to revision {stable}" + (f"; {why}" if why else ""))
     else:
-        problem = stranded(plan, stable) or f"revision {stable} is not yet fully available with all traffic on it"
+        incomplete = f"revision {stable} is still not fully available, or does not have all live traffic"
+        problem = stranded(plan, stable) or incomplete
         why = f"after {plan.rollout.progress_deadline_seconds} s, {problem}"
-        _degrade(plan, Reason.PROGRESS_DEADLINE, why, "; the rollout continues automatically if it recovers")
+        _degrade(plan, Reason.PROGRESS_DEADLINE, why, "; the rollout continues automatically once this is resolved")

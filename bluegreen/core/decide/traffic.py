@@ -75,7 +75,7 @@ def _update_may_show(plan: Plan) -> None:
 
 
 def track(plan: Plan, target: RevisionId, *, in_turn: bool = False) -> None:
-    """Record when each router reached the `target` revision or, if it has not, since when it has been elsewhere.
+    """Store in the record, for each router, since when it has (or has not) been routing to the `target` revision.
 
     These times are used for propagation delays and for the deadline of a traffic switch.
 
@@ -146,11 +146,10 @@ def stranded(plan: Plan, stable: RevisionId) -> str:
 def bring_back(plan: Plan, target: RevisionId, *, empty_only: bool = False, but: str = "") -> None:
     """Roll live traffic back to the `target` revision on every observed router, in reverse promotion order.
 
-    The rollback waits until `target` has enough available replicas (safety rule 1 in this package's docstring). If a
-    router is not switched now, any earlier switch that may still take effect on it is cancelled.
+    The rollback waits until `target` has enough available replicas (see `bluegreen.core.decide`, rule 1). If a
+    router needs no switch or has to wait, any earlier switch that may still take effect on it is cancelled.
 
-    With `empty_only`, routers whose current revision has available replicas are skipped. The router named `but` is
-    always skipped.
+    With `empty_only`, only routers that now route to no available replica are handled. `but` names a router to skip.
     """
     for name, state in reversed(plan.layers):
         if state is None or name == but or (empty_only and _serving_replicas(plan, state.active, target)):
@@ -162,8 +161,8 @@ def bring_back(plan: Plan, target: RevisionId, *, empty_only: bool = False, but:
 def hold(plan: Plan, frozen: RevisionId) -> None:
     """Keep traffic where it is while a release is frozen, which means that it failed but is not rolled back.
 
-    A router is changed only if an external edit left it with no available replicas to route to. It is then switched to
-    the failed revision (`frozen`) if that is fully available, and otherwise to the stable revision.
+    `frozen` is the revision that failed. There is one exception: if an external edit leaves a router with no available
+    replicas, the router is switched to `frozen` if that is fully available, and otherwise to the stable revision.
     """
     stable = plan.record.stable
     fully_available = plan.available(frozen) >= max(plan.rollout.replicas, 1)
@@ -206,8 +205,9 @@ def point(plan: Plan, name: str, state: RouterState, revision: RevisionId, *, wh
 def addressable(plan: Plan, state: RouterState, revision: RevisionId, *, wholly: bool = False) -> bool:
     """Return True if the router is configured to reach the revision, so that traffic can be switched to it.
 
-    A router that needs no backends configured always is. Any other router must have a backend for the revision. If
-    replicas are reached by address, the backend must list at least one available replica, or all if `wholly` is true.
+    Some routers need a backend, such as a target group, set up for each revision. For all others the result is True.
+    If the backend is a list of replica addresses, it must include at least one of the revision's available replicas.
+    With `wholly=True`, it must include all of them.
     """
     if state.prepared is None:
         return True
@@ -309,10 +309,10 @@ def _may_go_back(plan: Plan, name: str, state: RouterState, target: RevisionId) 
 
 
 def _serving_replicas(plan: Plan, shown: Shown, target: RevisionId) -> int:
-    """Return the number of available replicas that a router's route now sends traffic to. `shown` is its destination.
+    """Return the number of available replicas behind `shown`, the current destination of a route.
 
-    `target` is the revision that the caller wants to switch the route to. It matters only if the route selects the pods
-    of all revisions at once: then only the replicas of the other revisions are counted.
+    The destination is usually one revision. If it is all pods, as for a Service with no revision in its selector, the
+    result is the total of all revisions except `target`, the one that the caller wants to switch the route to.
     """
 
     def others() -> list[RevisionState]:

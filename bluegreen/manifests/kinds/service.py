@@ -35,7 +35,7 @@ class DeclaredService:
 
 
 def service(at: Field) -> DeclaredService:
-    """Read a Service document, and report its errors."""
+    """Parse the Service manifest whose root is `at`. Errors are recorded on the fields that cause them."""
     name, namespace = name_and_namespace(at, host_name)
     values: dict[str, Any] = {}
     with suppress(Unreadable):
@@ -44,7 +44,7 @@ def service(at: Field) -> DeclaredService:
     for (number, protocol), times in Counter((port.port, port.protocol) for port in ports).items():
         if times > 1:
             label = f"port {number}" if protocol == "TCP" else f"{protocol} port {number}"
-            at.child("spec").child("ports").error(f"duplicate {label}", "remove one of them")
+            at.child("spec").child("ports").error(f"duplicate {label}", "remove the duplicate entry")
     selector = {key: value for key, value in values.get("selector", {}).items() if key != HASH_LABEL}
     return DeclaredService(at, namespace, Service(name, ports, selector))
 
@@ -58,7 +58,8 @@ def check_service(declared: DeclaredService, pod: PodTemplate, role: Mapping[str
     name = declared.service.name
     spec = declared.at.child("spec")
     if spec.child("type").value == "ExternalName":
-        spec.child("type").error(f"Service {name} selects no pods, so it cannot be switched", "use ClusterIP")
+        message = f"Service {name} is of type ExternalName and selects no pods, so it cannot route to a revision"
+        spec.child("type").error(message, "use type ClusterIP")
     for key, value in declared.service.selector.items():
         if pod.labels.get(key) != value and role.get(key) == value:
             message = (
@@ -70,7 +71,7 @@ def check_service(declared: DeclaredService, pod: PodTemplate, role: Mapping[str
             )
         elif pod.labels.get(key) != value:
             actual = f"{key}: {pod.labels[key]}" if key in pod.labels else f"no label {key}"
-            message = f"selects {key}: {value}, but the rollout's pods have {actual}"
+            message = f"the Service selects {key}: {value}, but the rollout's pods have {actual}"
             spec.child("selector").child(key).error(message, "make the selector match the pod template's labels")
     for index, port in enumerate(declared.service.ports):
         target = port.target_port

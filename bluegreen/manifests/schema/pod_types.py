@@ -97,9 +97,9 @@ def check_type(at: Field, kind: str, ancestors: tuple[_Object, ...] = ()) -> Non
 
 
 def _null_as_empty(at: Field, kind: str) -> Field:
-    """Return the null list item `at` as an empty mapping if `kind` is an object type, such as `Container`.
+    """Replace a list item (`at`) that is null with `{}`, so that it is validated like an empty object.
 
-    For any other type, return `at` unchanged.
+    This applies only if the item's type, `kind`, is an object type such as `Container`. Otherwise return `at` as it is.
     """
     return evolve(at, value={}) if kind in pod_types().fields else at
 
@@ -113,7 +113,7 @@ def _check_enum(at: Field, allowed: list[str]) -> None:
 def _check_object(at: Field, kind: str, ancestors: tuple[_Object, ...]) -> None:
     known = pod_types().fields[kind]
     if isinstance(at.value, str) and "name" in known:
-        at.fail("expected a mapping, found a string", "write {name: ...}")
+        at.fail("expected a mapping, found a string", "write the value as {name: ...}")
     ancestors = (_Object(at, known), *ancestors)
     for key in mapping(at):
         if key in known:
@@ -140,7 +140,8 @@ def _check_one_of(at: Field, kind: str, known: Mapping[str, str]) -> None:
     given = [key for key, value in at.value.items() if key in choices or (key not in known and isinstance(value, dict))]
     given = [key for key in given if at.value[key] is not None]
     if len(given) > 1 and kind in (*ONE_OF, "Volume"):
-        at.child(given[1]).error(f"may not be specified together with {given[0]}", "remove one of them", key=True)
+        remedy = f"remove either {given[0]} or {given[1]}"
+        at.child(given[1]).error(f"may not be specified together with {given[0]}", remedy, key=True)
     elif not given and kind in ONE_OF:
         at.error(f"must specify one of {', '.join(choices)}", key=True)
 
@@ -159,7 +160,7 @@ def _report_unknown(at: Field, key: str, ancestors: tuple[_Object, ...]) -> None
 def _is_misspelt(key: str, known: str) -> bool:
     """Return True if `key` is probably a misspelling of `known`, and not a field of a newer Kubernetes version.
 
-    New fields can have similar names too, such as `restartPolicyRules` next to `restartPolicy`.
+    A similar name is not enough: `restartPolicyRules`, for example, is a real field and not a typo of `restartPolicy`.
     """
     key = key.lower()
     known = known.lower()
@@ -171,9 +172,9 @@ def _location_remedy(key: str, ancestors: tuple[_Object, ...]) -> str:
     """Suggest where a misplaced field belongs: in an enclosing object, or in a direct child of one."""
     for ancestor in ancestors:
         if key in ancestor.fields:
-            return f"it belongs in {dotted(ancestor.at.path)}"
+            return f"this field belongs in {dotted(ancestor.at.path)}"
     for ancestor in ancestors:
         for sibling, kind in ancestor.fields.items():
             if key in pod_types().fields.get(kind, ()):
-                return f"it belongs in {dotted((*ancestor.at.path, sibling))}"
+                return f"this field belongs in {dotted((*ancestor.at.path, sibling))}"
     return ""

@@ -42,9 +42,13 @@ _REMEDIES = (
     ("did not find expected key", "expected another field of the mapping above", _INDENTATION),
     ("did not find expected <document start>", "unexpected content after the end of the document", _INDENTATION),
     ("block sequence entries are not allowed", "a list item cannot start here", "start the list on a new line"),
-    ("expected alphabetic or numeric", "an unquoted string cannot start with * or &", "put it in quotes"),
+    ("expected alphabetic or numeric", "an unquoted string cannot start with * or &", "put the string in quotes"),
     ("found unknown escape character", "invalid escape sequence in a double-quoted string", "use single quotes"),
-    ("found invalid Unicode character escape", "unpaired surrogate in a \\u escape", "write the character itself"),
+    (
+        "found invalid Unicode character escape",
+        "unpaired surrogate in a \\u escape",
+        "type the character, not its code",
+    ),
 )
 # Errors about an unclosed construct. They are shown at the position where the construct starts.
 _UNCLOSED_ERRORS = (
@@ -93,7 +97,7 @@ Node: TypeAlias = ScalarNode | ListNode | MapNode
 
 
 def scalar_at(root: MapNode, name: str) -> str:
-    """Return the scalar value of a top-level field, or "". Used to identify a document before it is read."""
+    """Return the text of a top-level scalar field, such as `kind`, or "". Used to identify an unvalidated document."""
     for key, value in root.pairs:
         if isinstance(key, ScalarNode) and isinstance(value, ScalarNode) and key.word == name:
             return value.word
@@ -169,12 +173,14 @@ class _Builder:
         if not isinstance(node, ScalarNode):
             self._open.append((node, anchor))
             if len(self._open) > DEPTH_MAX:
-                raise ParseError(node.mark, f"nested more than {DEPTH_MAX} levels deep", "reduce the nesting")
+                message = f"the YAML is nested more than {DEPTH_MAX} levels deep"
+                raise ParseError(node.mark, message, "reduce the nesting")
 
     def _attach(self, node: Node) -> None:
         self._count += 1
         if self._count > NODES_MAX:
-            raise ParseError(node.mark, f"more than {NODES_MAX} values in one file", "move the rollout to its own file")
+            message = f"the file is too large: more than {NODES_MAX} values"
+            raise ParseError(node.mark, message, "move the rollout to its own file")
         if not self._open:
             self._root = node
             return
@@ -189,7 +195,8 @@ class _Builder:
 
     def _resolve_alias(self, anchor: str, mark: Mark) -> Node:
         if anchor not in self._anchors:
-            raise ParseError(mark, f"the anchor &{anchor} is not defined above", "quote a string that starts with *")
+            remedy = f"define the anchor first, or put *{anchor} in quotes if it is a string and not a YAML alias"
+            raise ParseError(mark, f"the anchor &{anchor} is not defined above", remedy)
         if (node := self._anchors[anchor]) is None:
             raise ParseError(mark, f"recursive alias: *{anchor} is inside the value that &{anchor} defines")
         return node
@@ -207,8 +214,8 @@ def _tag(event: yaml.ScalarEvent | yaml.CollectionStartEvent) -> str | None:
 def _mark(event: yaml.Event) -> Mark:
     start = event.start_mark
     end = event.end_mark
-    assert start is not None, "the parser marks every event"
-    assert end is not None, "at both ends"
+    assert start is not None, "every YAML parser event has a start position"
+    assert end is not None, "every YAML parser event has an end position"
     is_word = isinstance(event, yaml.ScalarEvent | yaml.AliasEvent) and start.line == end.line
     return Mark(start.line, start.column, max(1, end.column - start.column) if is_word else 1)
 
@@ -230,7 +237,7 @@ def explain_error(error: yaml.YAMLError, source: Source) -> tuple[Mark, str, str
         if character == "\t" or re.match(r" *\t", line):
             tab = Mark(mark.line, line.index("\t"))
             return tab, "tabs cannot be used for indentation", "indent with spaces"
-        return mark, f"an unquoted string cannot start with {character}", "put it in quotes"
+        return mark, f"an unquoted string cannot start with {character}", "put the string in quotes"
     for fragment, message, remedy in _REMEDIES:
         if fragment in problem:
             return mark, message, remedy

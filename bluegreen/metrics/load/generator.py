@@ -41,8 +41,8 @@ class LoadGenerator:
     """Runs one load test.
 
     Latency is measured from when a request was due, not from when a connection became free. A stalled server therefore
-    cannot hide its delay (coordinated omission). If this process itself is late, latency is measured from when it
-    queued the request, and its own delay is reported separately.
+    cannot hide its delay (coordinated omission). If the generator itself falls behind schedule, the server is not
+    blamed: latency is measured from when the request was queued, and the generator's delay is reported separately.
 
     The timeout starts when a request is sent. A request that waits longer than the timeout for a free connection is
     not sent, and counts as an error.
@@ -163,7 +163,7 @@ _WITH_LATENCY = ("", "timeout", "unsent")
 
 
 def _error_kind(error: OSError | MalformedResponse) -> str:
-    """Return the key under which an exception is counted in the result's `errors`."""
+    """Return the category of a failed request's error. The load test's result counts errors by category."""
     match error:
         case TimeoutError():
             return "timeout"

@@ -67,17 +67,21 @@ class LoadPlan:
 
 
 def plan_of(fields: Fields) -> LoadPlan:
-    """Parse a `load` query. The plan is valid only if `fields.problems` is empty afterwards."""
+    """Parse the query of a `load` metric into the settings for a load test.
+
+    Validation errors are added to `fields.problems`. Do not use the result if there are any.
+    """
     rate = fields.number("rate", 10, least=0.1, most=RATE_MAX)
     duration_s = fields.seconds("duration", 10, least=0.1, most=DURATION_MAX_S)
     if rate * duration_s > REQUESTS_MAX:
-        fields.wrong(f"rate times duration is more than {REQUESTS_MAX} requests", "lower one of them", "rate")
+        message = f"the load test would send more than the maximum of {REQUESTS_MAX} requests"
+        fields.wrong(message, "lower `rate` or `duration`", "rate")
     service = fields.text("service")
     revision = fields.text("revision")
     if service and not _SERVICE.fullmatch(service):
         fields.wrong("expected the name of a Service", "use one of the rollout's Services", "service")
     if "service" in fields and "revision" in fields:
-        fields.wrong("service and revision are both set", "remove one of them", "revision")
+        fields.wrong("service and revision are both set", "remove either `service` or `revision`", "revision")
     seed = fields.integer("seed", 0, least=0, most=2**53)
     connections = fields.integer("connections", 50, least=1, most=CONNECTIONS_MAX)
     timeout_s = fields.seconds("timeout", 5, most=TIMEOUT_MAX_S)
@@ -99,7 +103,7 @@ def _request_kinds(fields: Fields) -> tuple[RequestKind, ...]:
         return (_request_kind(fields, None),)
     defaults = _request_kind(fields, None)
     if "path" in fields:
-        fields.wrong("path and paths are both set", "remove one of them", "path")
+        fields.wrong("path and paths are both set", "remove either `path` or `paths`", "path")
     kinds: list[RequestKind] = []
     for entry in fields.mappings("paths", most=PATHS_MAX):
         kinds.append(_request_kind(entry, defaults))
@@ -129,7 +133,7 @@ def _headers(fields: Fields) -> dict[str, str]:
         if not _TOKEN.fullmatch(name) or not value.strip().isprintable():
             fields.wrong("a header needs a name without spaces and a single-line value", "", "headers", name)
         elif name.lower() in _RESERVED_HEADERS:
-            fields.wrong("the load generator controls this header", "remove it", "headers", name)
+            fields.wrong("this header is reserved for the load generator", "remove the header", "headers", name)
     if sum(len(name) + len(value) for name, value in headers.items()) > BODY_MAX:
         fields.wrong(f"headers must not exceed {BODY_MAX} characters in total", "", "headers")
     return {name: value.strip() for name, value in headers.items()}

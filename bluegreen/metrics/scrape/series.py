@@ -68,7 +68,7 @@ def _matcher(label: str, operator: str, quoted: str) -> Matcher:
     try:
         return Matcher(label, operator, value, re.compile(value))
     except re.error as error:
-        raise ValueError(f"the pattern for {label} is not a valid regular expression") from error
+        raise ValueError(f"the pattern for the label {label} is not a valid regular expression") from error
 
 
 @frozen
@@ -143,8 +143,9 @@ class Quantile:
                 if bound is not None:
                     buckets[float(bound)] += increase / pair.seconds  # type: ignore[assignment]
         if set(buckets) == {math.inf}:
-            message = f"{self.of.name} has no buckets: the text format does not include native histogram buckets"
-            raise PermanentBackendError(message, remedy="expose classic buckets too, or use the prometheus provider")
+            message = f"{self.of.name} has no buckets except +Inf; the scrape provider cannot read native histograms"
+            remedy = "make the application expose classic histogram buckets too, or use the prometheus provider"
+            raise PermanentBackendError(message, remedy=remedy)
         result = histogram_quantile(self.quantile, buckets)
         return None if math.isnan(result) else result
 
@@ -196,7 +197,7 @@ def _matching(candidates: Iterable[Sample], of: Selector) -> Iterator[Sample]:
 
 
 def _increases(pair: Pair, of: Selector) -> Iterator[tuple[Labels, float]]:
-    """Yield the labels and the increase between two scrapes of each counter that the selector `of` matches.
+    """Yield `(labels, increase)` for each counter that the selector `of` matches, comparing the two scrapes in `pair`.
 
     A counter that is new, or that decreased because it was reset, is taken to have started from 0.
     """

@@ -1,8 +1,8 @@
 """Compiles JSONPath in both the client-go dialect that Argo uses and RFC 9535, using one RFC 9535 library.
 
-A path that is valid RFC 9535 without its braces keeps its standard meaning. Syntax that only client-go accepts is
-translated: literal keys (`{.codes.5xx}`, `{.labels.app/name}`), escaped dots, `['a.b']` for `.a.b`, several pairs of
-braces, and `{range}`. As in Argo, the first match is the result.
+The client-go (kubectl) dialect puts a path in braces. If the text inside is valid RFC 9535, it keeps its standard
+meaning. Syntax that only client-go accepts is translated: unquoted keys (`{.codes.5xx}`, `{.labels.app/name}`), escaped
+dots, `['a.b']` for `.a.b`, several pairs of braces, and `{range}`. As in Argo, the first match is the result.
 """
 
 from __future__ import annotations
@@ -66,12 +66,15 @@ def compiled(path: str) -> tuple[JSONPath, ...]:
 def _translate(path: str, standard_error: str) -> tuple[JSONPath, ...]:
     """Translate a JSONPath in the kubectl (client-go) syntax into RFC 9535 queries.
 
-    `standard_error` is the error from the earlier attempt to parse `path` as RFC 9535.
+    Raises `ValueError` if that fails. If the caller has already tried to parse `path` as RFC 9535, `standard_error` is
+    the message from that try. It is reported if the translated queries do not compile either.
     """
     translated = list[JSONPath]()
     queries = [*_queries(path if "{" in path else f"{{{path}}}")]
     if len(queries) > _QUERIES_MAX or sum(".." in query for query in queries) > 1:
-        raise ValueError("the JSONPath has too many alternatives, or uses recursive descent (..) more than once")
+        raise ValueError(
+            f"the path expands to more than {_QUERIES_MAX} queries, or uses recursive descent (..) more than once"
+        )
     try:
         for query in queries:
             translated.append(_query(query))
@@ -80,7 +83,7 @@ def _translate(path: str, standard_error: str) -> tuple[JSONPath, ...]:
     except JSONPathError as error:
         raise ValueError(standard_error or str(error).splitlines()[0]) from error
     if not translated:
-        raise ValueError("the expression contains no path")
+        raise ValueError("the expression selects no field; expected a path such as {.data.value}")
     return tuple(translated)
 
 
@@ -109,9 +112,7 @@ def _queries(template: str) -> Iterator[str]:
     """Yield the RFC 9535 queries for each `{...}` expression in a kubectl-style JSONPath template, in order."""
     before, *_ = template.partition("{")
     if before.strip():
-        raise ValueError(
-            "the path must start with {: in a JSONPath template, text before the first { is literal output"
-        )
+        raise ValueError("text before the first { is not supported; put the whole path in braces, as in {.data.value}")
     ranges = [["$"]]
     for pair in _BRACES.finditer(template):
         expression = pair[1].strip()
@@ -138,7 +139,7 @@ def _paths(bases: Sequence[str], expression: str) -> list[str]:
     while position < len(expression):
         step = _STEP.match(expression, position)
         if step is None or (step["key"] and position and not deep and expression[position] != "."):
-            raise ValueError(f"{expression[position : position + 20]!r} is not a valid path step")
+            raise ValueError(f"{expression[position : position + 20]!r} is not a valid step, such as .name or [0]")
         position = step.end()
         if step["deep"]:
             deep = ".."
@@ -146,7 +147,7 @@ def _paths(bases: Sequence[str], expression: str) -> list[str]:
             paths = [f"{path}{deep}{segment}" for segment in _segments(step) for path in paths]
             deep = ""
             if len(paths) > _QUERIES_MAX:
-                raise ValueError("the JSONPath has too many alternatives in unions such as [0,1]")
+                raise ValueError(f"unions such as [0,1] expand the path to more than {_QUERIES_MAX} queries")
     return paths
 
 

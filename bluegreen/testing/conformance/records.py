@@ -100,22 +100,22 @@ class _RecordsHarness:
         return await self.calls.done((by or self.adapter).save(*self.pair(number), if_version=version), "save")
 
     def holds(self, stored: Stored, number: int, when: str) -> None:
-        """Raise `ConformanceError` unless the loaded data (`stored`) is the sample data for attempt `number`.
+        """Raise `ConformanceError` unless `stored`, the result of a load, is the test data that `save(number)` writes.
 
-        The attempt number and the rollout are compared. `when` describes the situation in the error message.
+        The record's attempt number and the rollout are compared. `when` describes the situation in the error message.
         """
         _, rollout = self.pair(number)
         attempt = stored.record.attempt if stored.record else None
         must(attempt == number, f"{when}: expected the record of attempt {number}, got attempt {attempt}")
         must(
             stored.rollout == rollout,
-            f"{when}: expected the Rollout saved with the record, got {stored.rollout!r:.300}",
+            f"{when}: expected load() to return the Rollout saved with the record, got {stored.rollout!r:.300}",
         )
 
 
 async def _empty_store_loads_none(harness: _RecordsHarness) -> None:
     empty = await harness.load()
-    must((empty.record, empty.rollout) == (None, None), f"nothing was saved yet, but load returned {empty!r}")
+    must((empty.record, empty.rollout) == (None, None), f"nothing was saved yet, but load() returned {empty!r}")
     await harness.save(1)
     version = (await harness.load()).version
     _, rollout = harness.pair(2)
@@ -129,7 +129,7 @@ async def _loading_changes_nothing(harness: _RecordsHarness) -> None:
     version = (await harness.load()).version
     for _ in range(3):
         stored = await harness.load()
-        must(stored.version == version, f"load changed the concurrency token from {version} to {stored.version}")
+        must(stored.version == version, f"load() changed the concurrency token from {version} to {stored.version}")
         harness.holds(stored, 1, "after repeated loads")
 
 
@@ -140,7 +140,10 @@ async def _own_writes_are_seen(harness: _RecordsHarness) -> None:
         harness.holds(stored, number, "right after a save")
         saved = harness.pair(number)[0]
         must(stored.record == saved, f"the loaded record differs: saved {saved!r}, loaded {stored.record!r}")
-        must(stored.version == version, f"save returned token {version}, but load returned {stored.version}")
+        must(
+            stored.version == version,
+            f"save() returned concurrency token {version}, but the next load() returned {stored.version}",
+        )
         if harness.stage.another is not None:
             harness.holds(await harness.load(harness.stage.another), number, "on a second adapter, right after a save")
 
@@ -237,7 +240,7 @@ async def _cancelled_saves_can_be_repeated(harness: _RecordsHarness) -> None:
         number = stored.record.attempt if stored.record else -1
         harness.holds(stored, number, f"after {when} (a save must be atomic)")
         await repeated(lambda: harness.save(last))
-        harness.holds(await harness.load(), last, f"after {when} and then repeated")
+        harness.holds(await harness.load(), last, f"after {when} and the call was repeated")
     async for when in cancelled_everywhere(harness.calls, loading, "load"):
         harness.holds(await harness.load(), last, when)
 

@@ -12,7 +12,7 @@ unreachable, a write may be refused, pods may fail, and operators or other proce
 the next deadline.
 
 Safety: every decision, and every action that takes effect, is checked against the invariants.
-Liveness: from every reachable world, a single engine must settle once the faults stop.
+Liveness: from every reachable world, a single engine must reach a steady state once the faults stop.
 
 How a state is expanded
     search                   takes states breadth first, until it finds a counterexample or reaches a limit
@@ -24,23 +24,24 @@ How a state is expanded
     liveness                 runs a single engine from each new world, without faults
 
 Read `bounds` and `states` first, then the modules above in order. `canonical_records` defines which records are
-equivalent for `decide`. `counterexample` writes the path to a violation as a trace script. `coverage` counts the
-situations that the search reached.
+equivalent for `decide`. `counterexample` writes the path to a violation as a runnable test script. `coverage` counts
+the situations that the search reached.
 
 How the state space is kept small
-    An observation is a single step. Instead of splitting it, each change lets every engine that is not carrying out
-    actions have read the old value just before. This covers every order in which the parts of an observation can be
-    read. An observation is discarded when another engine saves the record, because its own save would conflict.
+    A real engine reads the record, the workloads and each router separately, but the model observes them in one step.
+    To cover every order of those reads, the model remembers the old value whenever something changes. Any engine that
+    is not carrying out actions may then see that old value, as if it had read it just before the change. An engine's
+    observation is discarded when another engine saves the record, because the first engine's save would conflict.
 
     An engine may abandon a write that is still in flight, and then observe again or crash. The write can take effect
-    at any later time; `given_up` limits how many writes are abandoned. A refused save needs no step of its own, because
-    the engine observes again, and an engine that has not observed yet is already a state.
+    at any later time; `given_up` limits how many writes are abandoned. A rejected save is not a separate step. It only
+    makes the engine observe again, which is the same state as not having observed yet.
 
 What the model leaves out (simulations cover most of these)
     - A save that succeeds but whose reply is lost, and an action that is dropped because it did not start in time.
       A crash between the save and the action is modelled.
     - Cached observations, unless `drafts` or `Guards.caches` is set.
-    - Clock jumps, connection draining, and slots with a foreign target.
+    - Clock jumps, connection draining, and routes that point to something other than the rollout's revisions.
     - External changes that edit the preview, add replicas or delete the record.
     - The operator commands pause, resume, scale and approve.
     - The details of an analysis, apart from its verdict.
@@ -79,7 +80,17 @@ def explore(
     seconds: float | None = None,
     **more: Any,
 ) -> Explored:
-    """Search every interleaving of events for the rollout, within the given bounds.
+    """Model-check a rollout: try every order of engine steps, faults and user commands, and check the invariants.
+
+    `engines` is the number of concurrent engines. `commands` lists the user commands that may be run, and `templates`
+    names the revisions to release after the first. These arguments limit how often each fault occurs in one execution:
+
+    - `crashes`: an engine crashes.
+    - `refusals`: a write is rejected.
+    - `given_up`: an engine stops waiting for a write, which can still take effect later.
+    - `blind`: a component becomes unreachable.
+    - `outsiders`: another process makes a change.
+    - `pod_failures`: pods fail.
 
     Extra keyword arguments set other fields of `Scope`. The search stops at the first invariant violation, which it
     reports with a shortest path. It also stops after `limit_states` states or after `seconds` seconds.
@@ -87,7 +98,7 @@ def explore(
     Each analysis is modelled as one measurement that passes, fails or is inconclusive. The rollout's delays are used
     unchanged, and fewer distinct delays make the search smaller.
 
-    Raises `ValueError` if the bounds are invalid, or if the first template does not settle even without faults.
+    Raises `ValueError` if the limits are invalid, or if the first deployment does not finish even without faults.
     """
     scope = Scope(
         rollout,

@@ -140,9 +140,9 @@ class RecordTable:
 
 
 def _outcome_lifetime_s(gate: Gate) -> float:
-    """Return for how many seconds the age of a gate's measurement or hook result can still affect decisions.
+    """Return the age, in seconds, beyond which a gate's measurement or hook result leads to the same decisions.
 
-    For an unknown type of gate, assume one hour.
+    The model checker treats all older results as having this age. For an unknown type of gate, it is one hour.
     """
     if isinstance(gate, Check | ManualGate | ClockGate):
         return 0.0

@@ -58,8 +58,8 @@ class DecisionInput(NamedTuple):
 
     - `workloads`: each revision's replica counts, or None if they could not be read.
     - `layers`: each router's state, or None for a router that could not be read.
-    - `outstanding`: for each router and revision, flags for the writes that the record lists as not yet confirmed.
-      `FRESH` marks a write that carries the concurrency token in the snapshot, and `STALE` one with another token.
+    - `outstanding`: bit flags for the unconfirmed writes to each router and revision. Each write is conditional on a
+      token like resourceVersion. Its flag is `FRESH` if that token matches the snapshot, and otherwise `STALE`.
     - `cached`: a bit mask that says which of the reads came from a cache.
     """
 
@@ -76,8 +76,8 @@ class DecisionInput(NamedTuple):
 class DecisionResult(NamedTuple):
     """The result of one `decide` call, in the model checker's compact form.
 
-    - `outstanding`: for each router and revision, flags for the writes that the record lists as not yet confirmed.
-      `FRESH` marks a write that carries the concurrency token in the snapshot, and `STALE` one with another token.
+    - `outstanding`: bit flags for the unconfirmed writes to each router and revision. Each write is conditional on a
+      token like resourceVersion. Its flag is `FRESH` if that token matches the snapshot, and otherwise `STALE`.
     - `wake_s`: the number of seconds until the next decision is due.
     - `broken`: a description of the first invariant that the decision violates, or "".
     """
@@ -262,11 +262,13 @@ class DecisionCache:
 
 
 def outstanding_as_seen(part: ObservedPart, now: tuple[int, ...]) -> tuple[int, ...]:
-    """Return the flags for unconfirmed writes from the viewpoint of an engine whose read may be out of date.
+    """Return which unconfirmed writes still seem able to succeed, to an engine whose read may be out of date.
 
-    A write is flagged `FRESH` if it carries its object's concurrency token (like resourceVersion), and otherwise
-    `STALE`. `now` holds these flags relative to the objects' current tokens. The result holds them relative to the
-    tokens in `part`, the engine's earlier read of one router or of the workloads.
+    Each write is conditional on a token like resourceVersion. The model checker flags it `FRESH` if that token matches
+    the router or revision being written, and `STALE` if not.
+
+    `now` holds the true flags, one entry for each router or revision. `part` is the engine's earlier read of one router
+    or of the workloads. The result holds the flags that the engine would derive from that read.
     """
     if part.outstanding is not None and part.value is not None:
         return part.outstanding

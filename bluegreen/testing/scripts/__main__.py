@@ -15,12 +15,13 @@ from bluegreen.testing.scripts.runner import difference
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Run the scripts and return the exit code.
+    """Run the rollout test scripts that are named on the command line, and return the exit code.
 
     The code is 0 if all output matches or was rewritten, 1 if any output differs, and 2 if a script cannot be run.
     """
     parser = argparse.ArgumentParser(
-        prog="python -m bluegreen.testing.scripts", description="Run trace scripts and check their output."
+        prog="python -m bluegreen.testing.scripts",
+        description="Run rollout test scripts, and compare their output with the expected output in each file.",
     )
     parser.add_argument("files", nargs="+", type=Path, metavar="FILE")
     parser.add_argument(

@@ -20,7 +20,7 @@ SETTLE_ITERATIONS: Final = 100
 
 
 async def settle() -> None:
-    """Run the event loop until all work that takes no virtual time has finished."""
+    """Yield to the event loop repeatedly, so that other tasks run as far as they can without the clock advancing."""
     for _ in range(SETTLE_ITERATIONS):
         await asyncio.sleep(0)
 
@@ -77,7 +77,8 @@ def _call_text(call: str, action: Action | None) -> str:
 class PendingCall:
     """A backend call that is waiting for permission to run.
 
-    `awaited` is True while the engine is waiting for the reply. An abandoned write may still take effect later.
+    `awaited` becomes False when the engine stops waiting for the reply, for example after a timeout. The test script
+    can still let such a write take effect later.
     """
 
     name: str
@@ -140,14 +141,14 @@ class CallScheduler:
                 self.pending.remove(call)
             raise
         if call.timed_out:
-            raise BackendError("no answer came")
+            raise BackendError("the call timed out")
         return await operation()
 
     def _note(self, text: str) -> None:
         self._transcript.note(text, self._who)
 
     async def permit(self, call: PendingCall) -> None:
-        """Let a held-back backend call run now.
+        """Run a backend call that has been waiting for the test script's permission.
 
         If the engine has stopped waiting for the call, it still takes effect, but the engine never sees the reply.
         """
@@ -165,7 +166,10 @@ class CallScheduler:
         await settle()
 
     async def time_out(self) -> None:
-        """Make the engine's held-back writes fail with a timeout. The script can still let them take effect later."""
+        """Report a timeout to the engine for each of its actions that is waiting for permission to run.
+
+        The calls stay pending, so the test script can still let them take effect later.
+        """
         for call in [call for call in self.pending if call.awaited and call.action is not None]:
             call.timed_out = True
             call.awaited = False

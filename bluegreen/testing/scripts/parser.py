@@ -1,4 +1,4 @@
-"""Parses a script into its settings, its steps, and the expected output of each step."""
+"""Parses a rollout test script into its settings, its commands, and the expected output of each command."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ MARK = "> "
 
 
 class ScriptError(Exception):
-    """A script is invalid or cannot be run. The message gives the file, the line and the valid alternatives."""
+    """Raised if a test script is invalid or cannot be run. The message gives the file, the line and the problem."""
 
     def __init__(self, path: Path, line: int, message: str) -> None:
         super().__init__(f"{path}:{line}: {message}")
@@ -21,7 +21,7 @@ class ScriptError(Exception):
 
 @frozen
 class ScriptSetting:
-    """A setting, such as `rollout: replicas 2`. Settings come before the first command."""
+    """A `key: value` line in a test script, such as `rollout: replicas 2`. Settings come before the first command."""
 
     line: int
     key: str
@@ -30,7 +30,7 @@ class ScriptSetting:
 
 @frozen
 class ScriptStep:
-    """A command's text (`words`) and the output lines that it is expected to print."""
+    """One command in a test script: its text (`words`), and the output lines that it is expected to print."""
 
     line: int
     words: str
@@ -39,7 +39,10 @@ class ScriptStep:
 
 @frozen
 class Script:
-    """A parsed script. `parts` holds the whole file in order: the steps, and all other lines as plain strings."""
+    """A parsed rollout test script.
+
+    `parts` holds the whole file in order: a `ScriptStep` for each command with its output, and other lines as strings.
+    """
 
     path: Path
     settings: tuple[ScriptSetting, ...]
@@ -51,7 +54,7 @@ class Script:
         return tuple(part for part in self.parts if isinstance(part, ScriptStep))
 
     def with_output(self, outputs: Sequence[Sequence[str]]) -> str:
-        """Return the script's text with each step's output replaced by the matching item of `outputs`."""
+        """Return the script's text with new expected output. `outputs` holds the lines for each command, in order."""
         lines: list[str] = []
         remaining = iter(outputs)
         for part in self.parts:

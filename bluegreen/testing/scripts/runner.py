@@ -1,4 +1,4 @@
-"""Runs scripts and compares their actual output with the expected output."""
+"""Runs rollout test scripts and compares their actual output with the expected output."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class Differs(AssertionError):
 
 
 def play(script: Script) -> str:
-    """Run a script and return its text with the actual output filled in. The result is deterministic.
+    """Run a test script, and return its text with each command's actual output below it. The result is deterministic.
 
     Raises `ScriptError` for a line that is invalid, or whose command is not possible at that point.
     """
@@ -46,7 +46,11 @@ async def _run_commands(script: Script, initial: Scene, commands: list[ScriptCom
 
 
 def difference(path: Path) -> tuple[str, str]:
-    """Run the script in a file. Return its updated text and a unified diff, which is empty if the output matches."""
+    """Run the test script in a file, without changing the file.
+
+    Return the script's text with the actual output in place of the expected output, and a unified diff from the file to
+    that text. The diff is empty if the output was as expected.
+    """
     text = path.read_text()
     actual = play(read(path, text))
     lines = difflib.unified_diff(

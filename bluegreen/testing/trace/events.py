@@ -1,4 +1,7 @@
-"""The data types of a trace: logged events, and the actual state of routers, revisions and the record after each."""
+"""The data types of a trace, which is the event log of a simulated release.
+
+Each event is logged with the actual state of the routers, the revisions and the record just after it.
+"""
 
 from __future__ import annotations
 
@@ -62,7 +65,10 @@ class Truth:
 
 @frozen
 class Moment:
-    """One entry of a trace: an event, who caused it, its simulated time in seconds, and the actual state after it."""
+    """One entry in a simulation's event log.
+
+    It holds the event, who caused it, the simulated time in seconds, and the actual state after the event (`truth`).
+    """
 
     number: int
     at_s: float
@@ -73,9 +79,9 @@ class Moment:
 
 @frozen
 class Turn:
-    """One reconcile pass of an engine, as logged in a test trace: the snapshot it took and the decision it made.
+    """One reconcile pass of an engine, as logged in a simulation: the snapshot it took and the decision it made.
 
-    `who` is the engine's name, `look` holds the snapshot, and `number` is the position of the decision in the trace.
+    `who` is the engine's name, `look` holds the snapshot, and `number` is the decision's position in the event log.
     """
 
     number: int
@@ -101,7 +107,7 @@ class Turn:
 class Landed:
     """An engine's action that took effect in a test, with the actual state of the backend before and after it.
 
-    `turn` holds the snapshot and the decision that led to the action. `number` is the action's position in the trace.
+    `turn` holds the snapshot and the decision that led to the action. `number` is the action's position in the log.
     """
 
     number: int

@@ -1,4 +1,4 @@
-"""Computes figures from a trace that tests can assert on, such as downtime and a revision's time with traffic."""
+"""Computes figures for test assertions, such as total downtime, from a simulation's event log (its trace)."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from bluegreen.testing.trace.events import Moment, Truth
 
 @frozen
 class Promotion:
-    """A completed release in a test trace: which revision was promoted, when, and which gates passed.
+    """A completed release in a simulation: which revision was promoted, when, and which gates passed.
 
-    The time is counted from the start of the trace's first release. If the gates were skipped, `waived` says why.
+    The time is counted from the start of the first simulated release. If the gates were skipped, `waived` says why.
     Otherwise it is empty.
     """
 
@@ -53,7 +53,7 @@ def downtime(moments: Sequence[Moment]) -> timedelta:
 
 
 def weakest(moments: Sequence[Moment]) -> int:
-    """Return the fewest available replicas that any router was sending live traffic to, at any point in the trace.
+    """Return the fewest available replicas that any router was sending live traffic to, at any point in a simulation.
 
     A router is ignored until it first serves traffic, so the first deployment does not make the result 0.
     """
@@ -75,7 +75,10 @@ def weakest(moments: Sequence[Moment]) -> int:
 
 
 def promotions(moments: Sequence[Moment]) -> list[Promotion]:
-    """Return a trace's completed releases: each time the rollout became Healthy with a new revision or attempt."""
+    """Return the completed releases in a simulation's event log.
+
+    A release is completed each time that the rollout becomes Healthy with a new revision or attempt.
+    """
     completed: list[Promotion] = []
     for before, moment in pairwise(moments):
         record = moment.truth.record

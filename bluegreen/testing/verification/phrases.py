@@ -1,4 +1,4 @@
-"""Format durations, lists and counts for a verification report."""
+"""Format durations, lists and counts for the report that `bluegreen verify` prints."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The definition of one simulated release for policy verification, and the summary of its result."""
+"""Defines the simulated releases that `bluegreen verify` runs to test a rollout's settings, and summarizes each one."""
 
 from __future__ import annotations
 
@@ -20,10 +20,11 @@ from bluegreen.testing.verification.phrases import FOREVER, span
 
 @frozen
 class Scenario:
-    """A release to simulate: a new application version (`build`), and the commands and faults that occur meanwhile.
+    """One release to simulate.
 
-    `happenings` lists those user commands and injected faults. `story` describes the scenario for the report, and
-    completes a sentence that starts with "the new build". An example is "never becomes ready".
+    `build` defines how the new application version behaves. `happenings` lists the user commands and injected faults
+    that occur during the release. `story` is a phrase such as "never becomes ready", which the report prints after the
+    words "the new build".
     """
 
     name: str
@@ -156,7 +157,7 @@ def outcome_of(
     """Summarize what happened to the new revision in a simulated release, from the simulation's log (`trace`).
 
     `released` is the new revision, and `stable` is the one that it should replace. The summary also lists violations of
-    the engine's invariants. Pass `all_invariants=False` to skip invariant 7, which requires every release to end.
+    the engine's invariants. Pass `all_invariants=False` to skip the check that the release eventually ends.
     """
     moments = trace.since_release
     began_s = moments[0].at_s

@@ -52,10 +52,10 @@ def read(values: Mapping[str, JSON]) -> AlbOptions:
     options = OptionReader(values)
     remedy = "copy it from `aws elbv2 describe-listeners`: arn:aws:elasticloadbalancing:REGION:ACCOUNT:listener/app/..."
     listener = options.required("listener", matching(_ARN, "the ARN of an Application Load Balancer listener", remedy))
-    hosts = _values(options, "hosts", _HOST, "list hosts as the listener's rules do, for example [shop.example]")
-    paths = _values(options, "paths", _PATH, "list paths as the listener's rules do, for example [/shop/*]")
+    hosts = _values(options, "hosts", _HOST, "use ALB host-header patterns, for example [shop.example]")
+    paths = _values(options, "paths", _PATH, "use ALB path patterns, for example [/shop/*]")
     if "hosts" not in options and "paths" not in options:
-        message = "hosts or paths is required, to select the rollout's requests"
+        message = "hosts or paths is required, so that the ALB knows which requests belong to this rollout"
         options.wrong(message, "for example, hosts: [shop.example]", "hosts")
     first_priority = between(
         1,
@@ -76,7 +76,7 @@ def read(values: Mapping[str, JSON]) -> AlbOptions:
     preview = _preview(options, hosts, paths)
     if sum(map(_size, preview or active)) > VALUES_MAX:
         message = f"an ALB rule allows at most {VALUES_MAX} hosts, paths and headers in total"
-        options.wrong(message, "use wildcards, such as *.shop.example", "hosts")
+        options.wrong(message, "combine entries with wildcards, such as *.shop.example", "hosts")
     endpoint = api_url(options, "endpoint", "the URL of the AWS API", default="") or None
     keys = _keys(options)
     settle_s = options.optional("settleSeconds", SETTLE_SECONDS, SETTLE_S)
@@ -110,7 +110,8 @@ def _preview(options: OptionReader, hosts: tuple[str, ...], paths: tuple[str, ..
 def _section(options: OptionReader, key: str) -> OptionReader | None:
     """Return a reader for the nested options under `key`.
 
-    If that value is not a mapping, its required fields are also reported as missing.
+    Return None if `key` is absent. If its value is not a mapping, record that problem and return an empty reader, so
+    that the required nested options are also reported as missing.
     """
     return options.section(key) or (options.nested({}, key) if key in options else None)
 
@@ -134,6 +135,6 @@ def _keys(options: OptionReader) -> tuple[SecretKeyRef, SecretKeyRef] | None:
     if key_id and secret_key:
         return key_id, secret_key
     if len(options.problems) == problems_before:
-        remedy = "set both access key fields, or remove credentials to use the default AWS credential chain"
+        remedy = "set both accessKeyId and secretAccessKey, or remove `credentials` to use AWS's default credentials"
         section.wrong(MISSING, remedy, "secretAccessKey" if key_id else "accessKeyId")
     return None

@@ -1,14 +1,14 @@
 """The rules of an ALB listener, and a compare-and-swap operation on them.
 
-AWS has no conditional writes, so the router relies on rule priorities being unique. Each `Position` has one rule at a
-fixed priority. A write replaces that rule in three steps:
+AWS has no conditional writes, so the router relies on rule priorities being unique. Each of the router's rules has a
+fixed priority (its `Position`). A write replaces such a rule in three steps:
 
     1. Create the new rule at a later priority, where the current rule shadows it.
     2. Swap the two priorities in one call. AWS rejects the call if another writer has replaced or deleted the current
        rule, because the priority is in use or the rule is not found.
     3. Delete the old rule.
 
-A replaced rule therefore never returns, however late a write lands, and the position always has a rule.
+A delayed write can therefore never bring back a replaced rule, and each position has a rule at all times.
 """
 
 from __future__ import annotations
@@ -85,22 +85,22 @@ class ListenerRules:
     owner: str
 
     def at(self, position: Position) -> ListenerRule | None:
-        """Return the rule at the priority of the router's active, preview or bookkeeping rule (`position`), or None.
+        """Return the listener rule at one of the priorities reserved for this router, or None if there is no rule.
 
-        The rule is returned even if someone else created it.
+        `position` selects the priority, such as the one for the active rule. The rule's owner is not checked.
         """
         return next((rule for rule in self.all if rule.priority == self.first + position), None)
 
     def owned(self, position: Position) -> ListenerRule | None:
-        """Return the router's active, preview or bookkeeping rule, as chosen by `position`.
+        """Return one of the listener rules that this router created. `position` says which, such as the active rule.
 
-        Return None if that rule's priority is unused, or if someone else created the rule there.
+        Return None if there is no rule at that position's priority, or if this router did not create the rule there.
         """
         rule = self.at(position)
         return rule if rule is not None and rule.tags.get(OWNER) == self.owner else None
 
     def hidden(self, position: Position) -> list[ListenerRule]:
-        """Return leftover copies of the router's active, preview or bookkeeping rule, as chosen by `position`.
+        """Return leftover copies of one of this router's listener rules. `position` says which, such as the active one.
 
         An interrupted write can leave such a copy behind. It gets no requests, because the current rule is evaluated
         first.
@@ -163,7 +163,8 @@ class Listener:
         if MANAGED in [tag["Key"] for description in response["TagDescriptions"] for tag in description["Tags"]]:
             raise PermanentBackendError(
                 "the AWS Load Balancer Controller manages this load balancer, and deletes rules that it did not create",
-                remedy="use the gatewayApi router's `pools` option, or a load balancer that no controller manages",
+                remedy="replace the alb router with the gatewayApi router and set its `pools` option, "
+                "or use a load balancer that no controller manages",
             )
         self._checked = True
 
@@ -173,7 +174,7 @@ class Listener:
             try:
                 response = await self._elb.call("describe_tags", ResourceArns=new)
             except Conflict as gone:
-                raise BackendError("the listener's rules changed while they were read") from gone
+                raise BackendError("the ALB listener's rules changed while they were being read") from gone
             for description in response["TagDescriptions"]:
                 known[description["ResourceArn"]] = {tag["Key"]: tag.get("Value", "") for tag in description["Tags"]}
         self._tags = known
@@ -186,7 +187,7 @@ class Listener:
         action: Mapping[str, Any],
         tags: Mapping[str, str] | None = None,
     ) -> None:
-        """Replace the router's active, preview or bookkeeping rule, as chosen by `position`.
+        """Create or replace one of this router's listener rules. `position` says which, such as the active rule.
 
         `seen` is the caller's earlier read of the rules. Raises `Conflict` if the rule was replaced or deleted since.
         """

@@ -14,7 +14,7 @@ _URL: Final = r"https?://(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9_.-]+)(:\d{1,5})?(/[A-Za-
 
 def api_url(options: OptionReader, key: str, description: str, default: str | None = None) -> str:
     """Read an option with the URL of an API, and strip a trailing slash. Without a default, it is required."""
-    remedy = "use a URL like https://gateway.example:8443, without a password or query string (those could leak)"
+    remedy = "use a URL like https://gateway.example:8443, with no password or query string, which could leak secrets"
     expected = matching(_URL, description, remedy)
     url: str = options.required(key, expected) if default is None else options.optional(key, expected, default)
     return url.rstrip("/")

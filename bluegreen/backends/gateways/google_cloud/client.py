@@ -69,9 +69,10 @@ class ComputeClient:
             self._raise_for_error(int(done.get("httpErrorStatusCode", 400)), errors[0].get("code", ""), errors[0])
 
     async def finish_changes(self, of: str = "") -> None:
-        """Wait for operations whose caller was cancelled or timed out. `of` limits this to the resource at one path.
+        """Wait for the Compute Engine operations that this client started but did not see finish.
 
-        Google continues such operations, so anything read before they finish may be about to change. Raises
+        Google continues an operation even if its caller was cancelled or timed out, so anything read before it finishes
+        may be about to change. If `of` is a resource path, wait only for operations on that resource. Raises
         `BackendError` if an operation does not finish in time.
         """
         for submission, path in list(self._unfinished.items()):
@@ -79,9 +80,10 @@ class ComputeClient:
                 await self._finish(submission, path)
 
     async def _finish(self, submission: asyncio.Task[Any], path: str) -> Any:
-        """Wait for a submitted Compute Engine operation to finish, and return it, or `{}` if it never started.
+        """Wait for a Compute Engine operation to finish, and return the operation.
 
-        If this wait is cancelled, the operation stays on the list that `finish_changes` waits for.
+        `submission` is the task that sends the request to start the operation. If that request failed, return `{}`. If
+        this wait is cancelled, the operation is remembered, so that `finish_changes` can wait for it later.
         """
         scope = path.split("/networkEndpointGroups/")[0].split("/urlMaps/")[0]
         await asyncio.wait([submission])
@@ -139,7 +141,7 @@ class ComputeClient:
             remedy = "grant these credentials the permissions that docs/gateways.md lists for Google Cloud"
             raise PermanentBackendError(message, remedy=remedy)
         detail = safe_excerpt(error.get("message"), token)
-        remedy = "correct the router's options, or the resources that they name"
+        remedy = "check the googleCloud router's options, and the Google Cloud resources that they refer to"
         raise PermanentBackendError(f"{message}: {detail}", remedy=remedy)
 
     async def _token(self) -> str:
@@ -177,6 +179,6 @@ def _load_credentials(key: str) -> Any:
         message = f"cannot get a Google Cloud access token: {type(error).__name__}"
         if error.retryable:
             raise BackendError(message) from None
-        remedy = "set credentials in the router's options, and check that the account is enabled"
+        remedy = "set the router's `credentials` option, and check that the service account is enabled"
         raise PermanentBackendError(message, remedy=remedy) from None
     return credentials

@@ -56,8 +56,8 @@ class JobMetric(_JobQueries):
     succeed, and `log` (the end of its newest pod's log). If the last log line is a JSON object, its fields are added.
 
     Every measurement creates a new Job. If the measurement is cancelled, the Job is deleted. After a crash, the Job
-    stops at its deadline and is deleted after its TTL. With `find_run`, the AnalysisRun owns the Job as in Argo, so
-    the Job is displayed under the run and deleted with it.
+    stops at its deadline and is deleted after its TTL. `find_run` is an optional function that looks up the
+    measurement's AnalysisRun. That run then owns the Job, as in Argo, so the Job is shown under it and deleted with it.
     """
 
     def __init__(self, api: Api, caches: Informers, rollout: Rollout, find_run: FindRun | None = None) -> None:
@@ -119,7 +119,7 @@ def _deadline_s(query: Mapping[str, JSON]) -> float:
 
 
 def _owned_by(run: Object, query: Mapping[str, JSON]) -> dict[str, Any]:
-    """Return the metadata by which Argo's clients link a Job to its AnalysisRun."""
+    """Return the labels, annotations and owner reference that make Argo's tools show a Job under its AnalysisRun."""
     metadata = run["metadata"]
     metrics = run["spec"].get("metrics") or ()
     metric = next(

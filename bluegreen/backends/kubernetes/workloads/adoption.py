@@ -1,8 +1,10 @@
 """Adopts running ReplicaSets that a Deployment left behind, or that Argo Rollouts created.
 
-Adoption restarts no pods and moves no traffic. First the ReplicaSet's template gets the revision label, so that new
-pods have it. Then its running pods get the label. Only when all pods are seen with it is the ReplicaSet labelled as
-the rollout's, which makes it a revision that routers can use. If this is interrupted, the next observation repeats it.
+Adoption restarts no pods and moves no traffic. It has three steps, which the next observation repeats if interrupted:
+
+1. Add the revision label to the ReplicaSet's template, so that new pods have the label.
+2. Add the label to the running pods.
+3. Once all pods have the label, mark the ReplicaSet as belonging to the rollout. Routers can now use it as a revision.
 """
 
 from __future__ import annotations
@@ -79,7 +81,10 @@ async def adopt_replicasets(
 
 
 def may_find_any(caches: Informers, rollout: Rollout) -> bool:
-    """Return False if the informer cache shows that there is nothing to adopt, which is the usual case."""
+    """Return True if there may be unmanaged ReplicaSets for the rollout to adopt, judging by the informer cache.
+
+    The usual result is False, which means that there are none.
+    """
     services, replica_sets = (caches.synced(kind, rollout.namespace) for kind in (SERVICE, REPLICA_SET))
     service = services and services.get(rollout.namespace, rollout.strategy.active_service)
     selector = (service["spec"].get("selector") or {}) if service else {}
@@ -102,7 +107,7 @@ async def _find_unowned(api: Api, namespace: str, selector: Mapping[str, str]) -
 
 
 async def _active_selector(api: Api, rollout: Rollout) -> tuple[Mapping[str, str], bool]:
-    """Return the active Service's selector without the revision label, and whether it has that label."""
+    """Return the active Service's selector minus the revision label, and whether the selector included that label."""
     with suppress(NotFound):
         service = await api.get(SERVICE, rollout.namespace, rollout.strategy.active_service)
         if selector := service["spec"].get("selector"):
@@ -143,6 +148,9 @@ def _is_adoptable(manager: Mapping[str, Any], rollout: Rollout) -> bool:
 
 def _managed_error(rollout: Rollout, deployment: str) -> PermanentBackendError:
     service = rollout.strategy.active_service
-    what = f"Deployment {rollout.namespace}/{deployment} manages the pods behind Service {service}"
-    remedy = f"run kubectl delete deployment {deployment} --cascade=orphan: the pods keep running, and are adopted"
-    return PermanentBackendError(f"{what}, and would undo changes to them", remedy=remedy)
+    message = (
+        f"cannot adopt the pods behind Service {service}: "
+        f"Deployment {rollout.namespace}/{deployment} still manages them, and would undo bluegreen's changes"
+    )
+    remedy = f"run kubectl delete deployment {deployment} --cascade=orphan, which leaves the pods running"
+    return PermanentBackendError(message, remedy=remedy)

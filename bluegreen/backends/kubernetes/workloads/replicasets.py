@@ -183,7 +183,7 @@ class ReplicaSets:
     async def changed(self) -> None:
         """Wait until one of the rollout's ReplicaSets, or its referenced workload, has changed.
 
-        While pods are unavailable, this also returns every `POD_POLL_S` seconds.
+        While pods are unavailable, this also returns after `POD_POLL_S` seconds, so that the caller polls the pods.
         """
         namespace = self._rollout.namespace
         ref = self._rollout.workload_ref
@@ -207,9 +207,10 @@ class ReplicaSets:
         return _Listing([*([referenced] if referenced else []), *read_revisions(bodies)], template, version)
 
     async def _read_for_write(self, rollout: Rollout, attempt: int) -> _Listing:
-        """Return the ReplicaSets to base a write on.
+        """Return the rollout's ReplicaSets, for a caller that is about to change one.
 
-        The first try (`attempt` 0) reuses the last read, if the spec is unchanged. A retry reads them again.
+        The first try (`attempt` 0) reuses the result of the last `observe`, unless the rollout's spec has changed
+        since. A retry lists the ReplicaSets again.
         """
         observed = self._observed
         self._observed = None
@@ -233,9 +234,10 @@ class ReplicaSets:
         return (await self._api.list(POD, self._rollout.namespace, labels=labels))[0]
 
     async def _write(self, known: ReplicaSetRevision, change: Mapping[str, Any]) -> bool:
-        """Apply the merge patch `change` to the revision's workload, if that is unchanged since it was read as `known`.
+        """Apply the merge patch `change` to a revision's ReplicaSet (or `workloadRef` workload).
 
-        Return False if it was deleted or changed in the meantime. A status update counts as a change.
+        `known` is that object as it was last read. If it has been changed or deleted since, write nothing and return
+        False. A status update counts as a change.
         """
         metadata = change.get("metadata", {})
         annotations = {**metadata.get("annotations", {}), **new_write()}
@@ -249,16 +251,18 @@ class ReplicaSets:
         return False
 
     def _write_error(self, revision: RevisionId) -> BackendError:
-        what = f"ReplicaSet {self._rollout.namespace}/{self._rollout.name}-{revision}"
-        why = "it keeps changing, or another rollout has a ReplicaSet with this name"
-        return BackendError(f"{what} could not be written in {MAX_WRITE_ATTEMPTS} attempts: {why}")
+        name = f"{self._rollout.namespace}/{self._rollout.name}-{revision}"
+        return BackendError(
+            f"ReplicaSet {name} could not be written in {MAX_WRITE_ATTEMPTS} attempts: "
+            "either another client keeps changing it, or another rollout has a ReplicaSet with this name"
+        )
 
 
 def _state(replica_set: ReplicaSetRevision, pods: list[Object] | None, addressed: Rollout | None) -> RevisionState:
     """Build the `RevisionState` for a ReplicaSet.
 
-    `pods` is None if listing them was unnecessary, because all are available and no addresses are needed. To include
-    the pods' addresses, pass the rollout as `addressed`. It is used to find their port.
+    `pods` may be None if all pods are available and no addresses are needed. `addressed` is the rollout if the result
+    should include the pods' addresses, and otherwise None. The rollout determines the port in those addresses.
     """
     available = replica_set.count(AVAILABLE)
     own = pods_of(replica_set, pods or ())

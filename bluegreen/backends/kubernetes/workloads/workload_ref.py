@@ -4,7 +4,7 @@ The workload's own pods count as a revision that is older than all others. If th
 until the first new revision passes every gate. They are then scaled down by the same rules as any revision.
 
 Until then, a Deployment is kept paused. Otherwise it would replace its pods as soon as its template changed, bypassing
-the gates. The revision label is put on each pod directly, because a label in the template would also replace them.
+the gates. The revision label is put on each pod directly, because adding it to the template would replace the pods too.
 
 With `scaleDown: never`, bluegreen stops managing the workload instead of scaling it down, and its pods keep running.
 With the other values, the workload is scaled down once it is not needed for a rollback. `progressively` behaves like
@@ -42,11 +42,11 @@ class ReferencedWorkload:
         self._last: Mapping[str, JSON] | None = None
 
     async def read(self, rollout: Rollout) -> tuple[Mapping[str, JSON], ReplicaSetRevision | None]:
-        """Return the pod template to release, and a revision for the pods of the `workloadRef` workload (or None).
+        """Read the workload (usually a Deployment) that `workloadRef` names, and return `(template, revision)`.
 
-        The template normally comes from that workload. If the Rollout has its own template, as it does after an undo,
-        that one is used instead. If the workload was deleted, its last known template is used. Raises
-        `PermanentBackendError` if there is no template at all.
+        `template` is the pod template to release. It is the Rollout's own if it has one, as it does after an undo.
+        Otherwise it is the workload's, or the last one seen if the workload was deleted. `revision` represents the
+        workload's own pods, or is None. Raises `PermanentBackendError` if there is no template at all.
         """
         ref = rollout.workload_ref
         if ref is None:
@@ -58,7 +58,8 @@ class ReferencedWorkload:
         template = rollout.template or self._last
         if template is None:
             message = f"{ref.kind} {rollout.namespace}/{ref.name}, the workloadRef of {rollout.name}, does not exist"
-            raise PermanentBackendError(message, remedy="recreate it, or put the pod template into the Rollout")
+            remedy = f"recreate the {ref.kind}, or put the pod template in the Rollout's spec.template"
+            raise PermanentBackendError(message, remedy=remedy)
         return template, _running_revision(rollout, ref, body) if body else None
 
     async def pause_and_label(self, workload: ReplicaSetRevision) -> bool:

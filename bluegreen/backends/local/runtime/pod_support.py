@@ -22,8 +22,8 @@ _ONE_PROCESS = "a local replica is a plain process, not a container, so this set
 _POD_SUPPORTED = {"containers", "terminationGracePeriodSeconds", "restartPolicy"}
 _POD_REFUSED = {
     "volumes": _ONE_PROCESS,
-    "initContainers": "only one container can run; do this work in a hook before the release",
-    "ephemeralContainers": "only one container can run",
+    "initContainers": "a local replica runs only one container; move the init containers' work to a hook",
+    "ephemeralContainers": "a local replica runs only one container",
     "hostAliases": _ONE_PROCESS,
     "hostname": _ONE_PROCESS,
     "subdomain": _ONE_PROCESS,

@@ -27,7 +27,10 @@ log = logging.getLogger("bluegreen")
 
 
 class DryRun:
-    """Replaces `Reconciler` in a dry run. Every reconcile starts from the object's status, since nothing is saved."""
+    """A reconciler that only logs what the controller would do for one Rollout object. It is used with `--dry-run`.
+
+    It saves nothing, so every reconcile starts again from the object's status in the cluster.
+    """
 
     def __init__(self, key: ObjectKey, shared: Dependencies) -> None:
         self._key = key
@@ -52,7 +55,7 @@ class DryRun:
             self._log((f"reject the spec: {error}",))
             return None
         if decision is None:
-            self._log(("query external routers next; the dry run skips that, so it cannot predict the next action",))
+            self._log(("query external routers; a dry run does not query them, so it cannot predict the next action",))
             return None
         self._log(tuple(action_text(action) for action in decision.actions if not isinstance(action, Cancel)))
         now = self._shared.clock.now()
@@ -67,8 +70,8 @@ class DryRun:
     async def _decide(self) -> Decision | None:
         """Return the decision that the controller would act on next, using only the informer cache.
 
-        If a decision only changes the record and has no actions, the following decision is computed from that record,
-        up to `DECISIONS_MAX` times. Returns None if one of the rollout's routers cannot be observed from the cache.
+        Decisions that only update the record are skipped, up to a limit (`DECISIONS_MAX`): the next decision is
+        computed as if that record had been saved. Returns None if a router cannot be observed from the cache.
         """
         stored = await self._records.load()
         clock = self._shared.clock

@@ -23,7 +23,7 @@ JOBS_MAX: Final = 20
 
 
 class JobAnnotations:
-    """Stores the list of hook Jobs that were started, in a Rollout object's annotations. Implements `Journal`."""
+    """Stores the list of hook Jobs that were started, in a Rollout object's annotations."""
 
     def __init__(self, api: Api, kind: Kind, namespace: str, name: str) -> None:
         self._api = api
@@ -32,7 +32,7 @@ class JobAnnotations:
         self._name = name
 
     async def read(self) -> dict[str, str]:
-        """Return the start time of each Job by name, including those that older versions stored in a ConfigMap."""
+        """Return each hook Job's start time by name, including any that an older bluegreen kept in a ConfigMap."""
         started = dict[str, str]()
         with suppress(NotFound):
             config_map = await self._api.get(CONFIG_MAP, self._namespace, f"bluegreen.jobs-{self._name}")

@@ -1,6 +1,8 @@
 """Chooses what a reconcile does after reading the cache: wait, update the status, or run an engine step.
 
-The choice is a pure function of a `Situation`. See `cached_decision` for what may be decided from the cache.
+An engine step is one pass of observing, deciding, saving the record and acting.
+
+`choose_move` makes the choice, without any I/O. See `cached_decision` for what may be decided from the cache.
 """
 
 from __future__ import annotations

@@ -51,23 +51,23 @@ async def old_versions_are_refused(harness: WorkloadsHarness) -> None:
             harness, unknown, await harness.revision(harness.a), "a concurrency token that was never issued"
         )
     never = harness.adapter.retire(await harness.name(harness.b), if_version=old, replicas=0)
-    await harness.calls.refused(never, "retire of a revision that does not exist")
+    await harness.calls.refused(never, "scaling down a revision that does not exist with retire()")
     empty = await harness.ensure(harness.b, 0)
     revision = await harness.ensure(harness.b, 0)
     early = harness.adapter.forget(empty.id, if_version=empty.version)
-    await harness.calls.refused(early, "deleting a revision that has no replicas with a stale concurrency token")
+    await harness.calls.refused(early, "forget() with a stale concurrency token, on a revision that has no replicas")
     after = await harness.revision(harness.b)
     must(after.version == revision.version, "forget() was rejected, but changed the revision's concurrency token")
 
 
-async def _must_reject(harness: WorkloadsHarness, version: str, before: RevisionState, which: str) -> None:
+async def _must_reject(harness: WorkloadsHarness, version: str, before: RevisionState, stale_token: str) -> None:
     retiring = harness.adapter.retire(before.id, if_version=version, replicas=0)
-    await harness.calls.refused(retiring, f"retire with {which}")
-    await harness.calls.refused(harness.adapter.forget(before.id, if_version=version), f"forget with {which}")
+    await harness.calls.refused(retiring, f"retire() with {stale_token}")
+    await harness.calls.refused(harness.adapter.forget(before.id, if_version=version), f"forget() with {stale_token}")
     after = await harness.revision(harness.a)
     must(
         (after.replicas, after.version) == (before.replicas, before.version),
-        f"retire with {which} was rejected, but changed the concurrency token or the replica count "
+        f"retire() or forget() with {stale_token} was rejected, but changed the revision's token or replica count "
         f"({before.replicas} before, {after.replicas} after)",
     )
 
@@ -75,17 +75,27 @@ async def _must_reject(harness: WorkloadsHarness, version: str, before: Revision
 async def own_writes_are_seen(harness: WorkloadsHarness) -> None:
     """Check that a new replica count is immediately visible to the adapter that wrote it and to a second one."""
     for rollout, replicas in ((harness.a, 2), (harness.b, 1), (harness.a, 3)):
-        must_have_replicas(await harness.ensure(rollout, replicas), replicas, f"right after ensure {replicas}")
+        must_have_replicas(
+            await harness.ensure(rollout, replicas), replicas, f"right after ensure(replicas={replicas})"
+        )
         if harness.stage.another is not None:
             revision = await harness.revision(rollout, harness.stage.another)
-            must_have_replicas(revision, replicas, f"on a second adapter, right after ensure {replicas}")
+            must_have_replicas(revision, replicas, f"on a second adapter, right after ensure(replicas={replicas})")
     for replicas in (1, 0):
-        must_have_replicas(await harness.retire(harness.a, replicas), replicas, f"right after retire to {replicas}")
-    must((await harness.revision(harness.b)).replicas == 1, "writes to one revision changed another")
+        must_have_replicas(
+            await harness.retire(harness.a, replicas), replicas, f"right after retire(replicas={replicas})"
+        )
+    must(
+        (await harness.revision(harness.b)).replicas == 1,
+        "writes to one revision changed another revision's replica count",
+    )
 
 
 async def one_of_two_wins(harness: WorkloadsHarness) -> None:
-    """Check that if two concurrent scale-downs pass the same token (like resourceVersion), exactly one succeeds."""
+    """Check that exactly one of two concurrent scale-downs succeeds if both pass the same concurrency token.
+
+    The token works like resourceVersion.
+    """
     if (another := harness.stage.another) is None:
         return
     for _ in range(5):
@@ -120,14 +130,14 @@ async def cancelled_writes_can_be_repeated(harness: WorkloadsHarness) -> None:
             len(left := (await harness.observe()).revisions) <= 1,
             f"a cancelled ensure() call left {len(left)} revisions, expected at most 1",
         )
-        must_have_replicas(await harness.ensure(harness.a, 2), 2, "after a cancelled ensure was repeated")
+        must_have_replicas(await harness.ensure(harness.a, 2), 2, "after a cancelled ensure() call was repeated")
         await harness.remove(harness.a)
     async for _ in cancelled_everywhere(harness.calls, retiring, "retire"):
         must_have_replicas(
-            await repeated(lambda: harness.retire(harness.a, 1)), 1, "after a cancelled retire was repeated"
+            await repeated(lambda: harness.retire(harness.a, 1)), 1, "after a cancelled retire() call was repeated"
         )
     async for _ in cancelled_everywhere(harness.calls, observing, "observe"):
-        must_have_replicas(await harness.revision(harness.a), 1, "after a cancelled observe")
+        must_have_replicas(await harness.revision(harness.a), 1, "after a cancelled observe() call")
     await harness.remove(harness.a)
     await _cancelled_forgets(harness)
 
@@ -165,7 +175,7 @@ async def changes_are_noticed(harness: WorkloadsHarness) -> None:
     async def ensured() -> None:
         await harness.calls.done(writer.ensure(harness.a, name, 2), "ensure")
 
-    changes: list[tuple[str, Step]] = [("a revision was ensured", ensured)]
+    changes: list[tuple[str, Step]] = [("ensure() wrote to a revision", ensured)]
     if (scale := harness.stage.scale) is not None:
         changes.append(("another client scaled a revision", lambda: scale(name, 2)))
     await no_change_is_missed(harness.calls, harness.adapter, lambda: harness.observe(harness.a), changes)
@@ -189,5 +199,7 @@ async def outages_raise_transient_errors(harness: WorkloadsHarness) -> None:
         await harness.calls.unreachable(harness.adapter.retire(revision.id, if_version=revision.version), "retire")
         await harness.calls.unreachable(harness.adapter.forget(revision.id, if_version=revision.version), "forget")
     after = await harness.revision(harness.a)
-    must(after.replicas == 1, f"failed calls changed the replica count from 1 to {after.replicas}")
+    must(
+        after.replicas == 1, f"calls that failed during an outage changed the replica count from 1 to {after.replicas}"
+    )
     must_have_replicas(await harness.ensure(harness.a, 2), 2, "after the system became reachable again")

@@ -78,7 +78,7 @@ class WorkloadsHarness:
         """
         state = await self.observe(rollout, by)
         matches = [revision for revision in state.revisions if revision.id == state.template]
-        must(len(matches) == 1, f"revision {state.template} was created, but observe lists it {len(matches)} times")
+        must(len(matches) == 1, f"revision {state.template} was created, but observe() lists it {len(matches)} times")
         return matches[0]
 
     async def ensure(self, rollout: Rollout, replicas: int, by: Workloads | None = None) -> RevisionState:

@@ -17,7 +17,10 @@ _NO_ANNOTATIONS: Final[Mapping[str, str | None]] = {}
 
 
 class IstioClient:
-    """A client for one namespace. Istio before 1.22 serves only v1beta1, which has the same schema as v1."""
+    """Reads and patches the Istio objects in one namespace.
+
+    It uses API version v1, and falls back to v1beta1 for Istio before 1.22. Both versions have the same schema.
+    """
 
     def __init__(self, api: Api, namespace: str) -> None:
         self.api = api
@@ -29,7 +32,7 @@ class IstioClient:
         return evolve(kind, version=_OLD) if self._old and kind.version == VIRTUAL_SERVICE.version else kind
 
     async def find(self, kind: Kind, name: str) -> tuple[Object | None, str]:
-        """Return an object or None, and the resourceVersion at which it was read."""
+        """Return the named Istio object (None if it does not exist), and the resourceVersion at which it was read."""
         try:
             objects, version = await self.api.list(self.kind(kind), self.namespace, fields=f"metadata.name={name}")
         except NotInstalled:
@@ -48,7 +51,7 @@ class IstioClient:
         return self.required(kind, name, (await self.find(kind, name))[0])
 
     def required(self, kind: Kind, name: str, obj: Object | None) -> Object:
-        """Return `obj`, or raise `NotFound` if it is None."""
+        """Return `obj`. If it is None, raise `NotFound` with a message that tells the user to create the object."""
         if obj is None:
             raise NotFound(f"{kind.name} {self.namespace}/{name} does not exist: create it, and the release continues")
         return obj
