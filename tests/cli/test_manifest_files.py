@@ -70,7 +70,7 @@ def test_a_manifest_is_checked_for_a_cluster_unless_it_says_otherwise() -> None:
     done = typed("lint", *all_files)
     assert "volumes" not in done.output
     assert "note: rollout.yaml,active.yaml,preview.yaml: " not in done.stderr
-    assert "checked for Kubernetes: the local backend cannot run shop as written" in done.stderr
+    assert "checked for Kubernetes only; the local backend cannot run shop as written" in done.stderr
     refused = "spec.template.spec.volumes: not supported by the local backend"
     said = typed("lint", *all_files, "--backend", "local", code=Exit.BAD_INPUT).stdout
     assert refused in said

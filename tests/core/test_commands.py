@@ -128,7 +128,7 @@ def test_asking_twice_is_asking_once(state: str, name: str) -> None:
 @pytest.mark.parametrize("name", COMMANDS)
 def test_a_command_for_another_revision_is_stale_and_names_the_one_in_progress(name: str) -> None:
     play = paused()
-    with pytest.raises(StaleCommand, match=f"the current one is revision {V2}") as caught:
+    with pytest.raises(StaleCommand, match=f"the current revision is {V2}") as caught:
         play.command(COMMANDS[name], V1)
     assert isinstance(caught.value, CommandError)
 
@@ -166,7 +166,7 @@ def test_what_is_refused_says_what_would_help() -> None:
         aborted().command(commands.promote)
     with pytest.raises(IllegalCommand, match="nothing left to approve"):
         released().command(commands.promote)
-    with pytest.raises(IllegalCommand, match="use abort to roll back, or promote --full to accept it"):
+    with pytest.raises(IllegalCommand, match="use abort to roll back, or promote --full to accept the revision"):
         frozen().command(commands.retry)
     with pytest.raises(IllegalCommand, match="only a Degraded rollout can be retried"):
         paused().command(commands.retry)

@@ -185,7 +185,7 @@ def test_an_image_for_nobody_in_particular_is_refused_with_the_names_there_are(
 
 
 def test_an_image_for_a_template_without_containers_is_refused() -> None:
-    with pytest.raises(SpecError, match="the template has: none"):
+    with pytest.raises(SpecError, match="the pod template's containers are: none"):
         Rollout("shop", BlueGreen("shop")).with_image("x")
 
 

@@ -158,7 +158,7 @@ def test_a_secret_that_is_not_there_is_an_error_before_anything_is_asked() -> No
 
 def test_without_a_place_for_secrets_it_says_which_one_is_needed() -> None:
     outcome = outcome_of(MEASURE, Echo())
-    assert "cannot read prometheus/token: no source of secrets" in outcome.error
+    assert "cannot read the secret prometheus/token: no source of secrets" in outcome.error
     assert "--secrets" in outcome.error
 
 

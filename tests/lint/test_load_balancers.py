@@ -22,7 +22,7 @@ LOSING = {
         ingress("shop", spec="ingressClassName: alb, ") + "\n---\n" + service("shop", "", f"{ALB}: ip"),
         "the gatewayApi router",
     ),
-    "a binding": (binding(""), "replace service with alb"),
+    "a binding": (binding(""), "replace the service router with the alb router"),
     "an NLB": (service("shop", BALANCER, f"{NLB}-type: external, {NLB}-nlb-target-type: ip"), "target-type: instance"),
     "an NLB in the old way": (service("shop", BALANCER, f"{NLB}-type: nlb-ip"), "target-type: instance"),
     "GKE's NEGs": (service("shop", "", """cloud.google.com/neg: '{"ingress": true}'"""), "the gatewayApi router"),

@@ -38,15 +38,15 @@ GOOD = {
 BAD = {
     "an annotation that is true": (
         "---\n---\nlabels: {app: shop}\nannotations: {prometheus.io/scrape: true}",
-        "metadata.annotations[prometheus.io/scrape]: expected a string, found true | put it in quotes",
+        "metadata.annotations[prometheus.io/scrape]: expected a string, found true | quote the value",
     ),
     "a label that is a number": (
         "---\n---\nlabels: {app: shop, version: 1.10}",
-        "metadata.labels.version: expected a string, found a number | put it in quotes",
+        "metadata.labels.version: expected a string, found a number | quote the value",
     ),
     "a variable that is a number": (
         "env: [{name: PORT, value: 8080}]",
-        "spec.containers[0].env[0].value: expected a string, found a number | put it in quotes",
+        "spec.containers[0].env[0].value: expected a string, found a number | quote the value",
     ),
     "a truth in quotes": ("tty: 'true'", 'tty: expected true or false, found the string "true" | write true, without'),
     "a number in quotes": ("---\npriority: '5'", "spec.priority: expected an integer"),
@@ -98,11 +98,11 @@ BAD = {
     ),
     "a probe that asks twice": (
         "livenessProbe: {tcpSocket: {port: 80}, httpGet: {port: 80}}",
-        "httpGet: may not be specified together with tcpSocket | remove one",
+        "httpGet: may not be specified together with tcpSocket | remove either tcpSocket or httpGet",
     ),
     "a threshold": (
         "livenessProbe: {tcpSocket: {port: 80}, successThreshold: 2}",
-        "livenessProbe.successThreshold: must be 1 for liveness and startup probes | remove it",
+        "livenessProbe.successThreshold: must be 1 for liveness and startup probes | remove this field",
     ),
     "a value and a source": (
         "env: [{name: A, value: b, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]",

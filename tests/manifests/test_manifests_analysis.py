@@ -283,7 +283,7 @@ def test_a_value_is_never_read_for_placeholders() -> None:
           provider: {web: {url: "http://{{args.other}}"}}
     """.rstrip(" ")
     assert analysis_of(block).metrics[0].success_condition == 'result == "{{args.other}}"'
-    assert "creates a new placeholder" in said_of(block.replace("http://", "http://{{args.first}}"))
+    assert "a new {{...}} placeholder" in said_of(block.replace("http://", "http://{{args.first}}"))
 
 
 @pytest.mark.parametrize(("first", "second"), [("{", "{args.token}}"), ("{{args", ".token}}")])
@@ -297,7 +297,7 @@ def test_two_values_cannot_make_a_placeholder_together(first: str, second: str) 
         - name: up
           provider: {{web: {{url: "http://{{{{args.first}}}}{{{{args.other}}}}/", token: "{{{{args.token}}}}"}}}}
     """.rstrip(" ")
-    assert "web.url: substituting an argument creates a new placeholder" in said_of(block)
+    assert "web.url: an argument's value would create a new {{...}} placeholder" in said_of(block)
 
 
 def test_a_nested_template_is_taken_once_however_often_it_is_named() -> None:

@@ -71,17 +71,17 @@ REFUSED = {
     "newRelic": (
         "result.share > 1",
         "newRelic: {profile: mine, query: FROM a SELECT b}",
-        "query its NerdGraph API with the web provider",
+        "query New Relic's NerdGraph API with the web provider",
     ),
     "wavefront": (
         "result > 1",
         "wavefront: {address: example.com, query: ts(a)}",
-        "query its REST API with the web provider",
+        "query Wavefront's REST API with the web provider",
     ),
     "skywalking": (
         "true",
         "skywalking: {interval: 3m, address: 'http://oap', query: a}",
-        "query its GraphQL API with the web provider",
+        "query SkyWalking's GraphQL API with the web provider",
     ),
     "kayenta": ("true", "kayenta: {address: 'http://kayenta', application: shop}", "compare both revisions"),
     "a plugin": ("result[0] > 1", "plugin: {argoproj-labs/sample-prometheus: {query: up}}", "available: "),

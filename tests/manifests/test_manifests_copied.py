@@ -7,11 +7,11 @@ import pytest
 from bluegreen.manifests import ManifestError, load, read_text
 
 MINIMAL = (Path(__file__).parents[2] / "examples" / "minimal.yaml").read_text()
-DELETE = "delete it, or replace it with a normal space"
+DELETE = "delete the character, or replace it with a normal space"
 NOTHING = "invisible zero width space (U+200B)"
 SPACE = "invisible non-breaking space (U+00A0)"
 WIDE = "\uff32\uff4f\uff4c\uff4c\uff4f\uff55\uff54"
-FILL = "substitute it first, for example with envsubst < FILE | bluegreen lint -f -"
+FILL = "fill in the placeholder first, for example with envsubst < FILE | bluegreen lint -f -"
 WAIT = "set autoPromotionEnabled: false to wait for approval, or autoPromotionSeconds: 60 to wait a minute"
 
 
@@ -32,7 +32,13 @@ WAIT = "set autoPromotionEnabled: false to wait for approval, or autoPromotionSe
             "delete the opening and closing fences",
         ),
         ("# A minimal", "// A minimal", (1, 1), "YAML comments cannot start with //", "use # instead"),
-        ("kind: Rollout", f"kind: {WIDE}", (3, 7), "no such kind in argoproj.io/v1alpha1", "did you mean Rollout?"),
+        (
+            "kind: Rollout",
+            f"kind: {WIDE}",
+            (3, 7),
+            "this kind does not exist in apiVersion argoproj.io/v1alpha1",
+            "did you mean Rollout?",
+        ),
         (
             "activeService: shop",
             "activeService: ${APP}-active",

@@ -120,7 +120,7 @@ def test_a_rollout_that_a_program_makes_has_its_own_values_and_the_built_in_ones
         ([policy("a", defaultFor="all")], "spec.defaultFor: expected namespace or cluster"),
         (
             [policy("a", defaultFor="cluster", hooks={})],
-            "spec.hooks: unknown field | it belongs in the policy of a single",
+            "spec.hooks: unknown field | this setting belongs in the policy of a single",
         ),
         ([policy("a", defaultFor="cluster", setleSeconds=3)], "did you mean settleSeconds?"),
         ([policy("a", defaultFor="cluster", settleSeconds=-3)], "spec.settleSeconds: -3 is too small"),
@@ -128,15 +128,16 @@ def test_a_rollout_that_a_program_makes_has_its_own_values_and_the_built_in_ones
         ([policy("a", defaultFor="cluster", metrics={"*": {"comparison": {}}})], "comparison: unknown field"),
         (
             [policy("a", defaultFor="cluster", metrics={"a" * 5000: {"onNoData": "fail"}})],
-            "bytes) | the maximum is 4096",
+            "bytes) | shorten the policy to at most 4096 bytes",
         ),
         (
             [policy("a", defaultFor="namespace"), policy("b", defaultFor="namespace")],
-            "spec.defaultFor: two defaults for namespace shops: RolloutPolicies shops/a and shops/b | remove one",
+            "spec.defaultFor: two RolloutPolicies are the default for namespace shops: shops/a and shops/b "
+            "| remove one",
         ),
         (
             [policy("a", defaultFor="cluster"), policy("b", "other", defaultFor="cluster")],
-            "spec.defaultFor: two defaults for the cluster: RolloutPolicies shops/a and other/b | keep only the one in",
+            "spec.defaultFor: two RolloutPolicies are the default for the cluster: shops/a and other/b | keep only",
         ),
     ],
 )
@@ -148,5 +149,5 @@ def test_one_default_for_each_namespace_and_one_for_the_cluster_get_along() -> N
     here, there = policy("a", defaultFor="namespace"), policy("a", "elsewhere", defaultFor="namespace")
     loaded = manifests.read_text(yaml.safe_dump_all([here, there, policy("b", defaultFor="cluster"), shop()]))
     assert [one.message for one in loaded.notes] == [
-        "RolloutPolicy a is the default for a namespace with no rollout in these files"
+        "RolloutPolicy a is a namespace default, but these files have no rollout in its namespace"
     ]

@@ -162,7 +162,7 @@ def test_a_misspelt_file_name_is_put_right(tmp_path: Path) -> None:
 
 
 def test_a_file_name_given_as_a_text_is_put_right() -> None:
-    with pytest.raises(ManifestError, match="use load_path to read files"):
+    with pytest.raises(ManifestError, match=r"call load_path\(\) to read files"):
         load("examples/minimal.yaml")
 
 
@@ -327,7 +327,7 @@ HOSTILE = {
 BOUNDS = {
     "brackets": "nested more than 100 levels deep",
     "aliases of lists of aliases": "aliases expand to more than 100000 values",
-    "aliases nested": "aliases nest this more than 100 levels deep",
+    "aliases nested": "aliases nest this value more than 100 levels deep",
     "merges of merges": "merges more than 100 mappings",
     "very many words": ": more than 100000 values",
     "repeated fields": "... and more",

@@ -63,7 +63,7 @@ MISTAKES = {
     "an image that is a number": (
         '"shop:v1"',
         "1.5",
-        "[0].image: expected a string, found a number | put it in quotes",
+        "[0].image: expected a string, found a number | quote the value",
     ),
     "both affinities": (
         "{preferredDuringScheduling",
@@ -86,8 +86,8 @@ MISTAKES = {
         "  autoPromotionEnable: 6",
         "unknown field | did you mean autoPromotionEnabled? It belongs in spec.strategy.blueGreen",
     ),
-    "a field like none": ("  replicas: 6", f"  {'x' * 100}: 6", f"spec.{'x' * 100}: unknown field | remove it"),
-    "a Service port twice": ("{port: 81}", "{port: 80}", "spec.ports: duplicate port 80 | remove one of them"),
+    "a field like none": ("  replicas: 6", f"  {'x' * 100}: 6", f"spec.{'x' * 100}: unknown field | remove this field"),
+    "a Service port twice": ("{port: 81}", "{port: 80}", "spec.ports: duplicate port 80 | remove the duplicate"),
     "a Service port in quotes": (
         "targetPort: http",
         'targetPort: "8080"',
@@ -113,7 +113,7 @@ MISTAKES = {
     "ExternalName": (
         "type: ClusterIP",
         "type: ExternalName",
-        "Service shop selects no pods, so it cannot be switched",
+        "Service shop is of type ExternalName and selects no pods, so it cannot route to a revision",
     ),
     "a Service twice": (
         "name: shop-preview, n",
@@ -134,7 +134,7 @@ MISTAKES = {
     "a policy in another namespace": (
         "{name: any, namespace: production}",
         "{name: any}",
-        "spec.rolloutRef.name: no rollout shop in namespace default | it is in namespace production",
+        "spec.rolloutRef.name: no rollout shop in namespace default | shop is in namespace production",
     ),
     "a URL that is none": ("http://127.0.0.1:8080/healthz", "http://[1", "probe.url: not a valid HTTP or HTTPS URL"),
     "a URL without a host": (
@@ -160,7 +160,11 @@ MISTAKES = {
         "service: yes!",
         "spec.routers[0].service: expected a mapping, found",
     ),
-    "very many routers": ("  - service: {}", "  - service: {}\n" * 101 + "  -", "spec.routers: more than 100 routers"),
+    "very many routers": (
+        "  - service: {}",
+        "  - service: {}\n" * 101 + "  -",
+        "spec.routers: this list has more than 100 routers",
+    ),
     "no routers": (
         EVERY_FIELD[EVERY_FIELD.index("\n  - service: {}") : EVERY_FIELD.index("  layerDeadline")],
         " []\n",
@@ -169,7 +173,7 @@ MISTAKES = {
     "an anchor that is not there": (
         "image: ",
         "image: *shop #",
-        "the anchor &shop is not defined above | quote a string that",
+        "the anchor &shop is not defined above | define the anchor first, or put *shop in quotes",
     ),
     "a merge of a word": (
         "  replicas: 6",

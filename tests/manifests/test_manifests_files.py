@@ -166,7 +166,8 @@ def test_what_names_no_namespace_is_in_the_given_one(tmp_path: Path) -> None:
     loaded = read(tmp_path, namespace="prod")
     assert (loaded.rollouts[0].namespace, len(loaded.rollouts[0].services)) == ("prod", 2)
     with pytest.raises(
-        ManifestError, match="it has no namespace, so it is in default: add namespace: prod to it, or pass -n prod"
+        ManifestError,
+        match="sets no namespace, so it is in default: add namespace: prod to the Service, or pass -n prod",
     ):
         read(tmp_path)
 

@@ -66,9 +66,9 @@ def test_a_value_that_may_be_a_secret_is_not_shown() -> None:
     ("field", "remedy"),
     [
         ("restartPolicyRulesOfTomorrow: []", "did you mean restartPolicyRules?"),
-        ("terminationGracePeriodSeconds: 60", "it belongs in spec.template.spec"),
-        ("runAsNonRoot: true", "it belongs in spec.template.spec.containers[0].securityContext"),
-        ("securityContext: {fsGroup: 1}", "it belongs in spec.template.spec.securityContext"),
+        ("terminationGracePeriodSeconds: 60", "this field belongs in spec.template.spec"),
+        ("runAsNonRoot: true", "this field belongs in spec.template.spec.containers[0].securityContext"),
+        ("securityContext: {fsGroup: 1}", "this field belongs in spec.template.spec.securityContext"),
         ("teleport: {x: 1}", ""),
     ],
 )

@@ -118,8 +118,8 @@ def test_templates_among_other_documents_are_found(path: Path) -> None:
         ({}, "pass --arg service=VALUE"),
         ({"servce": "shop"}, '--arg: no template declares the argument "servce"\n    did you mean service?'),
         ({"service": "shop", "token": "x"}, '--arg: the argument "token" is a secret'),
-        ({"service": "shop", "token": "x"}, "save it in DIRECTORY/a/b and pass --secrets DIRECTORY"),
-        ({"service": "{{args.token}}"}, "url: substituting an argument creates a new placeholder"),
+        ({"service": "shop", "token": "x"}, "save the secret in DIRECTORY/a/b and pass --secrets DIRECTORY"),
+        ({"service": "{{args.token}}"}, "url: an argument's value would create a new {{...}} placeholder"),
     ],
 )
 def test_arguments_that_do_not_fit_are_refused(args: dict[str, str], said: str, path: Path) -> None:
@@ -178,7 +178,7 @@ def test_what_a_policy_says_amiss_is_refused(more: str, said: str, path: Path) -
 @pytest.mark.parametrize(
     ("old", "new", "said"),
     [
-        ("{{args.path}}", "/{{revision}}", "url: {{revision}} needs a Rollout"),
+        ("{{args.path}}", "/{{revision}}", "url: {{revision}} has no value, because this analysis runs without"),
         (
             "{name: path, value: /}",
             "{name: path, valueFrom: {fieldRef: {fieldPath: metadata.name}}}",
@@ -190,7 +190,7 @@ def test_what_a_policy_says_amiss_is_refused(more: str, said: str, path: Path) -
         (
             "name: smoke, provider",
             "name: up, provider",
-            'two metrics of this analysis are named "up" (the other is in up)',
+            'two metrics of this analysis are named "up" (the other metric is in up)',
         ),
         ("spec: {metrics", "spec: {templates: [{templateName: smoke, clusterScope: true}], metrics", "smoke -> smoke"),
         (

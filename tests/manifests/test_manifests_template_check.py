@@ -73,7 +73,7 @@ def test_a_condition_with_an_open_argument_is_accused_of_nothing(condition: str)
         ("{{args.most}}", "{{args.mots}}", "successCondition", 'unknown argument "mots"'),
         ("failureLimit: 3", "failureLimit: many", "failureLimit", "expected an integer"),
         ("address:", "adress:", "address", "missing"),
-        ('count: "{{args.count}}"', 'count: "{{args.token}}"', "count", "is resolved at measurement time"),
+        ('count: "{{args.count}}"', 'count: "{{args.token}}"', "count", "no value until the metric is measured"),
     ],
 )
 def test_what_no_value_can_mend_is_an_error(old: str, new: str, path: str, message: str) -> None:
@@ -92,7 +92,7 @@ def test_an_argument_that_another_template_may_declare_is_warned_of() -> None:
     assert errors == ()
     assert (warning.message, warning.remedy) == (
         'the argument "zone" is not declared in this template',
-        "declare it in args",
+        "declare the argument in the template's `args`",
     )
 
 
@@ -131,8 +131,8 @@ spec:
         ("failureThreshold: 3", "did you mean failureLimit?"),
         ("iterations: 3", "did you mean count?"),
         ("failureLmit: 3", "did you mean failureLimit?"),
-        ("threshold: 99", "it belongs in successCondition, such as result[0] >= 0.99"),
-        ("onNoData: pass", "it belongs in a RolloutPolicy, under metrics and this metric's name"),
+        ("threshold: 99", "this setting belongs in successCondition, such as result[0] >= 0.99"),
+        ("onNoData: pass", "this setting belongs in a RolloutPolicy, under metrics and this metric's name"),
         ("web: {url: 'http://shop'}", "write provider: {web: ...}"),
     ],
 )
@@ -144,14 +144,14 @@ def test_a_field_of_another_tool_is_told_by_its_name_here(field: str, remedy: st
 
 def test_a_field_of_a_metric_beside_the_metrics_belongs_in_each() -> None:
     (error,), _ = checked(METRIC.replace("FIELD", "").replace("  dryRun:", "  failureLimit: 3\n  dryRun:"))
-    assert (error.path, error.remedy) == (("spec", "failureLimit"), "it belongs in an item of metrics")
+    assert (error.path, error.remedy) == (("spec", "failureLimit"), "this setting belongs in an item of metrics")
 
 
 @pytest.mark.parametrize(
     ("field", "remedy"),
     [
         ("templates: [smoke]", "write {templateName: smoke}"),
-        ("templateName: smoke", "it belongs in templates: [{templateName: NAME}]"),
+        ("templateName: smoke", "this setting belongs in templates: [{templateName: NAME}]"),
         ("args: {host: shop}", "write args: [{name: NAME, value: VALUE}]"),
     ],
 )

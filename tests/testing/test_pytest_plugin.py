@@ -95,8 +95,8 @@ def test_the_time_line_is_told_of_a_trace_that_the_message_names(tmp_path: Path)
     told = ran(tmp_path, FAILING, "--tb=short").stdout
     assert "2 failed" in told, told
     assert "AssertionError: <Trace: " in told
-    assert told.count("- time line of ") == 1, told
-    _, _, line = told.partition("- time line of trace -")
+    assert told.count("- timeline of ") == 1, told
+    _, _, line = told.partition("- timeline of trace -")
     assert "time  phase" in line
     assert "Progressing  stable        stable 3/3, v2 0/3  waiting for revision v2 to become available" in line
 

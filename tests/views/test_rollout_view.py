@@ -111,7 +111,7 @@ def test_nobody_drives_and_not_begun_are_said() -> None:
     text = drawn(view(evolve(PAUSED, current=OLD), driver=None))
     assert "No supervisor is running: crashed replicas will not be restarted. Start one with bluegreen serve" in text
     assert "The release of revision 2 (bbb) has not started yet" in text
-    assert "nothing is recorded yet" in drawn(view(None))
+    assert "no state has been saved for this rollout yet" in drawn(view(None))
 
 
 def test_a_line_for_each_change_and_none_for_what_stays() -> None:

@@ -33,7 +33,7 @@ def test_all_that_cannot_run_in_a_cluster_is_told_at_once() -> None:
     problems, warnings = kubernetes.check(rollout)
     said = [str(one) for one in problems]
     assert said[0].startswith("spec.policy.routers.1.haproxi: unknown router haproxi")
-    assert "they have no port" in said[1]
+    assert "the pods declare no port" in said[1]
     assert said[2].startswith(
         "spec.policy.hooks.0: hook migrate is a command, which would run on whichever machine runs"
     )

@@ -26,9 +26,9 @@ async def test_a_secret_is_read_anew_each_time(api: Api, namespace: str) -> None
 @pytest.mark.parametrize(
     ("name", "key", "words"),
     [
-        ("dbs", "password", r"there is no Secret .*/dbs \(create it"),
+        ("dbs", "password", r"there is no Secret .*/dbs \(create the Secret"),
         ("db", "pasword", r"has no key pasword \(did you mean password\?"),
-        ("db", "token", r"has no key token \(available: icon, password"),
+        ("db", "token", r"has no key token \(available keys: icon, password"),
         ("db", "icon", "icon of the Secret .*/db is not text"),
         ("../configmaps/db", "password", "is not a valid Secret name"),
         ("", "password", "is not a valid Secret name"),

@@ -92,8 +92,8 @@ def test_what_only_tunes_a_cluster_is_a_warning() -> None:
     ("changes", "expected"),
     [
         ({"box": {"command": None}}, [
-         f"{BOX}.command: the container has no command, and the local backend cannot run an image (add to the "
-         "RolloutPolicy's spec, with the program that the image would start: local: {command: [python, app.py]})"]),
+         f"{BOX}.command: the container has no command, and the local backend cannot run an image (name the "
+         "program to run in the RolloutPolicy's spec, for example: local: {command: [python, app.py]})"]),
         ({"services": {"shop": 8080, "shop-preview": 8080}}, [
          "Service.shop-preview.spec.ports.0.port: Services shop and shop-preview would both listen on port 8080 of "
          f"this machine ({LISTEN})"]),
@@ -105,7 +105,7 @@ def test_what_only_tunes_a_cluster_is_a_warning() -> None:
          f"({LISTEN})"]),
         ({"listen": {"shopp": "127.0.0.1:8080"}}, [
          "spec.policy.local.listen.shopp: this rollout has no Service named 'shopp' "
-         "(its Services: shop and shop-preview)"]),
+         "(choose from: shop, shop-preview)"]),
         ({"listen": {"shop": "8080"}}, [
          f"spec.policy.local.listen.shop: '8080' is not a valid address: expected host:port ({LISTEN})"]),
         ({"box": {"comand": ["x"]}}, [f"{BOX}.comand: unknown field (did you mean command?)"]),
@@ -118,7 +118,7 @@ def test_what_only_tunes_a_cluster_is_a_warning() -> None:
         ({"box": {"readinessProbe": {"httpGet": {"port": "web"}}, "ports": [{"name": "http", "containerPort": 80}]}}, [
          f"{BOX}.readinessProbe.httpGet.port: 'web' is not a port of the container; its named ports are: http"]),
         ({"pod": {"containers": [container(), container(name="b")]}}, [
-         "spec.template.spec.containers: the local backend runs exactly one container, got 2 "
+         "spec.template.spec.containers: the local backend runs exactly one container, but the pod has 2 "
          "(deploy to a cluster with --backend kubernetes)"]),
     ],
 )  # fmt: skip

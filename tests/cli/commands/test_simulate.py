@@ -26,8 +26,8 @@ def test_it_prints_a_time_line_and_what_came_of_it() -> None:
     assert first.split() == ["time", "phase", "live", "traffic", "available", "why"]
     reason = "metric success-rate expected `result[0] >= 0.99`, got 0.985"
     assert end.startswith(f"Result: Degraded: gate postPromotionAnalysis failed: {reason}")
-    assert live == "Revision next had live traffic for 1:32; the rollback took 0:00"
-    assert bad == "A bad build was live for 0:32"
+    assert live == "The new revision (next) had live traffic for 1:32; the rollback took 0:00"
+    assert bad == "A faulty revision had live traffic for 0:32"
 
 
 def test_the_same_seed_prints_the_same_bytes() -> None:

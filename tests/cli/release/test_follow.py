@@ -25,7 +25,7 @@ def test_serve_drives_what_others_declare_and_ask(cli: Cli, manifest: Manifest) 
     serve = cli.start("serve")
     eventually(lambda: driver_of(cli) == serve.pid)
     paused = cli("run", "-f", manifest.write("shop:v2", strategy=MANUAL), code=Exit.PAUSED).stdout
-    assert f"Following the supervisor of shop (process {serve.pid})" in paused
+    assert f"shop is already run by process {serve.pid}. This command shows its progress." in paused
     assert "To continue: bluegreen promote shop --revision" in paused, "as where nobody drives"
     promoted = cli("promote", "--full").stdout
     assert f"Promotion requested. The supervisor (process {serve.pid}) will act on it within a second" in promoted
@@ -64,7 +64,7 @@ def test_who_follows_takes_over_when_the_driver_is_killed(cli: Cli, manifest: Ma
     read_until(run, "0 of 1 available")
     serve.kill()
     said, _ = run.communicate(timeout=60)
-    assert f"The supervisor of shop (process {serve.pid}) stopped. This command takes over." in said
+    assert f"shop is no longer run by process {serve.pid}. This command takes over." in said
     assert run.returncode == 0
     assert manifest.live() == "shop:v2"
 

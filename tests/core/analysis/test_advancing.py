@@ -91,7 +91,7 @@ def test_the_message_of_a_run_is_that_of_what_decided_it() -> None:
     both = Analysis((metric("a", count=2), metric("b")))
     run = ended(both, {"a": [S, S], "b": [F]})
     assert run.message == "metric b expected `result[0] <= 0.1` to be false, got 0 (1 failure, limit 0)"
-    assert run.metric("a").message == "metric a: stopped because the run is Failed"
+    assert run.metric("a").message == "metric a: stopped because the analysis run ended as Failed"
     assert ended(both, {"a": [S, S], "b": [S]}).message == (
         "metric a: 2 of 2 measurements successful; metric b: 1 of 1 measurement successful"
     )

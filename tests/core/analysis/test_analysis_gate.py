@@ -83,7 +83,7 @@ def test_its_answer_is_the_verdict() -> None:
     assert isinstance(unclear, CannotSay)
     assert unclear.pause is PauseReason.INCONCLUSIVE
     assert unclear.tasks == ()
-    assert unclear.reason.startswith("analysis inconclusive: metric success-rate: [0.5]: neither ")
+    assert unclear.reason.startswith("analysis inconclusive: metric success-rate: got [0.5], which meets neither ")
     assert unclear.reason.endswith(
         "Use promote to measure again, approve --gate pre to continue, or abort to roll back"
     )

@@ -138,6 +138,6 @@ def test_hooks_are_checked_where_they_stand() -> None:
         (("hooks", "onAbort", 0, "deadlineSeconds"), "0 is too small"),
         (
             ("hooks", "onAbort", 1, "onDeadline"),
-            "an onAbort hook cannot use hold: it would block the next release after a failed one",
+            "an onAbort hook cannot use hold: a hook that never finishes would block the next release",
         ),
     ]

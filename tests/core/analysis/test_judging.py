@@ -57,10 +57,10 @@ def test_a_value_that_the_condition_cannot_be_asked_about_is_an_error_and_no_sam
 @pytest.mark.parametrize(
     ("condition", "value", "remedy"),
     [
-        ("result >= 0.9", [1.0], ". The result is a list: write result[0]"),
-        ("isNaN(result) || result >= 0.9", [1.0, 2.0], ". The result is a list: write result[0]"),
-        ("result[0] >= 0.9", 1.0, ". The result is a single number: write result"),
-        ("result[0] >= 0.9", 1, ". The result is a single number: write result"),
+        ("result >= 0.9", [1.0], ". The result is a list: in the condition, write result[0]"),
+        ("isNaN(result) || result >= 0.9", [1.0, 2.0], ". The result is a list: in the condition, write result[0]"),
+        ("result[0] >= 0.9", 1.0, ". The result is a single number: in the condition, write result without an index"),
+        ("result[0] >= 0.9", 1, ". The result is a single number: in the condition, write result without an index"),
         ("result[0].rate >= 0.9", [1.0], "cannot read key rate: 1.0 is not a map"),
         ("result.rate >= 0.9", 1.0, "cannot read key rate: 1.0 is not a map"),
         ("result[0] >= 0.9", ["one"], "these types have no common order"),
@@ -77,7 +77,11 @@ def test_a_list_and_a_single_value_are_told_apart(condition: str, value: object,
     [
         ("result == 'firing'", 1.0, "== compares a number with text"),
         ("result == true", "true", "== compares text with true or false"),
-        ("result != 10", [10.0], "!= compares a list with a number. The result is a list: write result[0]"),
+        (
+            "result != 10",
+            [10.0],
+            "!= compares a list with a number. The result is a list: in the condition, write result[0]",
+        ),
         ("result[0] == '1'", [1.0], "== compares a number with text"),
         ("10 == result", {"value": 10}, "== compares a map with a number"),
     ],
@@ -124,7 +128,7 @@ def test_its_reason_names_the_condition() -> None:
     assert of([1.0]).why.endswith("(result[0] >= 0.9)")
     assert of([0.0], metric()).why == "expected `result[0] <= 0.1` to be false, got 0"
     assert of([0.5], metric(success_condition="")).why.endswith("(result[0] <= 0.1)")
-    assert of([0.5], metric()).why == "[0.5]: neither result[0] >= 0.9 nor result[0] <= 0.1"
+    assert of([0.5], metric()).why == "got [0.5], which meets neither `result[0] >= 0.9` nor `result[0] <= 0.1`"
     assert of({"ok": True}, metric(success_condition="", failure_condition="")).why == '{"ok": true}'
 
 
@@ -132,9 +136,9 @@ def test_its_reason_names_the_condition() -> None:
 @pytest.mark.parametrize(
     ("declared", "phase", "skipped", "why"),
     [
-        (OnNoData.PASS, SUCCESSFUL, False, "no data, which is configured to pass"),
-        (OnNoData.FAIL, FAILED, False, "no data, which is configured to fail"),
-        (OnNoData.SKIP, INCONCLUSIVE, True, "no data, which is configured to be skipped"),
+        (OnNoData.PASS, SUCCESSFUL, False, "no data, which onNoData treats as a success"),
+        (OnNoData.FAIL, FAILED, False, "no data, which onNoData treats as a failure"),
+        (OnNoData.SKIP, INCONCLUSIVE, True, "no data, so the measurement is skipped, as onNoData specifies"),
         (OnNoData.INCONCLUSIVE, INCONCLUSIVE, False, "no data"),
     ],
 )
@@ -225,8 +229,8 @@ def test_several_series_have_to_agree() -> None:
     mixed = of([1.0, 0.95, 0.5])
     assert (mixed.phase, mixed.came, mixed.sample) == (INCONCLUSIVE, ResultKind.SEVERAL, True)
     assert mixed.why == (
-        "got 3 series, but the condition reads only the first: 1 Failed, 2 Successful. "
-        "Aggregate them, or test all in the condition"
+        "got 3 series with different verdicts (1 Failed, 2 Successful), but the condition reads only the first. "
+        "Aggregate the series in the query, or test all of them in the condition"
     )
 
 

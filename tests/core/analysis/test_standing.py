@@ -55,7 +55,7 @@ def test_no_data_that_is_declared_to_fail_fails() -> None:
     failing = metric(count=2, on_no_data=OnNoData.FAIL)
     result = result_of(failing, N)
     assert result.phase is FAILED
-    assert result.message == "metric success-rate: no data, which is configured to fail (1 failure, limit 0)"
+    assert result.message == "metric success-rate: no data, which onNoData treats as a failure (1 failure, limit 0)"
 
 
 GUARDED: dict[str, Any] = {"success_condition": "len(result) == 0 || result[0] >= 0.9", "failure_condition": ""}
@@ -152,7 +152,7 @@ def test_errors_have_a_time_of_their_own() -> None:
     patient = metric(consecutive_error_limit=99, error_backoff_seconds=10, error_total_seconds=25)
     result = result_of(patient, *[E] * 9)
     assert (result.phase, result.taken) == (ERROR, 3)
-    assert result.message == "metric success-rate: HTTP 503 (only errors for 30 s)"
+    assert result.message == "metric success-rate: HTTP 503 (every measurement has ended in an error for 30 s)"
     assert result.error_since == at(0)
 
 

@@ -118,7 +118,7 @@ def test_a_stack_that_is_nearly_used_up_is_a_fault_and_no_crash() -> None:
 
     depth = len(_frames())
     down(sys.getrecursionlimit() - depth - 60)
-    assert faults == [Fault("the condition is nested too deeply for the remaining Python stack")]
+    assert faults == [Fault("the condition is nested too deeply: evaluating it exceeded Python's recursion limit")]
 
 
 def _frames() -> list[Any]:

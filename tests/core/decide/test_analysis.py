@@ -195,7 +195,7 @@ def test_the_first_metric_to_fail_stops_the_others() -> None:
     stopped = run_of(play).metric("a")
     assert (stopped.phase, stopped.message) == (
         AnalysisPhase.INCONCLUSIVE,
-        "metric a: stopped because the run is Failed",
+        "metric a: stopped because the analysis run ended as Failed",
     )
 
 

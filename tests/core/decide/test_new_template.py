@@ -118,7 +118,7 @@ def test_the_stable_template_again_is_degraded_once_it_takes_too_long_and_goes_o
     assert play.reason is Reason.PROGRESS_DEADLINE
     said = (
         f"after 60 s, revision {V1} has nothing available, so router outer cannot be rolled back to it; "
-        "the rollout continues automatically if it recovers"
+        "the rollout continues automatically once this is resolved"
     )
     assert play.phase(Degraded).message == said
     play.world.recover(V1)
@@ -134,7 +134,7 @@ def test_the_stable_template_again_is_degraded_while_it_lacks_replicas_for_too_l
     play.world.fail(V1, 1)
     play.apply("v1")
     play.go(61)
-    said = f"after 60 s, revision {V1} is not yet fully available with all traffic on it"
+    said = f"after 60 s, revision {V1} is still not fully available, or does not have all live traffic"
     assert play.phase(Degraded).message.startswith(said)
     play.world.recover(V1)
     play.go(1)

@@ -112,7 +112,7 @@ class Resigned(MemoryRouter):
 SLY = (
     Wrong(Resigned, ERRORS, "expected a transient error, got the permanent"),
     Wrong(Marking, OLD, "was rejected, but changed the concurrency token", {EDITS}),
-    Wrong(Sly, OLD, "was rejected: expected active to route to", {EDITS, ONE_WINS}),
+    Wrong(Sly, OLD, "was rejected: expected the active route to point to", {EDITS, ONE_WINS}),
     Wrong(Unseeing, EDITS, "after another client edited the route"),
     Wrong(Dark, MOVES, "after prepare() was called without the revision that the route points to"),
     Wrong(Unsaid, ERRORS, "point while the system is unreachable: expected BackendError, but the call returned"),

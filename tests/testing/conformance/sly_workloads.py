@@ -172,18 +172,18 @@ class Unfelt(MemoryWorkloads):
 
 
 SLY = (
-    Wrong(Leaving, ENSURE, "ensure was rejected, but still created a revision"),
-    Wrong(Idle, ENSURE, "ensure of an existing revision after the template changed: expected replicas=2"),
-    Wrong(Hasty, FORGET, "after a rejected forget: expected replicas=1", {ERRORS}),
+    Wrong(Leaving, ENSURE, "ensure() raised an error, but still created a revision"),
+    Wrong(Idle, ENSURE, "ensure() for an existing revision after the template changed: expected replicas=2"),
+    Wrong(Hasty, FORGET, "after forget() refused to delete the revision: expected replicas=1", {ERRORS}),
     Wrong(Sweeping, FORGET, "of two revisions must leave only the other, but left []", {ORDINALS}),
-    Wrong(Backwards, ORDINALS, "ordinals must increase, but"),
+    Wrong(Backwards, ORDINALS, "(ordinals) must increase, but"),
     Wrong(Portless, TOLD, "addresses must have the form host:port"),
     Wrong(Sharing, TOLD, "two revisions share an address"),
     Wrong(Declared, TOLD, "reports the wrong template"),
-    Wrong(Indifferent, OLD, "retire of a revision that does not exist: expected Conflict"),
+    Wrong(Indifferent, OLD, "scaling down a revision that does not exist with retire(): expected Conflict"),
     Wrong(Marking, OLD, "was rejected, but changed"),
     Wrong(Possessive, OLD, "from before an external edit: expected Conflict"),
     Wrong(Neighbourly, SEEN, "writes to one revision changed another", {FORGET}),
     Wrong(Unsaid, ERRORS, "retire while the system is unreachable: expected BackendError, but the call returned"),
-    Wrong(Unfelt, ERRORS, "failed calls changed the replica count from 1 to 2"),
+    Wrong(Unfelt, ERRORS, "failed during an outage changed the replica count from 1 to 2"),
 )

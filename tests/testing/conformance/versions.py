@@ -82,5 +82,5 @@ NEWER_RECORDS = Wrong(
     NewerRecords, OLD_RECORD, "save with a stale concurrency token: expected RecordConflict, but the call returned"
 )
 NEWER_WORKLOADS = Wrong(
-    NewerWorkloads, OLD_REVISION, "retire with a concurrency token that was never issued: expected Conflict"
+    NewerWorkloads, OLD_REVISION, "retire() with a concurrency token that was never issued: expected Conflict"
 )

@@ -345,9 +345,11 @@ EMPTY = "a preview shows nothing when it is asked to, or refuses"
 ONE_SLOT = "a write moves one slot, and the other stays"
 
 WRONG = (
-    Wrong(Stamping, LOOK, "observe changed", {OLD, EDITS}),
-    Wrong(Both, ONE_SLOT, "after only active was changed: expected preview to route to", {CANCELLED}),
-    Wrong(Cached, SEEN, "on a second adapter, right after a write", {EDITS, ERRORS}),
+    Wrong(Stamping, LOOK, "observe() must be read-only", {OLD, EDITS}),
+    Wrong(
+        Both, ONE_SLOT, "after only the active route was changed: expected the preview route to point to", {CANCELLED}
+    ),
+    Wrong(Cached, SEEN, "when read through a second adapter right after a write", {EDITS, ERRORS}),
     Wrong(Hashing, NEW, "a concurrency token of the active route was reused", {OLD}),
     Wrong(Unmoved, NEW, "or a write did not change it"),
     Wrong(
@@ -356,20 +358,20 @@ WRONG = (
     Wrong(Terse, OLD, "'412' is too short", {EDITS}),
     Wrong(Possessive, EDITS, "expected Conflict"),
     Wrong(Racing, ONE_WINS, "both succeeded"),
-    Wrong(Moving, MOVES, "]: expected preview to route to", {STAYS}),
+    Wrong(Moving, MOVES, "]: expected the preview route to point to", {STAYS}),
     Wrong(Hoarding, ONLY, "prepare() must keep backends for exactly the given revisions", {STAYS}),
     Wrong(Adding, ONLY, "prepare() must keep backends for exactly the given revisions"),
     Wrong(Literal, STAYS, "prepare() must keep the backends that the active and preview routes use", {MOVES}),
     Wrong(Never, CONVERGED, "expected the router to converge", {MOVES, DRAINED, EMPTY}),
     Wrong(Boasting, CONVERGED, "but revision None served the request", {MOVES}),
-    Wrong(Careless, DRAINED, "but observe reports drained"),
-    Wrong(Mistaken, DRAINED, "but observe reports requests only for []"),
+    Wrong(Careless, DRAINED, "but observe() reports drained=True"),
+    Wrong(Mistaken, DRAINED, "but observe() reports in-flight requests only for []"),
     Wrong(Undrained, DRAINED, "expected the router to report drained"),
     Wrong(Locking, CANCELLED, "timed out: point active"),
     Wrong(Detached, CANCELLED, "tasks are still running"),
     Wrong(Stubborn, CANCELLED, "ignored the cancellation"),
     Wrong(Halfway, CANCELLED, "must not change the other route"),
-    Wrong(Emptied, EMPTY, "): expected preview to route to"),
+    Wrong(Emptied, EMPTY, "): expected the preview route to point to"),
     Wrong(Lingering, EMPTY, "still serves preview requests"),
     Wrong(Deaf, CHANGED, "timed out: changed()"),
     Wrong(Unable, ERRORS, "but the call returned RouterState"),

@@ -113,4 +113,4 @@ def test_drafts_do_harm_once_another_engine_has_saved() -> None:
     found = explored(ONE_LAYER, drafts=True, guards=Guards(drafts_are_followed=False), **RETRIED)
     assert found.violation is not None, f"nothing in {found.states} states"
     assert "invariant 3" in found.violation.harm
-    assert " saves a draft from its cache of " in found.violation.script()
+    assert " saves a decision based on its stale cache of " in found.violation.script()

@@ -77,5 +77,5 @@ def test_a_bound_that_there_is_not_is_refused(bounds: dict[str, Any], words: str
 
 
 def test_a_beginning_that_is_never_reached_is_refused() -> None:
-    with pytest.raises(ValueError, match="does not reach the starting point 'promoted'"):
+    with pytest.raises(ValueError, match="cannot start the search at begins='promoted'"):
         explored(quick(auto_promotion_enabled=False), begins="promoted")

@@ -53,7 +53,7 @@ def test_engines_with_all_rules_go_another_way_or_come_to_no_harm(name: str) -> 
 def test_the_script_says_what_was_found_and_begins_where_the_search_began() -> None:
     script, _ = found_without("retry at any time")
     head, _, steps = script.partition("\n\n")
-    assert head.startswith("# A search found: invariant 4: an engine promoted v2 on router edge in attempt 2")
+    assert head.startswith("# The model checker found: invariant 4: an engine promoted v2 on router edge in attempt 2")
     assert "rollout: layers edge mesh, replicas 1, " in head
     assert steps.splitlines()[-1] == "> check"
     assert all(line.startswith("> ") for line in steps.splitlines())

@@ -142,7 +142,7 @@ BUGS: dict[str, tuple[Bug, dict[str, Any], dict[str, Any], str]] = {
         lambda: plant("traffic.settle_writes", _only_the_first_attempt),
         {"layers": ("edge",)},
         {},
-        "invariant 7: a single engine never settles",
+        "invariant 7: a single engine never finishes the rollout, even without faults",
     ),
 }
 
@@ -168,7 +168,7 @@ def test_an_end_that_never_comes_is_told_with_what_one_engine_does_by_itself() -
 def test_a_rollout_that_does_not_even_begin_is_refused() -> None:
     with (
         plant("traffic.settle_writes", _nothing_ends),
-        pytest.raises(ValueError, match="does not settle even without faults"),
+        pytest.raises(ValueError, match="never finishes even without faults"),
     ):
         explored(quick(layers=("edge",)))
 
@@ -188,7 +188,7 @@ def test_the_script_of_a_counterexample_is_in_the_words_of_scripts() -> None:
     lines = [line.removeprefix("> ") for line in steps.splitlines()]
     assert [line for line in lines if not LINES.fullmatch(line)] == []
     assert head.splitlines()[:2] == [
-        f"# A search found: {found.violation.harm}",
+        f"# The model checker found: {found.violation.harm}",
         "# routers edge, mesh; replicas 1; v1 is Healthy, and v2 was applied",
     ]
     assert lines[:5] == ["edge needs no preparing", "mesh needs no preparing", "engine A", "engine B", "apply v2"]

@@ -107,11 +107,11 @@ def test_metrics_hooks_and_gates_are_said_in_a_few_words() -> None:
         (["> A looks"], "a.txt:1: the script cannot run engine A step by step; start it with `engine A` first"),
         (
             ["> engine A", "> A does point service at v2"],
-            "a.txt:2: engine A is not waiting to point service at v2; its waiting actions are: (none)",
+            "a.txt:2: `point service at v2` is not a pending action of engine A; pending actions: (none)",
         ),
         (
             ["> engine A", "> A looks at moon"],
-            "a.txt:2: engine A is not waiting to look at moon; its waiting reads are: look at",
+            "a.txt:2: `look at moon` is not a pending read of engine A; pending reads: look at",
         ),
         (["> crash during save"], "a.txt:1: expected `crash before` or `crash after`, got `crash during`"),
         (

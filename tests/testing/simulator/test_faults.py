@@ -82,7 +82,7 @@ def test_what_metrics_say_of_a_live_build_is_what_is_said_of_live_ones() -> None
 
 
 def test_two_different_builds_of_one_name_are_refused() -> None:
-    with pytest.raises(ValueError, match="two different builds are named 'x'"):
+    with pytest.raises(ValueError, match="two different Build objects are named 'x'"):
         SimulatedWorld.of(R, Build("x", metrics=steady(1.0)), Build("x"))
 
 

@@ -156,7 +156,7 @@ def test_hooks_that_fail_fail_the_release() -> None:
         trace = released(on=on, build=Build("v2", hooks_fail=failing))
         assert isinstance(trace.phase, Degraded)
         assert blamed in trace.phase.message
-        assert "the step failed" in trace.phase.message
+        assert "simulated hook failure" in trace.phase.message
 
 
 def test_builds_are_released_one_after_another() -> None:

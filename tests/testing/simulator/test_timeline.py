@@ -66,7 +66,11 @@ def test_nothing_is_said_twice() -> None:
 
 def test_what_people_faults_and_outsiders_do_is_said_by_name() -> None:
     told = lines(played(Crash(5), PointElsewhere(40, "edge", "stable"), Ask(50, "abort")))
-    for words in ("A: is killed", "an outsider: points active of edge at stable", "a person: requests abort"):
+    for words in (
+        "A: is killed",
+        "an outsider: points the active route of router edge at stable",
+        "a person: requests abort",
+    ):
         assert words in told
     assert "aborted by" in told
     assert "the faults" not in told

@@ -79,7 +79,7 @@ def test_a_world_without_badness_has_none(world: SimulatedWorld) -> None:
 
 
 def test_a_kind_of_badness_that_nobody_knows_is_refused_and_so_is_a_fourth_build() -> None:
-    with pytest.raises(ValueError, match=f"bad build: moody; choose from: {BADNESS[0]}"):
+    with pytest.raises(ValueError, match=f"failure mode in `kinds`: moody; choose from: {BADNESS[0]}"):
         bad_builds(kinds=["moody"])
     with pytest.raises(ValueError, match="releases must be from 1 to 3, not 4"):
         worlds(SHOP, releases=4)
@@ -137,5 +137,5 @@ def test_a_trace_is_one_line_to_a_debugger_and_a_time_line_to_a_person() -> None
     assert "stable 3/3" in told[2]
     assert len(told) > 4
     assert repr(trace).startswith("<Trace: ")
-    assert repr(trace).endswith(" in the end>")
+    assert repr(trace).endswith(f", final phase {type(trace.phase).__name__}>")
     assert type(trace.phase).__name__ in repr(trace)

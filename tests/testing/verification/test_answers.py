@@ -71,9 +71,9 @@ def test_the_way_back_is_a_moment_and_later_a_deployment(article: Report) -> Non
     while_retained, afterwards = answers(article, "How long does the way back take?")
     assert while_retained.says.startswith("An abort takes at most 1s while")
     # A layer that is out of reach just before the abort comes back a minute later, and follows a second after that.
-    assert while_retained.says.endswith("If another failure happens just before the abort, it takes at most 1m1s.")
+    assert while_retained.says.endswith("engine crash happens just before the abort, the abort takes at most 1m1s.")
     # A replica takes 30 s, the preview 2 s to settle; then there are five measurements of 1 s, 30 s apart.
-    assert "31s with undo and promote --full, or 3m7s through the gates" in afterwards.says
+    assert "31s with undo and promote --full, or 3m7s if the gates are not skipped" in afterwards.says
 
 
 @pytest.mark.parametrize("name", [AS_WRITTEN, WITH_LOAD])
@@ -180,7 +180,9 @@ def test_two_layers_differ_for_as_long_as_one_that_has_moved_is_out_of_reach() -
     differ, blind = check_router_disagreement(found)
     assert differ.shown is not None
     assert differ.shown.name == "service-away"
-    assert differ.says.startswith("Routers disagree for 3s in a normal release, and for at most 3m1s")
+    assert differ.says.startswith(
+        "The routers point to different revisions for 3s in a normal release, and for at most 3m1s"
+    )
     assert blind.says.startswith("service has no probe")
 
 
@@ -196,7 +198,7 @@ def test_a_gate_that_opens_by_being_late_is_named() -> None:
     hook = Hook("smoke", HookPoint.BEFORE_PROMOTION, "command", on_deadline=OnDeadline.CONTINUE)
     evidence = Evidence(evolve(rollout, policy=evolve(rollout.policy, hooks=(hook,))), assumptions, {})
     (late,) = (one for one in check_skippable_gates(evidence) if one.fault == "skipped-by-time")
-    assert late.says.startswith("beforePromotion/smoke (after 10m) passes automatically at the deadline")
+    assert late.says.endswith("at their deadline (onDeadline: continue): beforePromotion/smoke (after 10m).")
 
 
 def test_live_traffic_that_moves_with_no_data_is_said_to_stay() -> None:

@@ -64,7 +64,7 @@ def test_a_deadline_shorter_than_a_guess_is_told_with_what_would_be_a_fault(
     (told,) = stuck(rollout)
     assert (told.verdict, told.fault) == (Verdict.WARNING, "too-slow")
     assert guess in told.says
-    assert f"{fault} would be a fault" in told.remedy
+    assert f"{fault} would be reported as a fault" in told.remedy
 
 
 @pytest.mark.search

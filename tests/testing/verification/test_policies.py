@@ -11,8 +11,8 @@ from tests.testing.verification.support import CAPACITY, POLICIES, named, rollou
 pytestmark = [pytest.mark.search, pytest.mark.property, pytest.mark.timeout(900)]
 
 WRONG = {  # the policy: the fault's name, words of its sentence, the scenario that shows it, the policy put right
-    "no-way-back": ("no-way-back", "no gate detects it", "bad-after-30s", "sound"),
-    "no-data-passes": ("no-data", "A build is promoted with no data in any metric", "no-data", "sound"),
+    "no-way-back": ("no-way-back", "no gate detects them", "bad-after-30s", "sound"),
+    "no-data-passes": ("no-data", "A new revision is promoted with no data in any metric", "no-data", "sound"),
     "forgives-everything": ("forgives-everything", "one success in 3 measurements", "good-once", "sound"),
     "no-progress-deadline": ("no-progress-deadline", "68 years", "never-ready", "sound"),
     "preview-too-small": (

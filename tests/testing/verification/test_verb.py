@@ -59,7 +59,7 @@ def test_warnings_alone_end_with_0_unless_they_are_to_count(
 def test_a_scenario_is_played_moment_by_moment_and_always_the_same() -> None:
     done = typed("-f", WRONG, "--scenario", "bad-after-30s")
     assert done.exit_code == Exit.OK
-    assert "shop, bad-after-30s: the new build turns bad 30s after going live" in done.stdout
+    assert "shop, bad-after-30s: the new build gets bad metrics 30s after going live" in done.stdout
     assert "switching router service to revision next" in done.stdout
     assert typed("-f", WRONG, "--scenario", "bad-after-30s").stdout == done.stdout
 

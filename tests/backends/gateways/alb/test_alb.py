@@ -66,7 +66,7 @@ async def test_the_first_rule_of_ours_hides_nothing_but_the_one_that_it_replaces
 async def test_a_listener_whose_controller_deletes_the_rules_of_others_is_refused(edge: LoadBalancer) -> None:
     edge.aws.tags[BALANCER] = [{"Key": "elbv2.k8s.aws/cluster", "Value": "production"}]
     for call in (edge.router().observe(), edge.router().prepare([A])):
-        with pytest.raises(PermanentBackendError, match=r"deletes rules that it did not create \(use the gatewayApi"):
+        with pytest.raises(PermanentBackendError, match=r"deletes rules that it did not create \(replace the alb"):
             await call
     assert edge.aws.rules == {}
 
@@ -81,7 +81,7 @@ async def test_a_rule_that_comes_before_ours_is_told(edge: LoadBalancer) -> None
     assert state.settle_s == 20
     assert (state.converged, state.note) == (
         False,
-        "the listener's rule 11 comes before the rollout's rule and takes its requests",
+        "the listener's rule 11 is evaluated first and takes the rollout's requests",
     )
 
 
@@ -189,7 +189,7 @@ async def test_refusals_say_what_to_do(operation, code, kind, said) -> None:
 
 
 async def test_a_listener_that_is_not_there_is_told(edge: LoadBalancer) -> None:
-    with pytest.raises(PermanentBackendError, match=r"ListenerNotFound.*set listener to the current ARN"):
+    with pytest.raises(PermanentBackendError, match=r"ListenerNotFound.*set `listener` to the listener's current ARN"):
         await edge.router(listener=options()["listener"][:-1] + "0").observe()
 
 

@@ -82,7 +82,7 @@ async def test_what_a_person_wrote_into_the_file_is_not_lost(tmp_path) -> None:
 async def test_a_file_that_traefik_does_not_read_is_not_written(tmp_path) -> None:
     async with TraefikProxy(tmp_path).running() as made:
         (elsewhere := tmp_path / "cart.yaml").write_text(before := FIRST.replace("shop", "cart"))
-        with pytest.raises(BackendError, match=r"has no service cart_\w+@file \(make its file provider watch /"):
+        with pytest.raises(BackendError, match=r"has no service cart_\w+@file \(make Traefik's file provider watch /"):
             await made.router(file=str(elsewhere)).prepare([A])
         assert elsewhere.read_text() == before
 

@@ -61,9 +61,9 @@ async def test_a_configuration_that_lacks_something_is_told_at_the_first_look(ha
     for options, said in (
         (
             {"map": "/etc/haproxy/other.map"},
-            r"has no map /etc/haproxy/other\.map \(use it in a frontend: use_backend %",
+            r"has no map /etc/haproxy/other\.map \(add this line to a frontend: use_backend %",
         ),
-        ({"backends": [*BACKENDS, "shop-4"]}, r"has no backend shop-4 \(add it to HAProxy's configuration"),
+        ({"backends": [*BACKENDS, "shop-4"]}, r"has no backend shop-4 \(add the backend to HAProxy's configuration"),
         (
             {"backends": ["shop", "shop-1"]},
             r"backend shop has no servers \(add a server for each replica: server-template",
@@ -79,7 +79,8 @@ async def test_a_socket_that_only_shows_things_is_told(tmp_path: Path, targets: 
     async with gateway(tmp_path, ("level admin", "level operator")) as made:
         with pytest.raises(
             PermanentBackendError,
-            match=r"does not allow `(set server|show map)` \(add `level admin` to `stats socket`\)",
+            match=r"does not allow `(set server|show map)` \(add `level admin` to `stats socket` "
+            r"in HAProxy's configuration\)",
         ):
             await made.router().prepare(targets)
 
@@ -97,7 +98,7 @@ async def test_what_does_not_fit_is_told_and_the_rest_is_done(
     assert (await router.observe()).prepared == frozenset(targets)
 
     many = target("dddd", [f"127.0.0.1:{port}" for port in range(1, 22)])
-    with pytest.raises(PermanentBackendError, match=r"has 20 servers, which is too few \(increase the count"):
+    with pytest.raises(PermanentBackendError, match=r"has 20 servers, which is too few for the replicas \(increase"):
         await router.prepare([many])
     with pytest.raises(BackendError, match=r"a replica address like 10\.0\.0\.7:8080, but got shop:80"):
         await router.prepare([target("eeee", ["shop:80"])])

@@ -111,7 +111,7 @@ async def test_refusals_say_what_to_do_and_no_secret() -> None:
     async with kong() as made:
         with pytest.raises(PermanentBackendError, match=r"Kong has no service shops \(create the service"):
             await made.router(service="shops").observe()
-        with pytest.raises(PermanentBackendError, match=r"returned HTTP 401 \(set token") as refused:
+        with pytest.raises(PermanentBackendError, match=r"returned HTTP 401 \(set the router's `token`") as refused:
             await made.router(tokenHeader="apikey").observe()
         assert TOKEN not in str(refused.value)
 

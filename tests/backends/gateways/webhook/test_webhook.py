@@ -180,12 +180,12 @@ async def test_what_was_accepted_is_done_once_it_shows(
 
     told.looks = [both, both, {**both, "active": "bbbb", "version": "2"}]
     await router.point(Slot.ACTIVE, B, if_version="1")
-    with pytest.raises(Conflict, match="accepted the change, but then reported a different revision"):
+    with pytest.raises(Conflict, match="accepted the routing change, but then reported a different revision"):
         await router.point(Slot.ACTIVE, A, if_version="1")
 
     with monkeypatch.context() as short:
         short.setattr(module, "APPLY_TIMEOUT_S", 0.05)
-        with pytest.raises(BackendError, match=r"accepted the change, but did not apply it within 0\.05 s"):
+        with pytest.raises(BackendError, match=r"accepted the routing change, but did not apply it within 0\.05 s"):
             await router.point(Slot.ACTIVE, A, if_version="2")
 
     told.looks = [{**both, "preview": "aaaa"}, {**both, "preview": None, "version": "3"}]
@@ -214,12 +214,12 @@ async def test_a_request_that_another_secret_signed_is_refused(monkeypatch: pyte
         router = webhook(port)
         assert (await router.observe()).active == NOTHING
         there.secret = b"another"
-        with pytest.raises(PermanentBackendError, match=r"returned HTTP 401 \(use the same secret on both sides"):
+        with pytest.raises(PermanentBackendError, match=r"returned HTTP 401 \(use the same secret in the router"):
             await router.observe()
         there.secret = SECRET.encode()
         ahead = SimpleNamespace(time=lambda: time.time() + 400)
         monkeypatch.setitem(type(there).signed.__globals__, "time", ahead)
-        with pytest.raises(PermanentBackendError, match="check their clocks"):
+        with pytest.raises(PermanentBackendError, match="check that their clocks agree"):
             await router.observe()
         await router.close()
 

@@ -177,7 +177,7 @@ async def test_people_find_the_job_and_it_knows_its_release(api: Api, caches: In
     ("fate", "words"),
     [
         ("image-pull", "the image shop:v2 cannot be pulled"),
-        ("unschedulable", "its pod cannot be scheduled"),
+        ("unschedulable", "the Job's pod cannot be scheduled"),
     ],
 )
 async def test_what_cannot_run_is_stopped_and_says_why(

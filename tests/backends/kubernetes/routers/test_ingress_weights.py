@@ -190,7 +190,7 @@ def test_an_object_that_names_no_service_there_is_told_before_a_release() -> Non
     service = {"kind": "TraefikService", "metadata": {"name": "shop"}, "spec": {"mirroring": {"name": "shop"}}}
     (wrong,) = problems(service, layer)
     assert str(wrong).startswith(
-        "spec.weighted.services.0.name: this field does not name a Service (set it to shop-all"
+        "spec.weighted.services.0.name: this field does not name a Service (set this field to shop-all"
     )
     assert problems({**service, "metadata": {"name": "other"}}, layer) == []
 

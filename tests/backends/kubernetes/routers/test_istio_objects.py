@@ -133,7 +133,7 @@ async def test_a_virtual_service_in_series_with_a_layer_of_the_rollout_waits_for
 ) -> None:
     await front.open({"route": to(f"shop.{front.namespace}")})
     router = IstioRouter(front.api, caches, front.layer(SUBSETS, virtualService={"name": "shop"}))
-    with pytest.raises(PermanentBackendError, match="which this VirtualService does not need") as told:
+    with pytest.raises(PermanentBackendError, match="only one router may switch this traffic") as told:
         await router.observe()
     assert str(told.value).startswith(
         f"VirtualService {front.namespace}/shop: spec.http.0: this route points to Service shop"

@@ -49,7 +49,7 @@ def test_a_route_to_the_service_that_a_layer_switches_needs_no_layer_of_its_own(
     assert (
         "spec.http.0: this route points to Service shop, whose selector the `service` router already switches" in error
     )
-    assert "remove the `istio` router, which this VirtualService does not need" in error
+    assert "only one router may switch this traffic: remove the `istio` router" in error
     assert "write `host: shop-all`" in error
 
 
@@ -104,10 +104,11 @@ def test_a_named_route_has_to_be_there_and_to_lead_to_the_rollout() -> None:
     assert said(spec, layer.rollout, read(layer)).splitlines() == [
         "spec.http: no route is named primry (available: primary, legacy)",
         "spec.tls: no route has a match for shop.example "
-        "(select an existing route, or remove this entry from the router's options)",
+        "(correct or remove that entry in the `istio` router's tlsRoutes option)",
         "spec.tcp: no route has a match for port 3307 "
-        "(select an existing route, or remove this entry from the router's options)",
-        "spec.http.1: it routes no traffic to Service shop-all (write `host: shop-all` in it)",
+        "(correct or remove that entry in the `istio` router's tcpRoutes option)",
+        "spec.http.1: this route sends no traffic to Service shop-all "
+        "(write `host: shop-all` in the route's destination)",
     ]
 
 

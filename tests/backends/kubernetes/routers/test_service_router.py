@@ -114,7 +114,7 @@ async def test_a_revision_has_the_traffic_only_once_its_pods_are_behind_the_serv
 ) -> None:
     state = await pointed.observe()
     assert (state.active, state.converged) == (A, False)
-    assert state.note == "Service shop: it has no ready endpoint yet"
+    assert state.note == "Service shop: no endpoint is ready yet"
     noticed = asyncio.create_task(pointed.changed())
     async with shop.answering(api, namespace, A):
         await asyncio.wait_for(noticed, 60)
@@ -133,7 +133,7 @@ async def test_addresses_that_a_mesh_of_clusters_adds_to_the_service_hold_nothin
     await api.create(ENDPOINT_SLICE, namespace, body)
 
     async def is_missing_pods() -> bool:
-        return (await pointed.observe()).note.startswith("Service shop: it has no ready endpoint yet (")
+        return (await pointed.observe()).note.startswith("Service shop: no endpoint is ready yet (")
 
     await shop.eventually(is_missing_pods)
     async with shop.answering(api, namespace, A):

@@ -32,7 +32,7 @@ def test_a_layer_has_the_rollouts_services_or_those_that_it_names() -> None:
 @pytest.mark.parametrize(
     ("options", "said"),
     [
-        ({"activ": "shop"}, ["activ: unknown field: use active and preview", "active: the name of the Service"]),
+        ({"activ": "shop"}, ["activ: unknown field: the `service` router has only", "active: the name of the Service"]),
         (
             {"preview": "shop-preview"},
             ["active: the name of the Service for live traffic is required (write active: NAME)"],
@@ -83,8 +83,8 @@ def test_it_is_when_every_ready_address_is_one_of_the_revisions_pods() -> None:
 
 def test_it_is_not_while_other_pods_are_behind_it_in_any_slice() -> None:
     said = endpoint_problem([part("a", "b", ready=True), part("old", ready=True)], pods("a", "b"))
-    assert said == "1 of its 3 endpoints still belong to other pods"
-    assert endpoint_problem([{"endpoints": [{"addresses": ["10.0.0.1"]}]}], pods("a")).startswith("1 of its 1")
+    assert said == "1 of 3 ready endpoints still belong to pods outside the selected revision"
+    assert endpoint_problem([{"endpoints": [{"addresses": ["10.0.0.1"]}]}], pods("a")).startswith("1 of 1 ready")
 
 
 def kept_by(manager: str | None, slice_: dict[str, Any], *, owned: bool = True) -> dict[str, Any]:
@@ -106,14 +106,14 @@ def test_addresses_that_others_add_to_it_do_not_count(
     assert endpoint_problem([kept_by(own, part("a")), added], pods("a")) == ""
     said = f"(EndpointSlices from {name} are ignored)"
     found = endpoint_problem([kept_by(own, part("a", "old")), added], pods("a"))
-    assert found == f"1 of its 2 endpoints still belong to other pods {said}"
+    assert found == f"1 of 2 ready endpoints still belong to pods outside the selected revision {said}"
     found = endpoint_problem([kept_by(own, part()), added], pods("a"))
-    assert found == f"it has no ready endpoint yet {said}"
+    assert found == f"no endpoint is ready yet {said}"
 
 
 def test_addresses_count_whoever_keeps_them_where_kubernetes_keeps_none() -> None:
     assert endpoint_problem([kept_by("other.example", part("a"))], pods("a")) == ""
-    assert endpoint_problem([kept_by("other.example", part("old"))], pods("a")).startswith("1 of its 1")
+    assert endpoint_problem([kept_by("other.example", part("old"))], pods("a")).startswith("1 of 1 ready")
 
 
 def test_it_is_when_nobody_is_wanted_and_nobody_else_is_behind_it() -> None:
@@ -127,4 +127,4 @@ def test_it_is_when_nobody_is_wanted_and_nobody_else_is_behind_it() -> None:
 
 def test_it_is_not_while_nobody_is_ready() -> None:
     for slices in ([], [{"endpoints": None}], [part("a", ready=False)]):
-        assert endpoint_problem(slices, pods("a")) == "it has no ready endpoint yet"
+        assert endpoint_problem(slices, pods("a")) == "no endpoint is ready yet"

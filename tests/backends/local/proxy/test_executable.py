@@ -144,7 +144,7 @@ async def test_an_unusable_variable_is_an_error_before_anything_is_touched(
     with pytest.raises(PermanentBackendError) as raised:
         async with local.connect(make_rollout(), state_dir=state_dir):
             pass
-    remedy = "set it to the path of Caddy 2.11.2 or newer, or unset it"
+    remedy = "set BLUEGREEN_CADDY to the path of Caddy 2.11.2 or newer, or unset the variable"
     assert str(raised.value) == f"cannot use BLUEGREEN_CADDY: {reason.format(tmp=tmp_path)} ({remedy})"
     assert not state_dir.exists()
 

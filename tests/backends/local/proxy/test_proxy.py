@@ -192,7 +192,7 @@ async def test_who_does_not_drive_looks_and_changes_nothing(state_dir: Path, mak
         async with local.connect(rollout, state_dir=state_dir, drive=False) as reader:
             seen = await reader.routers[0].observe()
             assert seen.active == state.id
-            with pytest.raises(BackendError, match="only the rollout's supervisor"):
+            with pytest.raises(BackendError, match="only the process that runs the rollout"):
                 await reader.routers[0].point(Slot.ACTIVE, state.id, if_version=seen.version)
         with pytest.raises(local.DriverBusy, match="already managed by process"):
             async with local.connect(rollout, state_dir=state_dir):

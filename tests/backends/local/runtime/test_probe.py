@@ -61,7 +61,7 @@ async def test_http_sends_its_headers_waits_so_long_and_says_who_refused(port: i
 async def test_tcp_is_well_when_somebody_listens(port: int, tmp_path: Path) -> None:
     assert await perform(TcpSocket(), here(tmp_path), port, 1) == ""
     nobody = free_port()
-    assert f"connecting to its PORT ({nobody})" in await perform(TcpSocket(), here(tmp_path), nobody, 1)
+    assert f"connecting to port {nobody}:" in await perform(TcpSocket(), here(tmp_path), nobody, 1)
 
 
 async def test_exec_is_well_at_exit_code_0_in_the_replica_s_place_and_environment(tmp_path: Path) -> None:

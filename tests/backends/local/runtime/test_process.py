@@ -77,7 +77,7 @@ async def test_how_a_process_ended_is_told_once(shell: Start) -> None:
 @pytest.mark.parametrize(
     ("program", "folder", "words"),
     [
-        ("no-such-program", ".", "program no-such-program not found in its PATH"),
+        ("no-such-program", ".", "program no-such-program not found in PATH"),
         ("./no-such-program", ".", "program ./no-such-program not found in {here}"),
         ("sh", "no-such-folder", "working directory {here}/no-such-folder does not exist"),
         ("./plain", ".", "./plain is not executable"),
@@ -97,7 +97,8 @@ def test_what_is_missing_is_said_in_words(tmp_path: Path, program: str, folder: 
 def test_an_output_that_cannot_be_written_is_named(tmp_path: Path) -> None:
     with pytest.raises(OSError) as failed:  # noqa: PT011  its words are what counts
         process.spawn(["true"], PATH, folder=tmp_path, log=tmp_path / "gone" / "log")
-    assert failed.value.strerror == f"cannot write its output to {tmp_path}/gone/log: No such file or directory"
+    expected = f"cannot write the program's output to {tmp_path}/gone/log: No such file or directory"
+    assert failed.value.strerror == expected
 
 
 async def test_a_program_has_the_very_words_and_variables_that_it_was_given(tmp_path: Path) -> None:

@@ -71,12 +71,12 @@ def test_what_can_start_is_not_warned_of(home: Path, command: tuple[str, ...]) -
     [
         (
             ("no-such",),
-            "command.0: program no-such not found in the PATH of a replica (install it, or use its full path)",
+            "command.0: program no-such not found in the PATH of a replica (install the program, or use its full path)",
         ),
         (("good",), "command.0: program good not found in the PATH of a replica (write ./good)"),
-        (("./gone",), "command.0: program HOME/gone not found (create it, or use a path relative to HOME)"),
+        (("./gone",), "command.0: program HOME/gone not found (create the file, or use a path relative to HOME)"),
         (("./closed",), "command.0: HOME/closed is not executable (run chmod +x HOME/closed)"),
-        (("./inner",), "command.0: program HOME/inner not found (create it, or use a path relative to HOME)"),
+        (("./inner",), "command.0: program HOME/inner not found (create the file, or use a path relative to HOME)"),
         (
             ("./good", "-p", "$PORT"),
             "command.2: $PORT is not expanded, because no shell runs this command (write $(PORT))",
@@ -90,16 +90,19 @@ def test_what_can_start_is_not_warned_of(home: Path, command: tuple[str, ...]) -
             ("sh", "./good", "$PORT"),
             "command.2: $PORT is not expanded, because no shell runs this command (write $(PORT))",
         ),
-        (("python3", "api.py"), "command.1: file HOME/api.py not found (create it, or use a path relative to HOME)"),
+        (
+            ("python3", "api.py"),
+            "command.1: file HOME/api.py not found (create the file, or use a path relative to HOME)",
+        ),
         (
             ("./windows",),
             "command.0: HOME/windows has Windows line endings, so the carriage return becomes part of its #! line"
-            " (save it with Unix line endings (LF))",
+            " (save the file with Unix line endings (LF))",
         ),
         (
             ("./windows-env",),
             "command.0: HOME/windows-env has Windows line endings, so the carriage return becomes part of its #! line"
-            " (save it with Unix line endings (LF))",
+            " (save the file with Unix line endings (LF))",
         ),
         (
             ("./lost",),
@@ -108,7 +111,7 @@ def test_what_can_start_is_not_warned_of(home: Path, command: tuple[str, ...]) -
         (
             ("./lost-env",),
             "command.0: HOME/lost-env needs the interpreter no-such-python, which is not in the PATH of a replica"
-            " (install it, or use its full path in the #! line)",
+            " (install the interpreter, or use its full path in the #! line)",
         ),
         (
             ("./marked",),
@@ -130,7 +133,7 @@ def test_it_is_looked_up_as_the_replica_would(home: Path) -> None:
     """In the folder that it starts in, on the PATH that it is given, with its variables filled in."""
     assert warnings(home, "../good", workingDir="inner") == []
     assert warnings(home, "./good", workingDir="inner") == [
-        "command.0: program HOME/inner/good not found (create it, or use a path relative to HOME/inner)"
+        "command.0: program HOME/inner/good not found (create the file, or use a path relative to HOME/inner)"
     ]
     assert warnings(home, "good", env=[{"name": "PATH", "value": str(home)}]) == []
     assert warnings(home, "$(WHERE)/good", env=[{"name": "WHERE", "value": str(home)}]) == []
@@ -142,7 +145,7 @@ def test_it_is_looked_up_as_the_replica_would(home: Path) -> None:
 def test_a_folder_that_is_not_there_is_told_alone(home: Path) -> None:
     assert warnings(home, "./good", workingDir="no/such") == [
         "workingDir: working directory HOME/no/such does not exist, so no replica can start"
-        " (create it, or use another path, relative to HOME)"
+        " (create the directory, or use a path relative to HOME)"
     ]
 
 
@@ -180,10 +183,11 @@ def test_the_programs_of_probes_and_hooks_are_looked_for_too(home: Path) -> None
     probe = ("spec", "template", "spec", "containers", 0, "readinessProbe", "exec", "command")
     hook = ("spec", "hooks", "beforePreview", 1, "command")
     assert found == {
-        (*probe, 0): f"program {home}/ready not found (create it, or use a path relative to {home})",
+        (*probe, 0): f"program {home}/ready not found (create the file, or use a path relative to {home})",
         (*probe, 1): "$PORT is not expanded, because no shell runs this command (write $(PORT))",
-        (*hook, 0): "program migrate not found in the PATH of hook migrate (install it, or use its full path)",
-        (*hook, 1): "$LEVEL is not expanded, because no shell runs this command (write [sh, -c, 'PROGRAM ARGUMENT'])",
+        (*hook, 0): "program migrate not found in the PATH of hook migrate (install the program, or use its full path)",
+        (*hook, 1): "$LEVEL is not expanded, because no shell runs this command "
+        "(run the command in a shell: [sh, -c, 'PROGRAM ARGUMENT'])",
     }
 
 
