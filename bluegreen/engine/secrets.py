@@ -39,7 +39,7 @@ async def secrets_of(backend: Backend, wanted: Mapping[str, SecretKeyRef]) -> di
         return {}
     if backend.secrets is None:
         names = ", ".join(f"{ref.name}/{ref.key}" for ref in wanted.values())
-        remedy = "pass --secrets DIRECTORY, or use a backend that has secrets"
+        remedy = "pass --secrets DIRECTORY, or use the Kubernetes backend, which reads Secrets"
         raise PermanentBackendError(
             f"cannot read the secret {names}: no source of secrets is configured", remedy=remedy
         )

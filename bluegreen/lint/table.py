@@ -233,7 +233,7 @@ RULES: Final = (
         "given-twice",
         "field names",
         "a field appears twice with the same value",
-        "remove one of them",
+        "remove one of the two keys",
     ),
     Rule(
         "selects-role",

@@ -49,7 +49,9 @@ class ProviderSecrets:
         source = self._own or (scope.source if scope else None)
         if source is None:
             message = f"a metric provider needs the secret {name}/{key}, but no source of secrets is configured"
-            raise PermanentBackendError(message, remedy="pass --secrets DIRECTORY, or use a backend that has secrets")
+            raise PermanentBackendError(
+                message, remedy="pass --secrets DIRECTORY, or use the Kubernetes backend, which reads Secrets"
+            )
         if scope and self._own is None and SecretKeyRef(name, key) not in scope.named:
             remedy = "add secretKeyRef: {name: NAME, key: KEY} to the metric's query"
             raise PermanentBackendError(f"the metric does not reference the secret {name}/{key}", remedy=remedy)

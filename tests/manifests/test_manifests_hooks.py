@@ -116,7 +116,7 @@ def test_a_webhook_whose_failure_takes_nothing_back_is_warned_of() -> None:
     found = [one for one in read_text(HEAD + WHOLE).warnings if "hooks" in one.path]
     assert [one.path[-3:] for one in found] == [("afterPromotion", index, "webhook") for index in (0, 1)]
     assert "the new revision stays live" in found[0].message
-    assert found[0].remedy.startswith("set onFailure: abort if it checks the release")
+    assert found[0].remedy.startswith("set onFailure: abort if the webhook checks the release")
 
 
 @pytest.mark.parametrize("text", ["{{args.PASSWORD}}", "x{{  args.PASSWORD }}", "{{revision}}", "{{ revision }}"])

@@ -56,7 +56,7 @@ async def verify(
 ) -> Exit:
     """Find faults in a rollout policy by simulating releases.
 
-    The simulations include bad builds, slow operators and lost machines. The command prints its assumptions and then
+    The simulations include bad revisions, slow operators and lost machines. The command prints its assumptions and then
     its findings, most severe first. Each finding names a scenario that reproduces it. The exit code is 3 if there is a
     fault, or with --strict if there is a warning.
 
@@ -127,7 +127,7 @@ async def _print_scenario(screen: Screen, rollout: Rollout, name: str, assumptio
         rows = [row.data() for row in timeline_rows(trace.since_release, trace.names)]
         screen.data({"rollout": rollout.name, "scenario": name, "story": selected.story, "rows": rows})
         return
-    screen.echo(f"{rollout.name}, {name}: the new build {selected.story}")
+    screen.echo(f"{rollout.name}, {name}: the new revision {selected.story}")
     for line in timeline_lines(trace.since_release, trace.names, trace.begins_at):
         screen.echo(line)
 

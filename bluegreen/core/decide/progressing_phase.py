@@ -156,7 +156,8 @@ def _wait_for_rollback(plan: Plan, current: RevisionId, stable: RevisionId | Non
     dead = plan.workloads is not None and not plan.available(stable)
     if dead and not plan.in_time(since, plan.rollout.progress_deadline_seconds):
         why = f"cannot roll {router_names(off)} back to revision {stable}, which {stored_text.NOTHING_AVAILABLE}"
-        _degrade(plan, Reason.PROGRESS_DEADLINE, f"{why}; use promote --full to send traffic to revision {current}")
+        why += f"; use promote --full to send traffic to revision {current}"
+        _degrade(plan, Reason.PROGRESS_DEADLINE, why, advice="")  # the default says that live traffic is not affected
         return
     message = f"rolling traffic back to revision {stable} before starting revision {current}"
     _keep_progressing(plan, message, working=False)

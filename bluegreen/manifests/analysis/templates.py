@@ -125,7 +125,7 @@ def templates_by_name(templates: Sequence[DeclaredTemplate]) -> TemplatesByName:
             continue
         if by_name.setdefault((declared.kind, declared.namespace, declared.name), declared) is not declared:
             name_field = declared.at.child("metadata").child("name")
-            name_field.error(f'two {declared.kind}s are named "{declared.name}"', "rename or remove one of them")
+            name_field.error(f'two {declared.kind}s are named "{declared.name}"', "rename or remove one of the two")
     return by_name
 
 

@@ -98,7 +98,7 @@ def _hook(at: Field, point: HookPoint) -> Hook:
         options = {"argv": list(values["command"]), **({"env": values["env"]} if values.get("env") else {})}
     if kinds == ["webhook"] and point is HookPoint.AFTER_PROMOTION and "onFailure" not in values:
         message = "the webhook is treated as a notification: if it fails, the new revision stays live"
-        remedy = "set onFailure: abort if it checks the release, otherwise onFailure: continue"
+        remedy = "set onFailure: abort if the webhook checks the release, otherwise onFailure: continue"
         at.child("webhook").warn(message, remedy, rule="only-tells")
     settings = ("deadlineSeconds", "onDeadline", "onFailure")
     overrides: dict[str, Any] = {snake_case(key): values[key] for key in settings if key in values}

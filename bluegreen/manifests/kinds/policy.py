@@ -85,7 +85,7 @@ def policy(at: Field) -> DeclaredPolicy:
     rollout = values.pop("rolloutRef", "")
     default_for = values.pop("defaultFor", None)
     if is_default and spec.child("rolloutRef").value is not None:
-        spec.child("rolloutRef").error("rolloutRef and defaultFor cannot both be set", "remove one of them")
+        spec.child("rolloutRef").error("rolloutRef and defaultFor cannot both be set", "remove one of the two fields")
     elif not is_default:
         spec.require("rolloutRef", "a policy must refer to a rollout", "write rolloutRef: {name: NAME}")
     return DeclaredPolicy(spec, values, name, namespace, rollout, default_for)

@@ -64,7 +64,7 @@ def check_service(declared: DeclaredService, pod: PodTemplate, role: Mapping[str
         if pod.labels.get(key) != value and role.get(key) == value:
             message = (
                 "pods get this label only after the Service routes to them, "
-                "so it briefly has no endpoints at each promotion"
+                "so the Service briefly has no endpoints at each promotion"
             )
             spec.child("selector").child(key).warn(
                 message, "select only labels from the rollout's pod template", rule="selects-role"

@@ -151,7 +151,7 @@ def _tls(fields: Fields) -> ssl.SSLContext | bool:
     insecure = fields.flag("insecure")
     certificates = {key: fields.any_text(key).strip() for key in ("ca", "caCert")}
     if all(certificates.values()):
-        fields.wrong("ca and caCert are both set", "remove one of them", "caCert")
+        fields.wrong("ca and caCert are both set", "remove one of the two fields", "caCert")
     for key, pem in certificates.items():
         if not pem or fields.has_placeholder(key):
             continue

@@ -67,7 +67,7 @@ def _body(fields: Fields, method: str) -> bytes:
     if structure is not None and not isinstance(structure, Mapping | list):
         fields.wrong("expected a mapping or a list", "", "jsonBody")
     if len(set_keys) == 2:
-        fields.wrong("body and jsonBody are both set", "remove one of them", "jsonBody")
+        fields.wrong("body and jsonBody are both set", "remove one of the two fields", "jsonBody")
     if set_keys and method == "GET" and not fields.has_placeholder("method"):
         fields.wrong("a GET request cannot have a body", "set method: POST", set_keys[0])
     return text.encode() if structure is None else json.dumps(structure).encode()

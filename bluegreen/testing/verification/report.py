@@ -18,10 +18,11 @@ FROM_MANIFEST = "the manifest"
 # The `question` strings identify the questions in JSON output and must not change. These have a clearer heading.
 _TITLES = {
     "Can it get stuck?": "Can a release get stuck?",
-    "Can it promote with no data?": "Can a build be promoted without metric data?",
-    "Can it promote a build that its metrics call bad?": "Can a build with bad metrics be promoted?",
+    "Can it promote with no data?": "Can a revision be promoted without metric data?",
+    "Can it promote a build that its metrics call bad?": "Can a revision with bad metrics be promoted?",
+    "How long can a bad build keep live traffic?": "How long can a bad revision keep live traffic?",
     "How long does the way back take?": "How long does a rollback take?",
-    "Is what the way back needs retained?": "Is the previous build kept long enough for a rollback?",
+    "Is what the way back needs retained?": "Is the previous revision kept long enough for a rollback?",
     "Does the preview carry the load that it is checked with?": "Can the preview handle its load test?",
     "How long can layers differ?": "How long can routers point to different revisions?",
 }
@@ -212,7 +213,7 @@ class AnswerBuilder:
         rests_on = rests_on or self.rests_on or ("one simulation" if result else FROM_MANIFEST)
         shown = None
         if result:
-            story = f"the new build {result.scenario.story}"
+            story = f"the new revision {result.scenario.story}"
             shown = ExampleScenario(result.scenario.name, story, result.outcome.course)
         return Answer(self.question, verdict, message, rests_on, fault, remedy, shown)
 

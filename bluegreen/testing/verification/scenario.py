@@ -24,7 +24,7 @@ class Scenario:
 
     `build` defines how the new application version behaves. `happenings` lists the user commands and injected faults
     that occur during the release. `story` is a phrase such as "never becomes ready", which the report prints after the
-    words "the new build".
+    words "the new revision".
     """
 
     name: str
@@ -147,8 +147,8 @@ class ReleaseOutcome:
         steps = [str(entry) for entry in self.phases[1:]] or [str(self.phases[0])]
         if len(steps) > 7:
             steps = [*steps[:3], "...", *steps[-3:]]
-        live_build = "new" if self.keeps_traffic else "previous"
-        return f"{', '.join(steps)}; after {span(self.ended_s)} the {live_build} build is live"
+        live_revision = "new" if self.keeps_traffic else "previous"
+        return f"{', '.join(steps)}; after {span(self.ended_s)} the {live_revision} revision is live"
 
 
 def outcome_of(

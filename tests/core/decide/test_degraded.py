@@ -342,6 +342,7 @@ def test_where_only_the_aborted_revision_is_left_the_way_out_is_named() -> None:
     play.world.delete_elsewhere(V1)
     play.go(5)
     assert f"promote --full to send traffic to revision {V2}" in play.phase(Degraded).message
+    assert "live traffic is not affected" not in play.phase(Degraded).message
     play.command(commands.promote_full)
     play.go(10)
     assert play.live() == {"edge": V2}

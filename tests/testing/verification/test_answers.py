@@ -238,7 +238,7 @@ def test_a_paused_rollout_is_said_to_be_answered_as_resumed() -> None:
 def test_a_title_replaces_the_question_only_for_readers(article: Report) -> None:
     (retained,) = answers(article, "retained")
     assert retained.question == "Is what the way back needs retained?"
-    assert retained.title == "Is the previous build kept long enough for a rollback?"
+    assert retained.title == "Is the previous revision kept long enough for a rollback?"
     assert answers(article, "invariants")[0].title == "Do the invariants hold?"
 
 

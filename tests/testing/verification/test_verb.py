@@ -29,7 +29,7 @@ def test_it_prints_its_assumptions_first_then_the_worst_answer_and_ends_with_3()
     assert lines[0].startswith("Assumptions (override with --assume")
     assert lines[1].split()[0] == "ready=20s"
     first = next(line for line in lines if line.startswith(("FAULT", "WARNING", "ok")))
-    assert first == "FAULT    Is the previous build kept long enough for a rollback?"
+    assert first == "FAULT    Is the previous revision kept long enough for a rollback?"
     replay = next(line for line in lines if "replay:" in line)
     assert replay.strip() == f"replay: bluegreen verify -f {WRONG} --assume ready=20s --scenario bad-after-30s"
     assert lines[-1].startswith("shop: 1 fault, ")
@@ -59,7 +59,7 @@ def test_warnings_alone_end_with_0_unless_they_are_to_count(
 def test_a_scenario_is_played_moment_by_moment_and_always_the_same() -> None:
     done = typed("-f", WRONG, "--scenario", "bad-after-30s")
     assert done.exit_code == Exit.OK
-    assert "shop, bad-after-30s: the new build gets bad metrics 30s after going live" in done.stdout
+    assert "shop, bad-after-30s: the new revision gets bad metrics 30s after going live" in done.stdout
     assert "switching router service to revision next" in done.stdout
     assert typed("-f", WRONG, "--scenario", "bad-after-30s").stdout == done.stdout
 

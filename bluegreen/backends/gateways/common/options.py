@@ -24,5 +24,7 @@ async def read_secret(secrets: Secrets | None, ref: SecretKeyRef, purpose: str) 
     """Return the current value of the secret that an option refers to. `purpose` describes it in an error message."""
     if secrets is None:
         message = f"cannot read the secret {ref.name} ({purpose}): no source of secrets is configured"
-        raise PermanentBackendError(message, remedy="pass --secrets DIRECTORY, or use a backend that has secrets")
+        raise PermanentBackendError(
+            message, remedy="pass --secrets DIRECTORY, or use the Kubernetes backend, which reads Secrets"
+        )
     return await secrets.read(ref.name, ref.key)

@@ -157,7 +157,7 @@ async def test_a_destination_rule_that_a_newer_one_hides_is_not_used(front: Shop
     router = IstioRouter(front.api, caches, front.layer(SUBSETS, 0.5))
     rule = {"metadata": {"name": "tls"}, "spec": {"host": "shop-all", "exportTo": ["*"]}}
     await front.api.create(DESTINATION_RULE, front.namespace, rule)  # of the same second, maybe, and a later name
-    with pytest.raises(PermanentBackendError, match="newer .* the same host but a different exportTo: tls"):
+    with pytest.raises(PermanentBackendError, match=r"newer .* the same host but a different exportTo: tls"):
         await router.prepare([Target(A)])
     await front.api.patch(DESTINATION_RULE, front.namespace, "shop", {"spec": {"exportTo": ["*"]}})
     async with shop.answering(front.api, front.namespace, A):
