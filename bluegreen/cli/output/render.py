@@ -1,4 +1,4 @@
-"""Renders a rollout as a tree, and lists as tables. The output is ASCII, except for the tree's guide lines."""
+"""Render a rollout as a tree, and tabular data as a table. The output is ASCII, except for the tree's guide lines."""
 
 from __future__ import annotations
 
