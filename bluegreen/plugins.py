@@ -97,5 +97,5 @@ def make_gate(spec: GateSpec) -> Gate:
 
 
 def gates_of_policy(policy: RolloutPolicy) -> tuple[Gate, ...]:
-    """Create the gates that a policy declares, in order. Raises `SpecError` like `make_gate`."""
+    """Create the gates that a RolloutPolicy declares, in order. Raises `SpecError` if a gate is unknown or invalid."""
     return tuple(make_gate(spec) for spec in policy.declared_gates)

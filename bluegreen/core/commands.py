@@ -269,8 +269,9 @@ def _rank_for_undo(record: Record, state: RevisionState) -> tuple[int, UndoChoic
 def undo(
     rollout: Rollout, record: Record, workloads: WorkloadsState, *, to_revision: int | RevisionId | None = None
 ) -> Rollout:
-    """Return the rollout with the pod template of the earlier revision that `choose_undo` selects.
+    """Return the rollout with the pod template of an earlier revision, so that applying it rolls back.
 
+    `to_revision` is that revision's number or ID. If it is None, `choose_undo` picks the safest earlier revision.
     Raises `IllegalCommand` if there is no such revision, or its template is no longer stored.
     """
     chosen = choose_undo(record, workloads, to_revision).revision

@@ -274,7 +274,8 @@ class Record:
     def layer(self, name: str) -> LayerMemory:
         """Return what the record stores about one router's active or preview route, such as when it last switched.
 
-        `name` identifies the router and the route. If nothing is stored for it yet, return a blank entry.
+        `name` is the router's name for the active route, or `NAME/preview` for the preview route. If nothing is stored
+        for the route yet, return a blank entry.
         """
         for memory in self.layers:
             if memory.name == name:

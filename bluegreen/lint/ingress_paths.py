@@ -38,7 +38,7 @@ class IngressPath:
     """One way in which requests reach a Service of the rollout's namespace, such as one backend of an Ingress.
 
     - `outside`: the path is reachable from outside the cluster.
-    - `guarded`: the object requires authentication or restricts access.
+    - `guarded`: the Ingress, route or Service on this path requires authentication or restricts access.
     - `header`: the path matches only requests with a specific header.
     - `copies`: the Service receives mirrored requests.
     - `reads`: only read-only requests are mirrored.

@@ -216,7 +216,7 @@ def _safe_code(code: str) -> str:
 
 
 def _botocore_error(kind: str) -> BackendError:
-    """Return the error for a botocore exception. `kind` is the name of its class."""
+    """Translate a botocore exception to a bluegreen error. `kind` is the exception's class name."""
     if "Credential" in kind or "Token" in kind or "Profile" in kind:
         remedy = "run bluegreen with an IAM role or an AWS profile, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
         return PermanentBackendError(f"no usable AWS credentials were found for CloudWatch: {kind}", remedy=remedy)

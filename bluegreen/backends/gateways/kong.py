@@ -107,7 +107,7 @@ class Kong:
         if not isinstance(revision, Nothing):
             changes["host"] = self._upstream(revision)
             if (await self._request("GET", f"/upstreams/{changes['host']}", missing=True)) is None:
-                raise BackendError(f"router {self.name} has no backend for revision {revision} yet")
+                raise BackendError(f"router {self.name} is not yet configured for revision {revision}")
         name = self._services[slot]
         async with self._claimed(name, if_version):
             service = await self._service(slot)

@@ -41,11 +41,11 @@ async def run(
     """Release a manifest and follow the release until it ends.
 
     The command exits when the new revision has the live traffic and the old revision is scaled down. If the release
-    needs an operator, it exits immediately and prints the command that continues the release. If another `bluegreen
-    run` or `bluegreen serve` already supervises the rollout, this command only follows that process's progress.
+    needs a manual step, the command exits immediately and prints how to continue. If another `bluegreen run` or
+    `bluegreen serve` already supervises the rollout, this command only follows that process's progress.
 
     --until can make the command exit earlier. The old revision then keeps running until another process scales it
-    down, so do that only if `bluegreen serve` is running.
+    down, so use --until only if `bluegreen serve` is running.
 
     Several rollouts in a directory are released concurrently. Pass NAME to release only one.
 

@@ -138,7 +138,10 @@ def _format_assumptions(assumptions: Assumptions) -> Text:
 
 
 def _format_report(report: Report, replay: str) -> Text:
-    """Format the report as one block per finding, followed by a summary line."""
+    """Format the report as one block per finding, followed by a summary line.
+
+    `replay` is the command line that a finding suggests for replaying its scenario, without the scenario's name.
+    """
     text = Text(f"\n{report.rollout}: {plural(report.scenarios, 'scenario')} in {report.took_s:.0f} s\n")
     for answer in report.answers:
         mark, style = _MARKS[answer.verdict]

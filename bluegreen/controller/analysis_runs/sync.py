@@ -91,7 +91,10 @@ class AnalysisRunSync:
         return self._measuring
 
     async def apply_terminations(self, declared: Object, record: Record) -> Record:
-        """Return the record, with each analysis run terminated if a user set `spec.terminate` on its AnalysisRun."""
+        """Return the record, with each analysis run terminated if a user set `spec.terminate` on its AnalysisRun.
+
+        `declared` is the Rollout object that owns the AnalysisRuns.
+        """
         owner = declared["metadata"]
         for memory in record.gates:
             if memory.run is None or memory.run.phase.is_terminal:

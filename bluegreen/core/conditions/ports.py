@@ -57,9 +57,9 @@ class Program(Protocol):
 
     @property
     def list_fault(self) -> str:
-        """The type error that the condition has if `result` is a list, or "" if the condition accepts a list.
+        """An error message if the condition cannot be evaluated when `result` is a list, or "" if it can.
 
-        For example, `result > 0.9` has such an error. Providers such as Prometheus return lists.
+        For example, `result > 0.9` needs a number. Providers such as Prometheus return lists.
         """
         ...
 

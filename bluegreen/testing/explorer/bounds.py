@@ -177,9 +177,9 @@ class Scope:
         return ("", "crash", "refuse", "give up", "hide", "outsider", "fail", "tick", *COMMANDS)
 
     def budget(self) -> tuple[int, ...]:
-        """Return how many times each kind of limited event, such as a crash, may occur in one modelled execution.
+        """Return how many crashes, rejected writes and other disruptions the model checker allows in one run.
 
-        The counts are in the same order as the event names in `self.costs`.
+        There is one count for each kind of disruption. `self.costs` lists the kinds in the same order.
         """
         return (
             0,

@@ -19,7 +19,8 @@ class Crash:
 
     By default the engine dies immediately. Three fields can make it wait for a trigger instead:
 
-    - `before`: it dies just before a backend call whose name contains this text, such as `records save`.
+    - `before`: it dies just before a call to an adapter whose name contains this text. For example, `records save`
+      matches the call that saves the record.
     - `after`: it dies after such a call has taken effect, but before it gets the reply.
     - `on`: it dies after an engine event of this type, such as `Saved` or `Acting`.
 

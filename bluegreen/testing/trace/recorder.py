@@ -155,7 +155,7 @@ class Trace:
 
     @property
     def phase(self) -> Phase | None:
-        """The final phase, or None if no record was ever saved."""
+        """The rollout's phase at the end of the simulation, or None if no record was ever saved."""
         record = self.moments[-1].truth.record if self.moments else None
         return record.phase if record else None
 

@@ -118,7 +118,7 @@ class Alb:
             return await self._listener.write(rules, position, conditions, _RESPOND_503)
         name = next((name for name, assigned in _ledger(rules).items() if assigned == revision), None)
         if name is None:
-            raise BackendError(f"router {self.name} has no backend for revision {revision} yet")
+            raise BackendError(f"router {self.name} is not yet configured for revision {revision}")
         if position is Position.ACTIVE and rules.at(position) is None:
             self._check_behind(rules)
         await self._listener.write(rules, position, conditions, _forward_to_group((await self._groups.arns())[name]))

@@ -183,7 +183,7 @@ class FileRouter(ABC):
             if file.version != if_version:
                 raise Conflict(f"{self._file} changed since it was read")
             if pool not in {self._empty_pool, *file.routes.pools}:
-                raise BackendError(f"router {self.name} has no backend for revision {revision} yet")
+                raise BackendError(f"router {self.name} is not yet configured for revision {revision}")
             self._write(evolve(file.routes, slots={**file.routes.slots, slot: pool}))
 
     @property

@@ -117,7 +117,7 @@ class GoogleCloud:
             else next((service for service in assigned if assigned[service] == revision), "")
         )
         if not destination:
-            raise BackendError(f"router {self.name} has no backend for revision {revision} yet")
+            raise BackendError(f"router {self.name} is not yet configured for revision {revision}")
         new = pointed(matcher, self._urls, destination)
         if slot is Slot.ACTIVE:
             return await self._write(url_map.changed(with_stored_revisions(new, assigned)))

@@ -95,7 +95,7 @@ class HAProxy:
             if entry.version != if_version:
                 raise Conflict(f"HAProxy's map {self._map.name} changed since it was read")
             if not isinstance(revision, Nothing) and revision not in entry.routes.pools:
-                raise BackendError(f"router {self.name} has no backend for revision {revision} yet")
+                raise BackendError(f"router {self.name} is not yet configured for revision {revision}")
             await self._map.write(haproxy, entry, entry.routes.pointed(slot, revision))
 
     async def _entry(self, haproxy: RuntimeConnection) -> MapEntry:

@@ -204,7 +204,7 @@ class IngressWeightsRouter:
         if _version(resource) != if_version:
             raise Conflict(f"{self._describe(target)} changed since it was read")
         if name not in await self._services.revisions():
-            raise BackendError(f"router {self.name} has no backend for revision {name} yet")
+            raise BackendError(f"router {self.name} is not yet configured for revision {name}")
         reference = _SERVICE.sub(
             rf"\g<scheme>{self._options.root_service}-{name}\g<rest>", target.text(resource), count=1
         )

@@ -55,8 +55,8 @@ def _deletion_marker(place: Place) -> Path:
 class DriverLock:
     """An exclusive lock on one rollout's folder. The kernel releases it when its holder exits, even after a crash.
 
-    Set `deletes` to take the lock in order to delete the rollout. While a rollout is marked for deletion, the lock can
-    be taken only with `deletes` set.
+    A process that is deleting the rollout passes `deletes=True`. While a rollout is marked for deletion, only such a
+    process can take the lock.
     """
 
     def __init__(self, place: Place, *, deletes: bool = False) -> None:

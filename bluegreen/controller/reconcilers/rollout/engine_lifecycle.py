@@ -37,7 +37,7 @@ class BackgroundContext(Generic[T]):
         self._task: asyncio.Task[None] | None = None
 
     async def open(self, context: AbstractAsyncContextManager[T], name: str) -> T:
-        """Enter the context manager in a new task called `name`. Return its value, or raise its error."""
+        """Enter `context` in a new task called `name`. Return what `__aenter__` returns, or raise what it raises."""
         opened: asyncio.Future[T] = asyncio.get_running_loop().create_future()
         closing = self._closing = asyncio.Event()
 

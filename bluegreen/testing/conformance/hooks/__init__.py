@@ -1,9 +1,10 @@
-"""The conformance suite for `Hooks` adapters.
+"""The conformance suite for implementations of the `Hooks` interface, which runs a release's hooks.
 
     await hooks.check(rule, case)      test one key of `RULES`; use it with `pytest.mark.parametrize`
     await hooks.check_all(case)        test every rule
 
-Each rule gets its own environment. Run the suite with hooks that do real work, such as programs, HTTP requests or jobs.
+`case` is a `HooksCase`, which creates a fresh instance of your implementation for each rule. Run the suite with hooks
+that do real work, such as programs, HTTP requests or jobs.
 """
 
 from __future__ import annotations

@@ -102,7 +102,7 @@ async def test_what_does_not_fit_is_told_and_the_rest_is_done(
         await router.prepare([many])
     with pytest.raises(BackendError, match=r"a replica address like 10\.0\.0\.7:8080, but got shop:80"):
         await router.prepare([target("eeee", ["shop:80"])])
-    with pytest.raises(BackendError, match="router edge has no backend for revision ffff yet"):
+    with pytest.raises(BackendError, match="router edge is not yet configured for revision ffff"):
         await router.point(Slot.ACTIVE, target("ffff", []).revision, if_version=(await router.observe()).version)
 
 

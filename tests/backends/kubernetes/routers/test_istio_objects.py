@@ -96,7 +96,7 @@ async def test_subsets_of_others_stay_and_those_in_use_too(front: Shop, caches: 
     ours = [{"name": one, "labels": {HASH_LABEL: one}} for one in (A, B)]
     rule = await api.get(DESTINATION_RULE, namespace, "shop")
     assert rule["spec"] == {"host": "shop-all", **spec, "subsets": [theirs, *ours]}
-    with pytest.raises(BackendError, match="router istio has no backend for revision cccc yet"):
+    with pytest.raises(BackendError, match="router istio is not yet configured for revision cccc"):
         await point(router, RevisionId("cccc"))
 
 

@@ -91,7 +91,7 @@ class GatewayApiRouter:
                 "the placeholder Service without pods, which the route should point to, is missing"
             )
         if not empty and revision not in rules.prepared():
-            raise BackendError(f"router {self.name} has no backend for revision {revision} yet")
+            raise BackendError(f"router {self.name} is not yet configured for revision {revision}")
         mirrors = bool(self._options.mirror_percent)
         if mirrors and slot is Slot.PREVIEW:
             await check_mirror(self._api, {"kind": self._options.kind.name, **rules.route})

@@ -36,7 +36,7 @@ def problems(
         errors += _rule_problems(rule, rollout, options, switched)
     if not errors and not any(rule.name not in options.preview_rules for rule in concerned):
         service = options.root_service or options.pools[0]
-        remedy = f"write backendRefs: [{{name: {service}, port: ...}}] in the rule to be switched"
+        remedy = f"write backendRefs: [{{name: {service}, port: ...}}] in the rule that carries the rollout's traffic"
         errors.append(Problem(("spec", "rules"), f"no rule routes to Service {service}", remedy))
     return errors + list(_profile_problems(route, rollout, profiles))
 

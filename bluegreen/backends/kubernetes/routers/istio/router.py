@@ -91,7 +91,7 @@ class IstioRouter:
         if _version(slots) != if_version:
             raise Conflict(f"{self._where} changed since it was read")
         if not empty and revision not in slots.root.revisions:
-            raise BackendError(f"router {self.name} has no backend for revision {revision} yet")
+            raise BackendError(f"router {self.name} is not yet configured for revision {revision}")
         annotations = {MANAGED_BY: self._rollout.name}  # lets the controller clean up after the Rollout is deleted
         steps = slots.pointed(slot, revision)
         await self._client.patch(VIRTUAL_SERVICE, slots.virtual_service, *steps, notes=annotations)
