@@ -120,7 +120,7 @@ async def test_one_wrong_answer_starts_the_count_again(world: memory.World, plan
         await router.observe()
         await router.changed()
     plane.header = None
-    assert "without X-Revision" in (await router.observe()).note
+    assert "with no X-Revision header" in (await router.observe()).note
     plane.header = "v1"
     began = time.monotonic()
     await look_until_converged(router)

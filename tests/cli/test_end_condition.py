@@ -274,7 +274,7 @@ def test_a_command_is_for_the_revision_that_was_declared_a_moment_ago() -> None:
 
 
 def test_a_command_for_what_nobody_begins_is_refused() -> None:
-    with pytest.raises(IllegalCommand, match="run bluegreen serve shop to start it"):
+    with pytest.raises(IllegalCommand, match="run bluegreen serve shop to start the release"):
         run(asked_before_it_begins(held_by=None))
 
 

@@ -155,7 +155,7 @@ async def test_an_approval_opens_a_gate_that_asks_for_none():
 def test_what_is_no_backend_or_no_loop_is_said_so():
     with pytest.raises(TypeError, match="an engine needs a Backend, got str"):
         Engine(rollout(), "memory")
-    with pytest.raises(TypeError, match=r"write \(router,\)"):
+    with pytest.raises(TypeError, match=r"write routers=\(router,\)"):
         Backend(None, [], None)
     with pytest.raises(RuntimeError, match="create the engine inside a coroutine"):
         Engine(rollout(), backend_for(World(rollout(), clock=lambda: 0.0)))

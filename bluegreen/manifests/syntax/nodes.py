@@ -195,7 +195,7 @@ class _Builder:
 
     def _resolve_alias(self, anchor: str, mark: Mark) -> Node:
         if anchor not in self._anchors:
-            remedy = f"define the anchor first, or put *{anchor} in quotes if it is a string and not a YAML alias"
+            remedy = "define the anchor first, or quote the value if it is a string that starts with *"
             raise ParseError(mark, f"the anchor &{anchor} is not defined above", remedy)
         if (node := self._anchors[anchor]) is None:
             raise ParseError(mark, f"recursive alias: *{anchor} is inside the value that &{anchor} defines")

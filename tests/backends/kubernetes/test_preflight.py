@@ -21,7 +21,7 @@ def test_a_virtual_service_before_a_service_that_moves_too_is_told_with_what_to_
     (problem,) = kubernetes.in_series(rollout, [routed_to("shop")])
     assert problem.path == ("VirtualService", "edge", "spec", "http", 0)
     assert "whose selector the `service` router already switches" in problem.message
-    assert "does not need" in problem.remedy
+    assert "remove the `istio` router" in problem.remedy
     assert "host: shop-all" in problem.remedy
     assert kubernetes.in_series(rollout, [routed_to("shop-all")]) == []
 

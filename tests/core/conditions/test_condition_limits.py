@@ -42,7 +42,7 @@ def nested(levels: int) -> str:
         ("duration('" + "1" * 4000 + "') > duration('1s')", "invalid duration"),
         ("result.matches('" + "(" * 900 + "a" + "){99}" * 200 + "')", "invalid regular expression"),
         ("result.matches('((a{100}){100}){100}')", "invalid regular expression"),
-        ("result.matches('" + "a" * 1001 + "')", "invalid regular expression: it has 1001 characters"),
+        ("result.matches('" + "a" * 1001 + "')", "invalid regular expression: the pattern has 1001 characters"),
     ],
 )
 def test_what_is_too_large_is_refused_at_once(source: str, message: str) -> None:

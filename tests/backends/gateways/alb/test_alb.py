@@ -177,7 +177,7 @@ async def test_aws_is_left_alone_once_it_has_refused_requests_for_their_rate(edg
             PermanentBackendError,
             "AccessDenied .grant these credentials the permissions",
         ),
-        ("DescribeRules", "ExpiredToken", PermanentBackendError, "ExpiredToken .check the credentials"),
+        ("DescribeRules", "ExpiredToken", PermanentBackendError, "ExpiredToken .check the AWS credentials"),
         ("DescribeRules", "InternalFailure", BackendError, "AWS rejected the request: InternalFailure$"),
         ("CreateRule", "TooManyRules", PermanentBackendError, "TooManyRules.*request a higher quota of rules"),
     ],

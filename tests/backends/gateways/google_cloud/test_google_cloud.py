@@ -130,7 +130,9 @@ async def test_a_wrong_key_is_told_without_its_text(key) -> None:
 
 async def test_a_path_matcher_that_is_not_there_is_told() -> None:
     async with google_edge() as edge:
-        with pytest.raises(PermanentBackendError, match=r"edge has no path matcher shops .*one of \['shop', 'shop-pre"):
+        with pytest.raises(
+            PermanentBackendError, match=r"edge has no path matcher shops .*an existing one: \['shop', 'shop-pre"
+        ):
             await edge.router(pathMatcher="shops").observe()
 
 

@@ -220,7 +220,7 @@ def test_what_is_wrong_with_a_kubeconfig_is_told_without_its_content(
     write_kubeconfig(file, "https://here", {"token": "secret"})
     good = file.read_text()
     for text, context, said in (
-        (good, "hear", "no context 'hear' .did you mean here?"),
+        (good, "hear", "no context named 'hear' .did you mean here?"),
         (good.replace("current-context: here", ""), None, "no current context is set .choose one of: here"),
         (good.replace("user: here", "user: me"), None, "'here' refers to a missing user 'me'"),
         ("users: [{name: u, user: {token: secret}}\nx: : 1", None, "is not a valid kubeconfig"),

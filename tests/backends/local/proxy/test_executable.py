@@ -201,7 +201,9 @@ def test_a_damaged_choice_is_made_again(stored, packaged, folder):
 def test_a_choice_that_cannot_be_stored_is_still_used(packaged, folder, caplog):
     (folder / "proxy" / "executable.new").mkdir()
     assert executable.choose_and_store(folder) == packaged
-    assert caplog.messages == [f"cannot write {folder}/proxy/executable: Is a directory"]
+    assert caplog.messages == [
+        f"cannot save the path of the Caddy executable in {folder}/proxy/executable: Is a directory"
+    ]
 
 
 @pytest.mark.parametrize("release", ["e6d8419", "ea02583"])
