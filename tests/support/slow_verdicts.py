@@ -89,7 +89,7 @@ def counted(
     asked = [one for one in (success, failure) if one]
     if seen.error:
         return Counted(ERROR)
-    if seen.no_data or _nothing(seen.value):
+    if seen.no_data or (seen.value != "" and _nothing(seen.value)):  # an empty string alone is a value
         declared = {OnNoData.PASS: SUCCESSFUL, OnNoData.FAIL: FAILED, OnNoData.INCONCLUSIVE: INCONCLUSIVE}
         if on_no_data is OnNoData.SKIP:
             return Counted(INCONCLUSIVE, skipped=True)

@@ -10,7 +10,7 @@ from unittest.mock import patch
 
 import pytest
 from attrs import evolve
-from hypothesis import HealthCheck, Phase, given, settings
+from hypothesis import HealthCheck, Phase, example, given, settings
 from hypothesis import strategies as st
 
 from bluegreen import codec
@@ -58,6 +58,7 @@ def test_the_twin_reads_a_condition_as_it_is_meant(text: str) -> None:
 
 
 @given(metrics(), series())
+@example(Metric("one", "told", {"query": "up"}), [Seen("")])
 def test_a_verdict_is_that_of_the_slow_twin(metric: Metric, came: list[Seen]) -> None:
     properties.the_twin_agrees(metric, came)
 
