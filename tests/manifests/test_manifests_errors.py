@@ -340,7 +340,7 @@ BOUNDS = {
     "placeholders": 'unknown argument "a"',
     "braces that begin nothing": "starts a placeholder that is never closed",
     "patterns that take long": "matches no metric of this analysis",
-    "a pattern without end": "invalid regular expression: it has 500000 characters",
+    "a pattern without end": "invalid regular expression: the pattern has 500000 characters",
     "very many patterns": "more than 100 rules",
     "a path without end": "expected a field path in the Rollout",
     "very many hooks": "more than 100 hooks",

@@ -173,7 +173,7 @@ MISTAKES = {
     "an anchor that is not there": (
         "image: ",
         "image: *shop #",
-        "the anchor &shop is not defined above | define the anchor first, or put *shop in quotes",
+        "the anchor &shop is not defined above | define the anchor first, or quote the value",
     ),
     "a merge of a word": (
         "  replicas: 6",
