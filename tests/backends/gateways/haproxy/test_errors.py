@@ -98,7 +98,8 @@ async def test_what_does_not_fit_is_told_and_the_rest_is_done(
     assert (await router.observe()).prepared == frozenset(targets)
 
     many = target("dddd", [f"127.0.0.1:{port}" for port in range(1, 22)])
-    with pytest.raises(PermanentBackendError, match=r"has 20 servers, which is too few for the replicas \(increase"):
+    expected = r"has 20 servers, which is too few for the replicas \(increase the count"
+    with pytest.raises(PermanentBackendError, match=expected):
         await router.prepare([many])
     with pytest.raises(BackendError, match=r"a replica address like 10\.0\.0\.7:8080, but got shop:80"):
         await router.prepare([target("eeee", ["shop:80"])])
