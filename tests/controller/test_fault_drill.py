@@ -20,19 +20,17 @@ from bluegreen.controller.install import bluegreen_crds
 from bluegreen.errors import BackendError
 from tests.backends.kubernetes.witness import Witness, witness
 from tests.cluster.control_plane import ControlPlane
-from tests.cluster.programs import on_path
-from tests.cluster.skipping import skipping
 from tests.controller.shop import Shop
 from tests.controller.world import World
+from tests.support.machine_clock import skewed_clock
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(600)]
 
 NAMESPACE = "drill"
 KILLED_AFTER_S = (0.0, 0.1, 0.3, 0.6)
 """How far a release has come when the controller that minds it is killed."""
-CLOCKS = ("+0s", "-1h", "+10m")
+SKEWS_S = (0, -3600, 600)
 """How wrong the clock of each next controller is."""
-FAKETIME = "/usr/$LIB/faketime/libfaketime.so.1"
 AWAY_S, STORM = 60.0, 16
 
 
@@ -48,7 +46,7 @@ class Controllers:
         """One more."""
         number = next(self._numbers)
         name, program = f"controller-{number}", Path(sys.executable).with_name("bluegreen")
-        clock = {"LD_PRELOAD": FAKETIME, "FAKETIME": CLOCKS[number % len(CLOCKS)], "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
+        clock = skewed_clock(SKEWS_S[number % len(SKEWS_S)])
         port, kubeconfig = "--metrics-port=0", f"--kubeconfig={self._cluster.kubeconfig_of('outsider')}"
         command: list[str | Path] = [program, "controller", kubeconfig, f"--instance-id={NAMESPACE}", port]
         self._cluster.processes.start(name, command, clock)
@@ -82,8 +80,6 @@ class Controllers:
 @asynccontextmanager
 async def drill(cluster: ControlPlane) -> AsyncGenerator[tuple[Shop, Controllers, Witness, Api]]:
     """A shop that is minded by two controllers, and a witness of what becomes of its traffic."""
-    with skipping():
-        on_path("faketime", "faketime")
     controllers = Controllers(cluster)
     cluster.ask("POST", "/api/v1/namespaces", f"{{metadata: {{name: {NAMESPACE}}}}}")
     cluster.define(bluegreen_crds())

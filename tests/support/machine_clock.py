@@ -6,6 +6,18 @@ import libfaketime
 from attrs import frozen
 
 LIBRARY = Path(libfaketime.__file__).parent / "vendor/libfaketime/src/libfaketime.so.1"
+PRELOAD = {
+    "LD_PRELOAD": str(LIBRARY),
+    "FAKETIME_DONT_FAKE_MONOTONIC": "1",
+    # With glibc 2.30 or newer, libfaketime turns on a workaround that makes timed waits on the monotonic clock expire
+    # at once. Python waits for the GIL that way, so a program with two busy threads would spin and starve itself.
+    "FAKETIME_FORCE_MONOTONIC_FIX": "0",
+}
+
+
+def skewed_clock(seconds: int) -> dict[str, str]:
+    """Return the environment variables that shift a program's wall clock by a fixed number of seconds."""
+    return {**PRELOAD, "FAKETIME": f"{seconds:+}"}
 
 
 @frozen
@@ -23,9 +35,4 @@ class MachineClock:
     @property
     def variables(self) -> dict[str, str]:
         """What a program needs to have this time."""
-        return {
-            "LD_PRELOAD": str(LIBRARY),
-            "FAKETIME_TIMESTAMP_FILE": str(self.file),
-            "FAKETIME_NO_CACHE": "1",
-            "FAKETIME_DONT_FAKE_MONOTONIC": "1",
-        }
+        return {**PRELOAD, "FAKETIME_TIMESTAMP_FILE": str(self.file), "FAKETIME_NO_CACHE": "1"}
