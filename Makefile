@@ -13,6 +13,8 @@ SOURCES := $(wildcard bluegreen tests examples benchmarks)
 # of pytest has a memory of its own.
 PROCESSES := $(shell expr 2 + $$(getconf _NPROCESSORS_ONLN))
 PYTEST = $(BIN)/pytest --dist loadgroup --no-loadscope-reorder -o cache_dir=.pytest_cache/$@
+# Six workers and a cluster share the processors, so the longest tests come close to the usual timeout.
+CLUSTER_PYTEST = $(BIN)/python -m tests.cluster lend $(PYTEST) --timeout 400
 
 # The demo needs little of what the tests do: until everything is installed, only that is.
 DEMO := examples/demo/requirements.lock
@@ -52,12 +54,12 @@ programs: $(READY) ## build what the test cluster consists of: some minutes of G
 
 cluster: programs ## the tests on a real Kubernetes and Istio, as root
 	@echo "== tests on a real cluster"
-	@$(BIN)/python -m tests.cluster lend $(PYTEST) -n 6 -m "cluster and not alone" $(addprefix tests/,cluster backends/kubernetes controller compat)
-	@$(BIN)/python -m tests.cluster lend $(PYTEST) -n 2 -m alone tests/controller
+	@$(CLUSTER_PYTEST) -n 6 -m "cluster and not alone" $(addprefix tests/,cluster backends/kubernetes controller compat)
+	@$(CLUSTER_PYTEST) -n 2 -m alone tests/controller
 
 oldest: programs ## the same on Kubernetes 1.22, as root: its programs come from conda-forge, by micromamba
 	@[ -d .venv/oldest ] || micromamba create --yes --quiet --prefix $(CURDIR)/.venv/oldest --channel conda-forge kubernetes-server=1.22
-	@KUBEBUILDER_ASSETS=$(CURDIR)/.venv/oldest/bin $(BIN)/python -m tests.cluster lend $(PYTEST) -n 6 \
+	@KUBEBUILDER_ASSETS=$(CURDIR)/.venv/oldest/bin $(CLUSTER_PYTEST) -n 6 \
 	  -m "cluster and not (alone or recent)" $(addprefix tests/,backends/kubernetes controller compat)
 
 demo: $(or $(wildcard $(READY)),$(DEMO_READY)) ## release a good build and a bad one, behind a real proxy, under load

@@ -25,7 +25,7 @@ from tests.article.test_article import APP, EXAMPLE, IMAGE, PATIENCE_S, Place, d
 from tests.backends.kubernetes import shop
 from tests.backends.kubernetes.load import load as customers_of
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(150)]
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
 
 FASTER: Final = (
     ("interval: 30s\n    count: 5\n    initialDelay: 60s", "interval: 300ms\n    count: 5\n    initialDelay: 6s"),

@@ -32,7 +32,7 @@ from tests.cluster.control_plane import ControlPlane
 from tests.cluster.mesh import Mesh
 from tests.cluster.skipping import skipping
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(180)]
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
 
 POINTS = ("look", "decide", "save", "act", "acted")
 REPOSITORY = Path(__file__).parents[3]

@@ -25,7 +25,7 @@ from tests.backends.kubernetes.witness import SOON_S, expose, version, witness
 from tests.cluster.cluster import Cluster
 from tests.support.drill import no_time_limits
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(180)]
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
 
 LASTS_S = 2.0
 """A trouble goes on for so long, unless the release is through before."""

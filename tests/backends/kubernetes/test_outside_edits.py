@@ -24,7 +24,7 @@ from tests.backends.kubernetes.virtual_services import SUBSETS, Shop
 from tests.backends.kubernetes.witness import REPLICAS, SOON_S, Witness, expose, version, witness
 from tests.cluster.cluster import Cluster
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(120)]
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
 
 
 @frozen

@@ -8,7 +8,7 @@ from bluegreen.backends.kubernetes import Connection
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, SERVICE
 from tests.backends.kubernetes.witness import SOON_S, expose, version
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(120)]
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
 
 
 async def test_paused_means_that_the_preview_service_selects_the_revision(api, caches, namespace):
