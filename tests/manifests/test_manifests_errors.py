@@ -116,6 +116,9 @@ def test_warnings_and_notes_come_with_the_problems() -> None:
         "        env: [{name: PASSWORD, value: !hunter2 }]",
         '        apiToken: "hunter2',
         "        command: app --password=hunter2",
+        "        command: app --password=ab,hunter2",
+        "        dbPassword: ab]hunter2: x",
+        "        env: [{name: PASSWORD, value: ab,cd,hunter2, vlaue: x}]",
         "        env: [{name: A, valueFrom: {secretKeyRef: hunter2}}]",
         "        env: [{name: A, valueFrom: {secretKeyRef: {name: db, value: hunter2}}}]",
         "        env: [{name: SECRET, value: 0123_hunter2}, {name: PIN, value: 0_1_2_3}]",
@@ -125,6 +128,22 @@ def test_no_secret_is_repeated(line: str) -> None:
     said = said_of(MINIMAL.replace("        image: shop:v1\n", f"        image: shop:v1\n{line}\n"))
     assert "hunter2" not in said
     assert "0_1_2_3" not in said
+
+
+@pytest.mark.parametrize("value", ["ab,hunter2", "ab,hunter2,cd", "postgres://ann:ab,hunter2@db/shop"])
+def test_the_rest_of_a_password_that_yaml_splits_at_a_comma_is_not_shown_as_a_field_name(value):
+    line = f"        env: [{{name: PASSWORD, value: {value}}}]"
+    loaded = read_text(MINIMAL.replace("        image: shop:v1\n", f"        image: shop:v1\n{line}\n"))
+    warnings = "\n".join(map(str, loaded.warnings))
+    assert "env[0][*******" in warnings
+    assert "hunter2" not in warnings
+
+
+def test_the_field_after_a_secret_is_shown():
+    line = "        env: [{value: hunter2,nmae: A}]"
+    said = said_of(MINIMAL.replace("        image: shop:v1\n", f"        image: shop:v1\n{line}\n"))
+    assert "env[0].nmae: unknown field" in said
+    assert "[{value: *******,nmae: A}]" in said
 
 
 def test_the_name_of_a_secret_is_shown():

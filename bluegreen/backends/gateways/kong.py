@@ -142,7 +142,7 @@ class Kong:
         if not self._checked:
             node = await self._request("GET", "/")
             if node.get("configuration", {}).get("database") == "off":
-                remedy = "run Kong with a database, or use a `webhook` router that edits Kong's configuration file"
+                remedy = "run Kong with a database, or use a `webhook` router that edits Kong's declarative config file"
                 raise PermanentBackendError("Kong has no database, so its Admin API is read-only", remedy=remedy)
             self._checked = True
         services, upstreams = await asyncio.gather(

@@ -34,7 +34,7 @@ class LocalPlan:
 def check(rollout: Rollout, *, lowest_port: int | None = None) -> tuple[list[Problem], list[Problem]]:
     """Validate the rollout for the local backend and return (errors, warnings), without starting or changing anything.
 
-    If the container's command cannot be run, that is only a warning, because it may be fixed before the release.
+    A replica, probe or hook command that cannot run is only a warning, because it may be fixed before the release.
     `lowest_port` is the lowest port that a Service may listen on. If it is None, the system's limit is used.
     """
     local_plan, findings = plan(rollout, lowest_port=lowest_port)

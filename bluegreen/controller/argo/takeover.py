@@ -82,7 +82,7 @@ def record_from_argo(declared: Object, rollout: Rollout, now: datetime, *, attem
         gates=tuple(argo.gates()),
         proven=(argo.stable,),
     )
-    why = f"taken over from Argo Rollouts, where the phase was {argo.status.get('phase', 'not set')}"
+    why = f"taken over from the Rollout's existing status, where the phase was {argo.status.get('phase', 'not set')}"
     return noted(record, stored_text.ADOPTED, now, why=why)
 
 
@@ -158,7 +158,7 @@ class _ArgoStatus:
             yield GateMemory(PROMOTION, self.current, self.attempt, phase.since)
         if isinstance(phase, Degraded) and phase.reason is Reason.ABORTED and self.active != self.current:
             for hook in gates_of(self.rollout, Stage.ON_ABORT):
-                yield self._answered(hook.name, "yes", "skipped: Argo Rollouts had already completed the abort")
+                yield self._answered(hook.name, "yes", "skipped: the abort had finished before the takeover")
 
     def _answered(self, gate: str, answer: str, why: str) -> GateMemory:
         return GateMemory(gate, self.current, self.attempt, self.now, answer, why)
@@ -207,6 +207,6 @@ class _ArgoStatus:
             self.now,
             definition=definition_of(analysis),
             phase=AnalysisPhase.INCONCLUSIVE,
-            message=f"Argo Rollouts reported AnalysisRun {run_status['name']} as Inconclusive",
+            message=f"the Rollout's status reported AnalysisRun {run_status['name']} as Inconclusive",
             finished_at=self.now,
         )

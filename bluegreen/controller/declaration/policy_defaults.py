@@ -4,7 +4,8 @@ A default policy is a RolloutPolicy with `defaultFor`, which applies to a whole 
 the current attempt are copied into a condition of the Rollout's status. So an edit takes effect only from the next
 attempt, even if the controller restarts. If the condition is missing, the attempt started without default policies.
 
-While the defaults cannot be read, a new attempt can start, but a gate blocks its promotion. Nothing else is blocked.
+While the defaults cannot be read, a gate blocks the promotion of a new attempt. Nothing else waits for the defaults.
+If the Rollout's own RolloutPolicy cannot be read either, every stage of the release is blocked.
 """
 
 from __future__ import annotations

@@ -20,11 +20,14 @@ _SHOWN_WIDTH = 110
 _PLAIN_KEY = re.compile(r"[A-Za-z0-9_-]+")
 # Matches what must be masked: environment variable values, fields named like secrets, and passwords in URLs.
 # Misspellings of `value` count too. A reference to a Secret holds only its name, and is not masked.
+# An unquoted secret continues after a comma or bracket, unless a space, punctuation or the next field follows.
 _SECRETS = re.compile(
     r"""(?ix) (?: (?<![\w-]) ["']?
                   (?! secretName ["']? \s* : | (?: secretKeyRef | secretRef | imagePullSecrets ) ["']? \s* : \s* [{\[] )
                   (?: v[aleu]{2,5} | [\w-]* (?: password | passwd | secret | token | credential | api_?key ) [\w-]* )
-                  ["']? \s* [:=] \s* (?: "(?:[^"\\]|\\.)*"? | '[^']*'? | [^\s,}\]"'][^,}\]]* )
+                  ["']? \s* [:=] \s*
+                  (?: "(?:[^"\\]|\\.)*"? | '[^']*'?
+                    | [^\s,}\]"'] (?: [^,}\]]++ | [,}\]]++ (?! [\s{\["'] | (?<=,) [\w-]++ : \s | $ ) )* )
               | :// [^\s/@"']* @ )"""
 )
 
@@ -150,6 +153,7 @@ class ProblemList:
         text = self._masked_line(source, mark.line)
         if text:
             message = _without_secret_at(source.lines[mark.line], text, mark.column, message)
+            path = _without_secret_key(source.lines[mark.line], text, mark.column, path)
         position = {"line": line, "column": column, "width": mark.width}
         target.append(ManifestProblem(path, _masked(message), remedy, rule, file=source.name, text=text, **position))
 
@@ -204,6 +208,16 @@ def _without_secret_at(line: str, masked: str, column: int, message: str) -> str
     if name is None or masked[column : column + name.end()].strip("*"):
         return message
     return re.sub(r"(?<=[&*!])\S+", "***", message)
+
+
+def _without_secret_key(line: str, masked: str, column: int, path: Path) -> Path:
+    """Return `path` with its last key masked, if that key is written at `column` and is masked there.
+
+    Inside `{ }`, YAML ends an unquoted password at a comma, and reads the rest of it as the name of another field.
+    """
+    if path and isinstance(key := path[-1], str) and line.startswith(key, column):
+        return (*path[:-1], masked[column : column + len(key)])
+    return path
 
 
 def _masked(line: str) -> str:

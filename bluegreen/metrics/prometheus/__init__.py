@@ -52,7 +52,7 @@ class _PrometheusQuery:
 
 
 class Prometheus(HttpProvider):
-    """The `prometheus` metric provider. It accepts the same configuration fields as in Argo Rollouts.
+    """The `prometheus` metric provider. It accepts Argo Rollouts' fields, except `sigv4` and `google` authentication.
 
     An instant vector is returned as a list of numbers, a range vector (matrix) as one flat list of all its samples,
     and a scalar as a number. The labels of each series are returned together with the values.

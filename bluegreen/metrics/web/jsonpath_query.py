@@ -1,8 +1,9 @@
 """Compiles JSONPath in both the client-go dialect that Argo uses and RFC 9535, using one RFC 9535 library.
 
 The client-go (kubectl) dialect puts a path in braces. If the text inside is valid RFC 9535, it keeps its standard
-meaning. Syntax that only client-go accepts is translated: unquoted keys (`{.codes.5xx}`, `{.labels.app/name}`), escaped
-dots, `['a.b']` for `.a.b`, several pairs of braces, and `{range}`. As in Argo, the first match is the result.
+meaning. Syntax that only client-go accepts is translated: keys that RFC 9535 requires in quotes (`{.codes.5xx}`,
+`{.labels.app/name}`), escaped dots, `['a.b']` for `.a.b`, several pairs of braces, and `{range}`. As in Argo, the first
+match is the result.
 """
 
 from __future__ import annotations

@@ -77,7 +77,12 @@ async def released(api: Api, namespace: str) -> None:
     await until(api, SERVICE, namespace, there, "the Service is released")
 
 
-@pytest.mark.parametrize("cascade", ["Background", "Foreground", "Orphan"])
+# A cascading delete terminates the pods before the controller can change the selector. Only since Kubernetes 1.26 does
+# kube-proxy send requests to terminating pods when a Service has no others.
+CASCADING = [pytest.param(cascade, marks=pytest.mark.recent) for cascade in ("Background", "Foreground")]
+
+
+@pytest.mark.parametrize("cascade", [*CASCADING, "Orphan"])
 async def test_a_deployment_takes_over_from_a_rollout_that_is_deleted(world: World, cascade: str) -> None:
     url = await shop.expose(world.api, world.namespace, "shop")
     revision = await declared(world)

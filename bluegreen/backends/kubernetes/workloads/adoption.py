@@ -152,5 +152,8 @@ def _managed_error(rollout: Rollout, deployment: str) -> PermanentBackendError:
         f"cannot adopt the pods behind Service {service}: "
         f"Deployment {rollout.namespace}/{deployment} still manages them, and would undo bluegreen's changes"
     )
-    remedy = f"run kubectl delete deployment {deployment} --cascade=orphan, which leaves the pods running"
+    remedy = (
+        f"run kubectl delete deployment {deployment} --cascade=orphan -n {rollout.namespace}; "
+        "the pods keep running, and bluegreen adopts them"
+    )
     return PermanentBackendError(message, remedy=remedy)

@@ -129,7 +129,8 @@ class _ContainerReader:
             self.findings.refuse(
                 (*self.path, "command"),
                 "the container has no command, and the local backend cannot run an image",
-                "name the program to run in the RolloutPolicy's spec, for example: local: {command: [python, app.py]}",
+                "in the RolloutPolicy's spec, name the program that the image would start, "
+                "for example: local: {command: [python, app.py]}",
             )
         return (*(declared or default), *self.texts(self.container, "args", self.path))
 

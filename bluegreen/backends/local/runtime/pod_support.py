@@ -22,7 +22,7 @@ _ONE_PROCESS = "a local replica is a plain process, not a container, so this set
 _POD_SUPPORTED = {"containers", "terminationGracePeriodSeconds", "restartPolicy"}
 _POD_REFUSED = {
     "volumes": _ONE_PROCESS,
-    "initContainers": "a local replica runs only one container; move the init containers' work to a hook",
+    "initContainers": "a local replica runs only one container; move the init containers' work to a beforePreview hook",
     "ephemeralContainers": "a local replica runs only one container",
     "hostAliases": _ONE_PROCESS,
     "hostname": _ONE_PROCESS,

@@ -1,4 +1,4 @@
-"""Throttles low-priority writes to a Rollout object: replica counts in the status, and annotations.
+"""Throttles low-priority writes: replica counts in a Rollout's status, and annotations on it and its ReplicaSets.
 
 No client waits for these writes, but each costs the API server as much as a write that advances a release.
 """

@@ -7,7 +7,7 @@ import pytest
 from attrs import evolve
 
 from bluegreen.backends.local import check
-from bluegreen.core.spec import LocalSpec, RolloutPolicy
+from bluegreen.core.spec import Hook, HookPoint, LocalSpec, RolloutPolicy
 from bluegreen.manifests import read
 from tests.backends.local.test_check import rollout
 
@@ -197,3 +197,12 @@ def test_a_manifest_is_linted_in_its_own_folder(home: Path) -> None:
     found = [one for one in read(manifest, check=check).warnings if "command" in one.path]
     assert [one.message for one in found] == [f"program {home}/gone not found"]
     assert "command: [./gone]" in found[0].text
+
+
+def test_a_missing_interpreter_of_a_hook_names_the_hook(home):
+    hook = Hook(name="migrate", point=HookPoint.BEFORE_PREVIEW, kind="command", options={"argv": ["./lost-env"]})
+    policy = RolloutPolicy(local=LocalSpec(folder=str(home)), hooks=(hook,))
+    _, found = check(rollout(box={"command": ["./good"]}, policy=policy), lowest_port=1024)
+    assert [warning.message for warning in found] == [
+        f"{home}/lost-env needs the interpreter no-such-python, which is not in the PATH of hook migrate"
+    ]
