@@ -57,7 +57,7 @@ class Step:
     `again_s` is the number of seconds until a failed action should be retried, or None if there is nothing to retry.
     It is 0 if the next step should run at once, because the observation is already out of date.
 
-    `contended` is True if another process has saved the record since this engine last saved it.
+    `contended` is True if this step saved the record, and another process had saved it since this engine's last save.
     """
 
     look: Observation

@@ -95,7 +95,7 @@ def _resolve_program(name: bytes, search: bytes, folder: bytes) -> bytes:
             return path
     if existing:
         raise PermissionError(errno.EACCES, f"{_for_display(existing[0])} is not executable")
-    location = f"in {_for_display(folder)}" if b"/" in name else "in PATH"
+    location = f"in {_for_display(folder)}" if b"/" in name else "in the PATH of its environment"
     raise FileNotFoundError(errno.ENOENT, f"program {_for_display(name)} not found {location}")
 
 

@@ -15,7 +15,10 @@ from yarl import URL
 
 from bluegreen.errors import PermanentBackendError
 
-PROXY_LOGIN: Final = "add the user name and password to HTTP_PROXY or HTTPS_PROXY: http://USER:PASSWORD@HOST:PORT"
+PROXY_LOGIN: Final = (
+    "add the user name and password to the proxy's URL in http_proxy or https_proxy (or HTTP_PROXY or HTTPS_PROXY): "
+    "http://USER:PASSWORD@HOST:PORT"
+)
 """The remedy for HTTP 407 from a proxy."""
 _SEPARATOR: Final = re.compile(r"[\s,]+")
 

@@ -33,6 +33,6 @@ def report_allowances(objects: Sequence[Field]) -> None:
             elif not allowance.used:
                 message = (
                     f"line {mark.line + 1} suppresses lint rule {allowance.rule}, which reported nothing; "
-                    "you can remove this suppression"
+                    "remove this suppression, unless it is needed with another backend or with other files"
                 )
                 obj.problems.note(at.document.source.name, message)

@@ -63,8 +63,8 @@ def link(
     `check` and `check_around` are extra validation functions that the backend supplies. They run only if there are no
     other errors, because their findings on a partly valid manifest would be misleading.
 
-    A reference to a missing object is not reported if some input could not be read (`incomplete`). It is also not
-    reported if the object's kind is in `elsewhere`, which lists the kinds that may be declared in other manifests.
+    A reference to a missing object is not reported if some input could not be read (`incomplete`). It is only a warning
+    if the object's kind is in `elsewhere`, which lists the kinds that may be declared in other manifests.
     """
     _report_duplicates(declared)
     check_defaults(declared.policies)

@@ -77,7 +77,7 @@ async def test_an_error_names_the_proxy_and_not_its_password(monkeypatch: pytest
     assert "s3cret" not in str(caught.value)
     async with proxy([], status=407) as address:
         monkeypatch.setenv("HTTP_PROXY", f"http://{address}")
-        with pytest.raises(BackendError, match="password to HTTP_PROXY"):
+        with pytest.raises(BackendError, match="password to the proxy's URL in http_proxy"):
             await measured(SERVER)
         monkeypatch.setenv("HTTPS_PROXY", f"http://{address}")
         with pytest.raises(BackendError, match=r"the proxy for metrics\.example\.invalid:443 returned HTTP 40"):

@@ -174,7 +174,7 @@ class TemplateCollector:
         if any(other.kind != reference.kind for other in same):
             remedy = "remove clusterScope" if reference.cluster else "add clusterScope: true to the reference"
         elif same:
-            remedy = f"move the template from namespace {same[0].namespace} to the Rollout's namespace"
+            remedy = f"move the template from namespace {same[0].namespace} to namespace {self.namespace}"
         else:
             names = [other.name for other in self.known.values() if other.kind == reference.kind]
             message = f"{reference.kind} {reference.name} is not in these files"

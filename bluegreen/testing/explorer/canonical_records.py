@@ -142,7 +142,8 @@ class RecordTable:
 def _outcome_lifetime_s(gate: Gate) -> float:
     """Return the age, in seconds, beyond which a gate's measurement or hook result leads to the same decisions.
 
-    The model checker treats all older results as having this age. For an unknown type of gate, it is one hour.
+    The model checker caps the age of results at the largest such value of all gates. For an unknown type of gate, the
+    value is one hour.
     """
     if isinstance(gate, Check | ManualGate | ClockGate):
         return 0.0

@@ -6,8 +6,8 @@ The eight invariants are listed in `bluegreen.core.decide`. One example is that 
 available revision.
 
 An engine's action is checked against the snapshot that the engine saw, not against the actual state. This is because
-the engine cannot prevent pod failures or outside changes between its read and its write. Only the checks for races
-between two engines use the actual state of the backend.
+the engine cannot prevent pod failures or outside changes between its read and its write. The checks for races between
+two engines, and the checks of the final state, use the actual state of the backend.
 
 If the test declared that it injects no more faults (`trace.end_faults()`), the rollout must also have finished by the
 end of the trace.

@@ -84,7 +84,7 @@ async def test_a_missing_program_and_a_missing_folder_are_named(state_dir: Path,
     nowhere = make_rollout("v2", container={"workingDir": "/no/such/folder"})
     async with local.connect(lost, state_dir=state_dir) as backend:
         for rollout, words in (
-            (lost, "program no-such-program not found in PATH"),
+            (lost, "program no-such-program not found in the PATH of its environment"),
             (nowhere, "working directory /no/such/folder does not exist, "),
         ):
             await begin(backend, rollout)

@@ -77,7 +77,7 @@ async def test_how_a_process_ended_is_told_once(shell: Start) -> None:
 @pytest.mark.parametrize(
     ("program", "folder", "words"),
     [
-        ("no-such-program", ".", "program no-such-program not found in PATH"),
+        ("no-such-program", ".", "program no-such-program not found in the PATH of its environment"),
         ("./no-such-program", ".", "program ./no-such-program not found in {here}"),
         ("sh", "no-such-folder", "working directory {here}/no-such-folder does not exist"),
         ("./plain", ".", "./plain is not executable"),
