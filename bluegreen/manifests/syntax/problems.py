@@ -9,6 +9,7 @@ from attrs import field, frozen
 
 from bluegreen.errors import Problem, SpecError
 from bluegreen.manifests.syntax.allowances import Allowances
+from bluegreen.manifests.syntax.masking import masked_line, masked_message
 from bluegreen.manifests.syntax.source import Mark, Source
 
 Path = tuple[str | int, ...]
@@ -18,18 +19,6 @@ KEPT_MAX = 100
 
 _SHOWN_WIDTH = 110
 _PLAIN_KEY = re.compile(r"[A-Za-z0-9_-]+")
-# Matches what must be masked: environment variable values, fields named like secrets, and passwords in URLs.
-# Misspellings of `value` count too. A reference to a Secret holds only its name, and is not masked.
-# An unquoted secret continues after a comma or bracket, unless a space, punctuation or the next field follows.
-_SECRETS = re.compile(
-    r"""(?ix) (?: (?<![\w-]) ["']?
-                  (?! secretName ["']? \s* : | (?: secretKeyRef | secretRef | imagePullSecrets ) ["']? \s* : \s* [{\[] )
-                  (?: v[aleu]{2,5} | [\w-]* (?: password | passwd | secret | token | credential | api_?key ) [\w-]* )
-                  ["']? \s* [:=] \s*
-                  (?: "(?:[^"\\]|\\.)*"? | '[^']*'?
-                    | [^\s,}\]"'] (?: [^,}\]]++ | [,}\]]++ (?! [\s{\["'] | (?<=,) [\w-]++ : \s | $ ) )* )
-              | :// [^\s/@"']* @ )"""
-)
 
 
 @frozen
@@ -155,13 +144,15 @@ class ProblemList:
             message = _without_secret_at(source.lines[mark.line], text, mark.column, message)
             path = _without_secret_key(source.lines[mark.line], text, mark.column, path)
         position = {"line": line, "column": column, "width": mark.width}
-        target.append(ManifestProblem(path, _masked(message), remedy, rule, file=source.name, text=text, **position))
+        target.append(
+            ManifestProblem(path, masked_message(message), remedy, rule, file=source.name, text=text, **position)
+        )
 
     def _masked_line(self, source: Source, line: int) -> str:
         if line >= len(source.lines):
             return ""
         if (source.name, line) not in self._lines:
-            self._lines[source.name, line] = _masked(source.lines[line])
+            self._lines[source.name, line] = masked_line(source.lines[line])
         return self._lines[source.name, line]
 
     def warnings(self) -> tuple[ManifestProblem, ...]:
@@ -218,18 +209,6 @@ def _without_secret_key(line: str, masked: str, column: int, path: Path) -> Path
     if path and isinstance(key := path[-1], str) and line.startswith(key, column):
         return (*path[:-1], masked[column : column + len(key)])
     return path
-
-
-def _masked(line: str) -> str:
-    """Replace each character of a secret with `*`, so that column positions do not change."""
-
-    def mask(match: re.Match[str]) -> str:
-        if match[0].startswith("://"):
-            return "://" + "*" * (len(match[0]) - 4) + "@"
-        key = re.split("([:=] *)", match[0], maxsplit=1)
-        return f"{key[0]}{key[1]}{'*' * len(key[2])}"
-
-    return _SECRETS.sub(mask, line)
 
 
 def _window(text: str, column: int, width: int) -> tuple[str, int, int]:

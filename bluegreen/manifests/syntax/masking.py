@@ -1,0 +1,54 @@
+"""Masks secrets in the manifest lines and messages that errors quote.
+
+The manifest may be too broken to parse, so secrets are found by pattern. Each character becomes `*`, which keeps column
+positions. In case of doubt, too much is masked.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+
+# An unquoted secret continues after a comma or bracket, unless a space, punctuation or the next field follows.
+_VALUE = r"""(?P<secret> "(?:[^"\\]|\\.)*"? | '[^']*'?
+    | [^\s,}\]"'] (?: [^,}\]]++ | [,}\]]++ (?! [\s{\["'] | (?<=,) [\w-]++ : \s | $ ) )* )"""
+
+# Environment variable values, and fields or headers named like secrets. Misspellings of `value` count too. A reference
+# to a Secret holds only its name, and is not masked.
+_FIELD = re.compile(
+    r"""(?ix) (?<![\w-]) ["']?
+        (?! secretName ["']? \s* : | (?: secretKeyRef | secretRef | imagePullSecrets ) ["']? \s* : \s* [{\[] )
+        (?: v[aleu]{2,5} | (?= [\w-]*? (?: password | passwd | secret | token | credential | api_?key ) ) [\w-]++
+          | [\w-]* (?: authorization | cookie | -key | -auth ) )
+        ["']? \s* [:=] \s*"""
+    + _VALUE
+)
+_URL_USER = re.compile(r"""://(?P<secret>[^\s/@"']*)@""")
+# Invalid URLs: the password contains a slash, or the scheme is missing. The length limit keeps the search linear.
+_SLASH_IN_PASSWORD = re.compile(r"""://(?P<secret>[^\s/@"':]*+:[^\s@"']{0,256}+)@""")
+_NO_SCHEME = re.compile(
+    r"""(?ix) (?: url | address ) ["']? : \s*+ ["']? (?P<secret> [^\s/@"':]++ : (?!//) [^\s@"']{0,256}+ ) @"""
+)
+_NO_COLON = re.compile(r"""(?x) (?: ^ [\s-]*+ | [{,] \s*+ ) value \s++ (?! : )""" + _VALUE)
+
+_IN_MESSAGES = (_FIELD, _URL_USER, _SLASH_IN_PASSWORD)
+_IN_LINES = (*_IN_MESSAGES, _NO_SCHEME, _NO_COLON)
+
+
+def masked_line(line: str) -> str:
+    """Return a line of a manifest with its secrets masked."""
+    return _masked(line, _IN_LINES)
+
+
+def masked_message(message: str) -> str:
+    """Return an error message with its secrets masked."""
+    return _masked(message, _IN_MESSAGES)
+
+
+def _masked(text: str, patterns: Iterable[re.Pattern[str]]) -> str:
+    characters = list(text)
+    for pattern in patterns:
+        for match in pattern.finditer(text):
+            start, end = match.span("secret")
+            characters[start:end] = "*" * (end - start)
+    return "".join(characters)

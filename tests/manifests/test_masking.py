@@ -1,0 +1,51 @@
+"""Secrets in quoted manifest lines are masked, however broken the line is."""
+
+import pytest
+
+from bluegreen.manifests.syntax.masking import masked_line, masked_message
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        'web: {url: "http://ann:ab/hunter2@db:80/?a=b"}',
+        'web: {url: "ann:hunter2@db:80/"}',
+        "address: ann:hunter2@prometheus:9090",
+        "  - Authorization: Bearer hunter2",
+        'headers: ["Authorization: Bearer hunter2"]',
+        "headers: {X-Key: hunter2}",
+        "headers: {Cookie: session=hunter2}",
+        "    value Bearer hunter2",
+        "headers: [{key: X-Custom, value hunter2}]",
+        "password: ab,hunter2",
+        "password: ab}hunter2",
+    ],
+)
+def test_a_secret_is_masked_and_the_columns_stay(line):
+    masked = masked_line(line)
+    assert "hunter2" not in masked
+    assert len(masked) == len(line)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "image: registry.example:5000/shop:v1@sha256:0123",
+        "url: http://prometheus:9090/api/v1",
+        "valueFrom: {secretKeyRef: {name: db, key: url}}",
+        "topologyKey: zone",
+    ],
+)
+def test_a_line_without_a_secret_is_unchanged(line):
+    assert masked_line(line) == line
+
+
+def test_the_word_value_in_a_message_is_not_taken_for_a_field():
+    message = "unknown field; valid fields: name, value and valueFrom"
+    assert masked_message(message) == message
+
+
+@pytest.mark.parametrize("piece", ["://a:", "url:a:", ",value", "token:a,", "token", "a-", " ", ","])
+def test_a_very_long_line_is_masked_without_quadratic_work(piece):
+    line = piece * 100_000  # Quadratic work would exceed the test timeout.
+    assert len(masked_line(line)) == len(line)
