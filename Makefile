@@ -24,7 +24,9 @@ help: ## show this
 	@echo "make demo is the place to begin, and make test is what to run before a commit. All targets:"
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-test: lint ## style, types, and all tests that need nothing but Python: about five minutes
+# While the linters run, one process compiles the tests. Otherwise every worker would do that at the same time.
+test: $(READY) ## style, types, and all tests that need nothing but Python: about five minutes
+	@$(BIN)/pytest --collect-only -p no:cacheprovider >/dev/null & $(MAKE) --no-print-directory lint; status=$$?; wait; exit $$status
 	@echo "== tests, in $(PROCESSES) processes"
 	@rm -f .coverage*
 	@BLUEGREEN_EXAMPLES=$(or $(BLUEGREEN_EXAMPLES),10) BLUEGREEN_NO_SERVERS=1 COVERAGE_PROCESS_START=pyproject.toml \
