@@ -215,10 +215,9 @@ def _scale_down_ending(code: Exit, rollout: Rollout, decision: Decision, snapsho
     names = ", ".join(name_of(state, revision) for revision in revisions)
     if retained and not stopping and all(_held_open(rollout, record, old, snapshot, now) for old in retained):
         return Ending(code, f"connections to {names} are still open")
-    running = f"{names} {'is' if len(revisions) == 1 else 'are'} still running" if names else ""
-    return Ending(
-        None, f"{running} during the scale-down delay; bluegreen get shows when the delay ends" if retained else running
-    )
+    if retained:
+        return Ending(None, f"the scale-down delay of {names} has not ended; bluegreen get shows when it does")
+    return Ending(None, f"the replicas of {names} are still stopping" if names else "")
 
 
 def _held_open(rollout: Rollout, record: Record, old: Retained, snapshot: Snapshot, now: datetime) -> bool:

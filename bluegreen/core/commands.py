@@ -237,7 +237,8 @@ def choose_undo(record: Record, workloads: WorkloadsState, to_revision: int | Re
         ]
     if not choices:
         listed = ", ".join(f"{state.ordinal} ({state.id})" for state in known) or "none"
-        raise IllegalCommand(f"no such revision to roll back to; known revisions: {listed}")
+        missing = "no other revision" if to_revision is None else "no such revision"
+        raise IllegalCommand(f"{missing} to roll back to; known revisions: {listed}")
     return choices[0][1]
 
 

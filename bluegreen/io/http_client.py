@@ -18,6 +18,7 @@ from attrs import frozen
 from yarl import URL
 
 from bluegreen.errors import BackendError
+from bluegreen.io.connect_errors import connect_failure
 from bluegreen.io.proxy_environment import proxy_for
 from bluegreen.io.retry_after import retry_after_s
 
@@ -189,4 +190,4 @@ def _connect_problem(error: aiohttp.ClientConnectorError) -> str:
         case aiohttp.ClientSSLError():
             return "the TLS handshake failed"
         case _:
-            return error.os_error.strerror or "no connection"
+            return connect_failure(error.os_error)

@@ -184,8 +184,9 @@ async def _start(command: _CommandQuery, folder: str, output: FileIO, errors: Fi
             start_new_session=True,
         )
     except (FileNotFoundError, NotADirectoryError):
+        message = "the program, the interpreter in its #! line, or its working directory was not found"
         remedy = "check the paths in the command metric's `argv` and `cwd`"
-        raise PermanentBackendError("the program or its working directory was not found", remedy=remedy) from None
+        raise PermanentBackendError(message, remedy=remedy) from None
     except PermissionError:
         raise PermanentBackendError(
             "permission denied when starting the program",

@@ -52,7 +52,7 @@ def with_indented_log(message: str, cause: str) -> str:
     if not log[0].startswith(" "):
         log = [INDENT + line for line in log]
     advice = message.removeprefix(cause).lstrip(";. \n")
-    return "\n".join([first, *log, advice]).rstrip()
+    return "\n".join([first, *log, advice[:1].upper() + advice[1:]]).rstrip()
 
 
 def without_log(message: str) -> str:

@@ -71,6 +71,15 @@ async def test_what_cannot_be_started_is_an_error_and_not_tried_again(
     assert not ended.retry
 
 
+@pytest.mark.parametrize("first_line", ["#!/no/such/shell\n", "#!/bin/sh\r\n"])
+async def test_a_missing_interpreter_is_not_reported_as_a_missing_script(steps, tmp_path, first_line):
+    script = tmp_path / "migrate"
+    script.write_text(first_line, newline="")
+    script.chmod(0o755)
+    ended = await run(steps, {"kind": "command", "release": RELEASE, "argv": ["./migrate"], "cwd": str(tmp_path)})
+    assert "the interpreter in its #! line does not exist" in ended.error
+
+
 @pytest.mark.parametrize(
     "hook",
     [

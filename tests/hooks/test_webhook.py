@@ -151,7 +151,7 @@ async def test_a_server_that_is_not_there_may_come(steps: LocalHooks) -> None:
         ended = await run(steps, call(f"http://u:{SECRET}@127.0.0.1:{held.getsockname()[1]}/{SECRET}"))
     assert ended.retry
     assert ended.error.startswith("127.0.0.1:")
-    assert " cannot be reached: " in ended.error
+    assert " cannot be reached: Connection refused" in ended.error
     assert SECRET not in ended.error
 
 

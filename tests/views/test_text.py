@@ -125,10 +125,10 @@ def test_a_crash_log_is_printed_once_indented_and_before_the_advice(indent: str)
 
     first, later = degraded("rolling back"), degraded("use retry")
     title = "Degraded (RevisionNotAvailable): revision 2 cannot start: last output"
-    assert changes(view(), first) == [f"{title}:\n    Traceback\n    no such table\nrolling back"]
-    assert changes(first, later) == [f"{title} (see above)\nuse retry"]
-    assert summary(later, with_log=False).endswith("last output (see above)\nuse retry")
-    assert summary(later).endswith("\n    no such table\nuse retry")
+    assert changes(view(), first) == [f"{title}:\n    Traceback\n    no such table\nRolling back"]
+    assert changes(first, later) == [f"{title} (see above)\nUse retry"]
+    assert summary(later, with_log=False).endswith("last output (see above)\nUse retry")
+    assert summary(later).endswith("\n    no such table\nUse retry")
 
 
 @pytest.mark.parametrize(

@@ -119,11 +119,11 @@ class LocalWorkloads:
             addresses=tuple(sorted(replica.address for replica in available)),
             template=row.template,
             reasons=tuple(f"replica {replica.number} {replica.reason}" for replica in replicas if replica.reason),
-            cannot_start=_crash_report(failed[0]) if failed else "",
+            cannot_start=_crash_report(self._place.name, failed[0]) if failed else "",
         )
 
 
-def _crash_report(replica: ReplicaRow) -> str:
+def _crash_report(name: str, replica: ReplicaRow) -> str:
     """Describe a replica's last crash: the cause, its last output (indented), and a pointer to `bluegreen logs`.
 
     The pointer comes last because the engine appends its own text to this report. Without the pointer in between, that
@@ -132,7 +132,7 @@ def _crash_report(replica: ReplicaRow) -> str:
     cause, _, output = replica.output.partition("\n")
     lines = [f"replica {replica.number} {cause}"]
     if output:
-        lines += [textwrap.indent(output, "    "), "Run `bluegreen logs` for the full output"]
+        lines += [textwrap.indent(output, "    "), f"Run `bluegreen logs {name}` for the full output"]
     return "\n".join(lines)
 
 

@@ -98,7 +98,8 @@ async def run_analysis(
                 if run.phase.is_terminal:
                     return run
                 if stop.received is not None:
-                    return run.ended(clock.now(), "the command was stopped")
+                    timed_out = stop.received is Exit.TIMED_OUT
+                    return run.ended(clock.now(), "the command timed out" if timed_out else "the command was stopped")
                 for task in progress.tasks:
                     tasks.start(task)
                 due_s = (progress.when - clock.now()).total_seconds() if progress.when else None

@@ -19,6 +19,7 @@ from bluegreen.cli.release.release_command import (
     timeout_option,
     user,
 )
+from bluegreen.cli.stores.base import RolloutHandle
 from bluegreen.cli.stores.lookup import backend_line, find
 from bluegreen.core import commands
 from bluegreen.core.spec import RevisionId
@@ -26,7 +27,9 @@ from bluegreen.engine import Engine
 from bluegreen.views.rollout import summary
 
 name_argument = click.argument("name", required=False)
-revision_option = click.option("--revision", metavar="ID", help="Revision to act on. Default: the one being released.")
+revision_option = click.option(
+    "--revision", metavar="N", help="Revision number or ID. Default: the one being released."
+)
 
 
 @click.command("promote")
@@ -182,8 +185,15 @@ async def _act(
     handle = await find(common, name)
 
     async def save(engine: Engine) -> RevisionId:
-        target = RevisionId(revision) if revision else await current_revision(handle, engine)
+        target = await _revision_id(handle, revision) if revision else await current_revision(handle, engine)
         await request(engine, target)
         return target
 
     return await save_and_follow(common, screen, handle, save, confirmation, goal, timeout_s)
+
+
+async def _revision_id(handle: RolloutHandle, number_or_id: str) -> RevisionId:
+    """Return the ID of the revision with this number. Anything that is not a known number is taken as an ID."""
+    revisions = (await read_state(handle)).view().revisions if number_or_id.isdecimal() else ()
+    ids = {str(revision.ordinal): revision.id for revision in revisions}
+    return RevisionId(ids.get(number_or_id, number_or_id))

@@ -30,7 +30,8 @@ async def print_next_steps(common: CommonOptions, handle: RolloutHandle, screen:
             _print_stopped(screen, ending, driver, serve)
         return
     if view.waived not in ("", FIRST_DEPLOYMENT) and screen.attempt not in (None, view.attempt):
-        screen.echo(f"Gates and hooks are skipped for {view.describe(view.current or '')}: {view.waived}")
+        why = view.waived.partition("; ")[0]  # The rest repeats that the gates are skipped.
+        screen.echo(f"Gates and hooks are skipped for {view.describe(view.current or '')}: {why}")
     screen.echo(summary(view, with_log=False))  # The progress output has already shown the log.
     match ending.code:
         case Exit.PAUSED | Exit.OK if view.waits_for_operator:

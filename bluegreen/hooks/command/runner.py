@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -130,6 +131,9 @@ def run(job: dict[str, Any]) -> dict[str, Any]:
         )
     except (OSError, ValueError) as error:
         reason = error.strerror if isinstance(error, OSError) else "the command contains a NUL character"
+        path = argv[0] if "/" not in argv[0] else os.path.join(job["cwd"], argv[0])
+        if isinstance(error, FileNotFoundError) and os.path.isdir(job["cwd"]) and shutil.which(path):
+            reason = "the interpreter in its #! line does not exist, or the file has Windows line endings"
         return {"error": f"{argv[0][:80]} cannot be started in {job['cwd']}: {reason}"}
     assert program.stdout is not None
     copying = threading.Thread(target=copy, args=(program.stdout.fileno(), folder / OUTPUT), daemon=True)

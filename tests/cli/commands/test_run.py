@@ -68,7 +68,8 @@ def test_an_abort_takes_traffic_back_and_a_retry_begins_again(cli: Cli, manifest
     cli("run", "-f", manifest.write())
     cli("run", "-f", manifest.write("shop:v2", strategy={"scaleDownDelaySeconds": 600}), "--until", "promoted")
     assert manifest.live() == "shop:v2"
-    cli("abort", "shop", "--why", "errors at the checkout")
+    assert "the current revision is" in cli("abort", "--revision", "1", code=Exit.BAD_INPUT).stderr
+    cli("abort", "shop", "--revision", "2", "--why", "errors at the checkout")
     assert manifest.live() == "shop:v1"
     assert cli("status", code=Exit.DEGRADED).stdout.startswith("shop: Degraded (Aborted)")
     assert "errors at the checkout" in cli("history").stdout
@@ -81,6 +82,7 @@ def test_an_abort_takes_traffic_back_and_a_retry_begins_again(cli: Cli, manifest
 
 def test_undo_set_image_pause_and_resume_change_the_declaration(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write())
+    assert "no other revision to roll back to" in cli("undo", code=Exit.BAD_INPUT).stderr
     cli("set", "image", "shop", "shop=shop:v2")
     assert manifest.live() == "shop:v2"
     cli("pause")

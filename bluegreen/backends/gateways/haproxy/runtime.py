@@ -10,6 +10,7 @@ from typing import Final
 from attrs import frozen
 
 from bluegreen.errors import BackendError, PermanentBackendError
+from bluegreen.io.connect_errors import connect_failure
 
 TIMEOUT_S: Final = 4.0
 """Timeout for connecting, and for the reply to one command, in seconds."""
@@ -40,8 +41,7 @@ class Runtime:
                 f"permission denied on HAProxy's socket {self.socket}", remedy=remedy
             ) from error
         except OSError as error:
-            reason = error.strerror or type(error).__name__
-            raise BackendError(f"HAProxy's socket {self.socket} cannot be reached: {reason}") from error
+            raise BackendError(f"HAProxy's socket {self.socket} cannot be reached: {connect_failure(error)}") from error
         try:
             commands = RuntimeConnection(self.socket, reader, writer)
             await commands.run("prompt")  # the connection stays open, and each reply ends with a prompt

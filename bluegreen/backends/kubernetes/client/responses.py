@@ -25,6 +25,7 @@ from bluegreen.backends.kubernetes.client.errors import error_for_status
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.client.request_info import ApiRequest
 from bluegreen.errors import BackendError, PermanentBackendError
+from bluegreen.io.connect_errors import connect_failure
 
 SLICE_S: Final = 0.005
 """Seconds that decoding a list may block the event loop. A thread would not help, because it would hold the GIL."""
@@ -162,7 +163,7 @@ def error_for_exception(action: str, server: str, error: Exception) -> BackendEr
         case ClientSSLError():
             message = f"the TLS handshake with {server} failed"
         case ClientConnectorError():
-            message = f"{server} cannot be reached: {error.os_error.strerror or 'no connection'}"
+            message = f"{server} cannot be reached: {connect_failure(error.os_error)}"
         case TimeoutError():
             message = f"{server} did not answer in time"
         case ClientPayloadError() | ServerDisconnectedError() | OSError():

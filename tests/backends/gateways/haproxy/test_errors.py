@@ -132,5 +132,5 @@ async def test_over_a_port_it_is_the_same(tmp_path: Path, targets: tuple[Target,
         await router.prepare([far])
         assert (await router.observe()).prepared == frozenset({far})
         await made.stop()
-        with pytest.raises(BackendError, match=f"HAProxy's socket 127.0.0.1:{port} cannot be reached: "):
+        with pytest.raises(BackendError, match=f"HAProxy's socket 127.0.0.1:{port} cannot be reached: Connection"):
             await router.observe()

@@ -180,7 +180,7 @@ async def test_what_is_no_answer_is_told_in_words(tmp_path: Path) -> None:
             await slow
     write_kubeconfig(tmp_path / "config", "http://127.0.0.1:1", {})
     async with connect(kubeconfig=str(tmp_path / "config")) as api:
-        with pytest.raises(BackendError, match=r"127\.0\.0\.1:1 cannot be reached: Connect"):
+        with pytest.raises(BackendError, match=r"127\.0\.0\.1:1 cannot be reached: Connection refused"):
             await api.get(SERVICE, "shop", "x")
 
 

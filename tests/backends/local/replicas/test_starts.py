@@ -63,7 +63,7 @@ async def test_what_never_was_ready_cannot_start_after_three_tries_and_is_tried_
             "times in a row; its last output:\n"
             "    connecting to db\n"
             "    no database\n"
-            "Run `bluegreen logs` for the full output"
+            f"Run `bluegreen logs {rollout.name}` for the full output"
         )
         assert state.cannot_start.startswith("replica 1 exited with code 3, ")
         assert state.cannot_start.endswith(words), "of its last try alone"
