@@ -15,6 +15,7 @@ from yarl import URL
 
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.io.http_client import HttpFailure, HttpFailureKind
+from bluegreen.io.proxy_environment import PROXY_LOGIN
 from bluegreen.io.retry_after import retry_after_s
 
 EXCERPT_MAX: Final = 200
@@ -25,7 +26,7 @@ on the current data."""
 _STATUS_REMEDIES: Final[Mapping[int, str]] = {
     401: "check the credentials and the secret that they come from",
     403: "give the metric's credentials read access, or use other credentials",
-    407: "add the proxy's user name and password to HTTP_PROXY",
+    407: PROXY_LOGIN,
 }
 _FAILURE_REMEDIES: Final[Mapping[HttpFailureKind, str]] = {
     HttpFailureKind.UNTRUSTED_CERTIFICATE: (

@@ -92,8 +92,9 @@ def test_what_only_tunes_a_cluster_is_a_warning() -> None:
     ("changes", "expected"),
     [
         ({"box": {"command": None}}, [
-         f"{BOX}.command: the container has no command, and the local backend cannot run an image (name the "
-         "program to run in the RolloutPolicy's spec, for example: local: {command: [python, app.py]})"]),
+         f"{BOX}.command: the container has no command, and the local backend cannot run an image (in the "
+         "RolloutPolicy's spec, name the program that the image would start, "
+         "for example: local: {command: [python, app.py]})"]),
         ({"services": {"shop": 8080, "shop-preview": 8080}}, [
          "Service.shop-preview.spec.ports.0.port: Services shop and shop-preview would both listen on port 8080 of "
          f"this machine ({LISTEN})"]),
