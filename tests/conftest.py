@@ -10,7 +10,6 @@ from __future__ import annotations
 import gc
 import os
 from collections.abc import Generator
-from contextlib import contextmanager, nullcontext
 from importlib import import_module
 from pkgutil import walk_packages
 
@@ -79,23 +78,11 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
     """Only the core's own tests count for what is covered of it: what others come through is not what they check."""
     of_the_core = item.nodeid.startswith(CORES_TESTS) and not item.nodeid.startswith(NOT_THE_CORES)
     counts = of_the_core and not item.get_closest_marker("property")
-    with nullcontext() if counts else _unmeasured():
-        return (yield)
-
-
-@pytest.hookimpl(wrapper=True)
-def pytest_collection() -> Generator[None, object, object]:
-    """Collect without measuring coverage, which would double the time that every worker spends on it."""
-    with _unmeasured():
-        return (yield)
-
-
-@contextmanager
-def _unmeasured() -> Generator[None]:
-    if measured := Coverage.current():
+    measured = None if counts else Coverage.current()
+    if measured:
         measured.stop()
     try:
-        yield
+        return (yield)
     finally:
         if measured:
             measured.start()
