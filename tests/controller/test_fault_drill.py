@@ -8,8 +8,8 @@ import os
 import re
 import signal
 import sys
-from collections.abc import AsyncGenerator, Generator
-from contextlib import asynccontextmanager, contextmanager, suppress
+from collections.abc import AsyncGenerator
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
 import pytest
@@ -54,23 +54,29 @@ class Controllers:
         ready = re.compile(r"\) (is the leader|is on standby \(leader: (?!none\)))")
         await asyncio.to_thread(self._cluster.processes.wait_for, name, lambda: bool(ready.search(self.said(name))))
 
-    def kill_leader(self) -> None:
+    async def kill_leader(self) -> None:
         """Kills the one that leads, as a crash does."""
-        leader = self._leader()
+        leader = await self.leader()
         self._running.remove(leader)
         self._cluster.processes.kill(leader)
 
-    @contextmanager
-    def frozen_leader(self) -> Generator[None]:
+    @asynccontextmanager
+    async def frozen_leader(self) -> AsyncGenerator[None]:
         """The one that leads stands still, and goes on where it was: it still believes then that it leads."""
-        process = self._cluster.processes.pid(self._leader())
+        process = self._cluster.processes.pid(await self.leader())
         os.kill(process, signal.SIGSTOP)
         yield
         os.kill(process, signal.SIGCONT)
 
-    def _leader(self) -> str:
+    async def leader(self) -> str:
+        """Wait for a leader, and return its name. After a crash there is none until the Lease has expired."""
         words = re.compile(r"\) (is the leader|is on standby|is not the leader)")
-        return next(one for one in self._running if words.findall(self.said(one))[-1] == "is the leader")
+        async with asyncio.timeout(60):
+            while True:
+                for name in self._running:
+                    if words.findall(self.said(name))[-1] == "is the leader":
+                        return name
+                await asyncio.sleep(0.05)
 
     def said(self, name: str) -> str:
         """All that one of them has logged."""
@@ -99,13 +105,14 @@ async def test_releases_outlive_whatever_becomes_of_the_controller_and_of_the_se
             await shop.release(f"killed-{number}", ready_after="0.2s")
             await asyncio.sleep(after_s)
             seen.note("the controller is killed")
-            controllers.kill_leader()
+            await controllers.kill_leader()
             await asyncio.gather(shop.becomes("Healthy"), controllers.start())
             assert await shop.live() == f"killed-{number}"
+            await controllers.leader()  # The release may have finished before the kill. The next must start at once.
 
         await shop.release("frozen", ready_after="0.2s")
         seen.note("the controller freezes")
-        with controllers.frozen_leader():
+        async with controllers.frozen_leader():
             await shop.becomes("Healthy")
             await shop.release("woken", ready_after="0.2s")
             seen.note("it wakes, and two believe that they lead")

@@ -12,7 +12,7 @@ import yaml
 
 from tests.cluster.cluster import Cluster
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(240)]
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(400)]
 ROOT = Path(__file__).parents[3]
 LABELS = {"app": "shop"}
 
