@@ -92,7 +92,7 @@ async def serve(common: CommonOptions, screen: Screen, names: tuple[str, ...]) -
                 if missing := [name for name in names if name not in existing] or ([] if selected else ["a rollout"]):
                     screen.failure(f"Waiting for {', '.join(missing)} to be declared with bluegreen run -f FILE")
                 await stop.sleep(RETRY_S)
-    screen.echo("Stopped. Replicas keep running, but only a running bluegreen serve restarts those that crash.")
+    screen.echo("Stopped. Replicas keep running, but are not supervised unless another bluegreen serve is running.")
     return Exit.OK
 
 
