@@ -313,3 +313,15 @@ def test_who_is_cut_off_before_the_first_look_hears_how_to_go_on(machine: Machin
         assert "Timed out. Replicas keep running. To continue: bluegreen serve shop" in told.text
 
     play(main(), machine)
+
+
+def test_an_aborted_revision_is_not_called_old(machine: Machine) -> None:
+    async def main() -> Said:
+        await machine("run", "-f", machine.write())
+        await machine("run", "-f", machine.write(image="shop:v2", **MANUAL))
+        await machine("abort")
+        return await machine("run", "-f", machine.write(image="shop:v2", **MANUAL), "--until", "healthy")
+
+    text = play(main(), machine).text
+    assert "\nAborted revision 2 (" in text
+    assert "Old revision" not in text

@@ -44,7 +44,8 @@ async def print_next_steps(common: CommonOptions, handle: RolloutHandle, screen:
                 advice = f"To scale it down on time: {serve}"
             for revision in view.revisions:
                 if (duration := _remaining_time(revision, view)) is not None:
-                    screen.echo(f"Old {view.describe(revision.id)} keeps running{duration}. {advice}")
+                    kind = "Aborted" if revision.id == view.current else "Old"
+                    screen.echo(f"{kind} {view.describe(revision.id)} keeps running{duration}. {advice}")
             if ending.code is Exit.DEGRADED:
                 _print_how_to_retry(common, screen, handle.name, view, ending)
 
