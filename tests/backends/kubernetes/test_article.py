@@ -31,7 +31,7 @@ FASTER: Final = (
     ("interval: 30s\n    count: 5\n    initialDelay: 60s", "interval: 300ms\n    count: 5\n    initialDelay: 6s"),
     ("interval: 30s", "interval: 1600ms"),
     ("[2m]", "[3s]"),
-    ("duration: 4m", "duration: 10s"),
+    ("duration: 4m", "duration: 20s"),  # a late measurement that misses the load returns NaN
     ("initialDelaySeconds: 5", "initialDelaySeconds: 0"),
     ("periodSeconds: 5", "periodSeconds: 1"),
     ("scaleDownDelaySeconds: 600", "scaleDownDelaySeconds: 5"),
