@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, cast, get_origin
 
 from attrs import evolve, has, resolve_types
 
+from bluegreen.core.check_gate import check_gate_named
 from bluegreen.core.gates import Gate
 from bluegreen.core.record import SCHEMA, Healthy, Paused, Phase, Promoting, Record
 from bluegreen.core.spec import Rollout
@@ -71,7 +72,8 @@ def load_rollout(text: str, gates: Sequence[Gate] = ()) -> Rollout:
         raise RecordDamaged("the stored rollout configuration is invalid: expected a list of gate names in `gates`")
     rollout: Rollout = _structure(data, Rollout, "rollout configuration")
     try:
-        known = {gate.name: gate for gate in (*gates_of_policy(rollout.policy), *gates)}
+        holds = filter(None, map(check_gate_named, names))
+        known: dict[str, Gate] = {gate.name: gate for gate in (*holds, *gates_of_policy(rollout.policy), *gates)}
     except SpecError as error:
         raise RecordDamaged(f"cannot create a gate that the stored rollout configuration uses: {error}") from error
     missing = [name for name in names if name not in known]

@@ -35,6 +35,8 @@ COMMANDS: Final = {
     "set": ("commands.declare", "Change one field of the declared rollout."),
     "logs": ("commands.logs", "Print the logs of a rollout's replicas or hooks."),
     "history": ("commands.get", "Show a rollout's events and analysis runs."),
+    "report": ("commands.report", "Write the latest release as JUnit XML, Markdown or HTML."),
+    "schema": ("commands.schema", "Print a JSON Schema of the manifests, for completion in editors."),
     "lint": ("commands.lint", "Check a manifest without starting anything."),
     "rbac": ("commands.controller", "Print the ServiceAccount, Role and RoleBinding needed to release a manifest."),
     "install": ("commands.controller", "Print the controller's manifests, for kubectl apply -f -."),
@@ -49,10 +51,10 @@ COMMANDS: Final = {
 HELP_SECTIONS: Final = {
     "Release commands": ("run", "set", "undo", "serve", "delete"),
     "Commands for a release in progress": ("promote", "approve", "abort", "retry", "pause", "resume"),
-    "Inspection commands": ("get", "list", "status", "logs", "history"),
+    "Inspection commands": ("get", "list", "status", "logs", "history", "report"),
     "Testing commands": ("lint", "verify", "simulate", "create"),
     "Kubernetes commands": ("install", "controller", "rbac"),
-    "Other commands": ("version",),
+    "Other commands": ("schema", "version"),
 }
 """The commands under each heading of --help."""
 _BUILTINS: Final = ("list", "set")

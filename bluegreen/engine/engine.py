@@ -17,11 +17,13 @@ from bluegreen.core.record import Degraded, Healthy, Paused, Phase, Record
 from bluegreen.core.snapshot import Observed, RevisionState
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.clock import Clock, with_uptime
+from bluegreen.engine.declaration import Declaration, declare, try_save
 from bluegreen.engine.draft import Draft
 from bluegreen.engine.driver import Driver, Step
 from bluegreen.engine.events import Observer
 from bluegreen.engine.tasks import Tasks
-from bluegreen.errors import IllegalCommand, Problem, RecordConflict, RolloutDegraded, SpecError, WaitTimedOut
+from bluegreen.engine.validation import validate
+from bluegreen.errors import IllegalCommand, RolloutDegraded, WaitTimedOut
 from bluegreen.ports import Backend, Stored
 
 P = TypeVar("P", bound=Phase)
@@ -131,37 +133,33 @@ class Engine:
         manual pause is preserved. If `by` is given, the history records it as the author. Raises `SpecError` if
         `rollout` has a different name than the rollout that this engine manages.
         """
-        return await self._declare(lambda stored: commands.keep_pause(rollout, stored), by)
+        return (await self._apply(rollout, by)).revision
 
     async def change(self, change: Callable[[Rollout], Rollout], *, by: str = "") -> RevisionId:
         """Modify the stored rollout with the function `change` and apply it, as in `engine.change(commands.pause)`.
 
         Like `apply`, this returns the revision ID of the resulting pod template.
         """
-        return await self._declare(lambda stored: commands.keep_pause(change(stored or self.rollout), None), by)
+        declaration = await self._declare(lambda stored: commands.keep_pause(change(stored or self.rollout), None), by)
+        return declaration.revision
 
-    async def _declare(self, change: Callable[[Rollout | None], Rollout], by: str) -> RevisionId:
-        stored = await self.backend.records.load()
-        while True:
-            rollout = change(stored.rollout)
-            if rollout.name != self.rollout.name:
-                message = f"this engine manages {self.rollout.name!r}, not {rollout.name!r}"
-                raise SpecError([Problem(("metadata", "name"), message, "use a separate engine for each rollout")])
-            revision = (await self.backend.workloads.observe(rollout)).template
-            record = stored.record
-            now = self.clock.now()
-            if by and rollout != stored.rollout:
-                record = commands.note_declaration(record, stored.rollout, rollout, revision, by, now)
-            if await self._try_save(stored, record, rollout):
-                phase = stored.record.phase if stored.record else None
-                failed = isinstance(phase, Degraded) and phase.revision == revision
-                self._failed_at = phase.since if failed and phase else None
-                break
-            stored = await self.backend.records.load()
-        self._driver.reader.rollout = self.rollout = rollout
+    async def _apply(self, rollout: Rollout, by: str, *, hold: bool = False) -> Declaration:
+        validate(rollout, self.backend, running=self._is_running)
+        if self.backend.prepare is not None and rollout.name == self.rollout.name:
+            await self.backend.prepare(rollout)
+        return await self._declare(lambda stored: commands.keep_pause(rollout, stored), by, hold=hold)
+
+    async def _declare(
+        self, change: Callable[[Rollout | None], Rollout], by: str, *, hold: bool = False
+    ) -> Declaration:
+        declaration = await declare(self._driver, self.rollout.name, change, by, hold=hold)
+        phase = declaration.before.record.phase if declaration.before.record else None
+        failed = isinstance(phase, Degraded) and phase.revision == declaration.revision
+        self._failed_at = phase.since if failed and phase else None
+        self._driver.reader.rollout = self.rollout = declaration.rollout
         if self._is_running:
             await self._driver.included(lambda step: step.template is not None)
-        return revision
+        return declaration
 
     async def promote(self, revision: RevisionId, *, by: str) -> None:
         """End the pause before promotion. See `commands.promote`."""
@@ -207,20 +205,8 @@ class Engine:
     async def _update_stored(self, change: Callable[[Stored], tuple[Record | None, Rollout | None]]) -> None:
         while True:
             stored = await self.backend.records.load()
-            if await self._try_save(stored, *change(stored)):
+            if await try_save(self._driver, stored, *change(stored)):
                 return
-
-    async def _try_save(self, stored: Stored, record: Record | None, rollout: Rollout | None) -> bool:
-        """Save the record and the rollout if they differ from `stored`. Return False if another process saved first."""
-        if record is stored.record and rollout == stored.rollout:
-            return True
-        try:
-            version = await self.backend.records.save(record, rollout, if_version=stored.version)
-        except RecordConflict:
-            return False
-        if record is not None:
-            self._driver.saved(stored.record, record, version)
-        return True
 
     # Waiting.
 

@@ -10,7 +10,8 @@ as transient.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Awaitable, Callable, Collection, Mapping
+from contextlib import AbstractAsyncContextManager
 from typing import Protocol, runtime_checkable
 
 from attrs import field, frozen
@@ -277,6 +278,16 @@ class Backend:
     metrics: Mapping[str, MetricProvider] = field(factory=dict[str, MetricProvider])
     hooks: Hooks | None = None
     secrets: Secrets | None = None
+    prepare: Callable[[Rollout], Awaitable[None]] | None = field(default=None, kw_only=True, repr=False)
+    """Called by `Engine.apply` before the rollout is stored, to create missing objects such as Services.
+
+    It raises `SpecError`, before it creates anything, if the backend cannot run the rollout.
+    """
+    lease: Callable[[], AbstractAsyncContextManager[None]] | None = field(default=None, kw_only=True, repr=False)
+    """Entered for as long as an engine's loop runs, to tell other processes that they need not reconcile the rollout.
+
+    It never raises, and never makes the engine wait for another holder.
+    """
 
     def __attrs_post_init__(self) -> None:
         given: object = self.routers

@@ -9,6 +9,7 @@ from attrs import evolve
 
 from bluegreen.core import stored_text
 from bluegreen.core.actions import Cancel, Task
+from bluegreen.core.check_gate import CheckGate
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.moments import clamped
 from bluegreen.core.gates import (
@@ -36,16 +37,18 @@ from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 def gates_of(rollout: Rollout, stage: Stage) -> tuple[Gate, ...]:
     """Return the gates that run at one point of a release (`stage`), such as before promotion, in evaluation order.
 
-    Before promotion, the order is custom gates, analysis, pause, hooks. As in Argo, the pause follows the checks that
-    can fail (autoPromotionSeconds counts from then). The hooks run last, when traffic is about to move.
+    Before promotion, the order is custom gates, analysis, the caller's check, pause, hooks. As in Argo, the pause
+    follows the checks that can fail (autoPromotionSeconds counts from then). The hooks run last, when traffic is about
+    to move.
     After promotion, the order is hooks, custom gates, analysis.
     """
-    custom = tuple(gate for gate in rollout.gates if gate.stage == stage)
+    custom = tuple(gate for gate in rollout.gates if gate.stage == stage and not isinstance(gate, CheckGate))
     hooks = tuple(gate for gate in map(HookGate, rollout.policy.hooks) if gate.stage is stage)
     strategy = rollout.strategy
     if stage is Stage.PRE_PROMOTION:
         analysis = _analysis_gate(PRE_ANALYSIS, stage, strategy.pre_promotion_analysis)
-        return (*custom, *analysis, *_pause_gate(rollout), *hooks)
+        holds = (gate for gate in rollout.gates if isinstance(gate, CheckGate))
+        return (*custom, *analysis, *holds, *_pause_gate(rollout), *hooks)
     if stage is Stage.POST_PROMOTION:
         return (*hooks, *custom, *_analysis_gate(POST_ANALYSIS, stage, strategy.post_promotion_analysis))
     return (*hooks, *custom)

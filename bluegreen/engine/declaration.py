@@ -1,0 +1,74 @@
+"""Stores a rollout as the desired state, optionally with a hold for the caller's check."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from attrs import frozen
+
+from bluegreen.core import commands
+from bluegreen.core.check_gate import has_hold, with_hold, without_hold
+from bluegreen.core.record import Record
+from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.engine.driver import Driver
+from bluegreen.errors import IllegalCommand, Problem, RecordConflict, SpecError
+from bluegreen.ports import Stored
+
+
+@frozen
+class Declaration:
+    """A stored rollout, the revision of its pod template, and the stored state that it replaced."""
+
+    rollout: Rollout
+    revision: RevisionId
+    before: Stored
+
+
+async def declare(
+    driver: Driver, name: str, change: Callable[[Rollout | None], Rollout], by: str, *, hold: bool = False
+) -> Declaration:
+    """Replace the stored rollout with `change(stored)`, and try again if another process saves first.
+
+    With `hold`, the revision cannot be promoted until its check gate is approved. An existing hold remains for as long
+    as the same revision is declared and is not stable. Raises `IllegalCommand` if the store cannot keep a hold.
+    """
+    backend = driver.backend
+    while True:
+        stored = await backend.records.load()
+        rollout = change(stored.rollout)
+        if rollout.name != name:
+            message = f"this engine manages {name!r}, not {rollout.name!r}"
+            raise SpecError([Problem(("metadata", "name"), message, "use a separate engine for each rollout")])
+        revision = (await backend.workloads.observe(rollout)).template
+        record = stored.record
+        is_stable = record is not None and record.stable == revision
+        held = not is_stable and (hold or has_hold(stored.rollout, revision))
+        rollout = with_hold(rollout, revision) if held else without_hold(rollout)
+        previous = without_hold(stored.rollout) if stored.rollout else None
+        if by and without_hold(rollout) != previous:
+            record = commands.note_declaration(
+                record, previous, without_hold(rollout), revision, by, driver.clock.now()
+            )
+        if await try_save(driver, stored, record, rollout):
+            break
+    if hold and held and rollout != stored.rollout and (await backend.records.load()).rollout in (None, stored.rollout):
+        if rollout.strategy.auto_promotion_enabled:
+            raise IllegalCommand(
+                "cannot hold the release for its check, because the backend's record store does not save rollouts; "
+                "nothing was applied: set autoPromotionEnabled to false, so that the pause holds the release"
+            )
+        rollout = without_hold(rollout)
+    return Declaration(rollout, revision, stored)
+
+
+async def try_save(driver: Driver, stored: Stored, record: Record | None, rollout: Rollout | None) -> bool:
+    """Save the record and the rollout if they differ from `stored`. Return False if another process saved first."""
+    if record is stored.record and rollout == stored.rollout:
+        return True
+    try:
+        version = await driver.backend.records.save(record, rollout, if_version=stored.version)
+    except RecordConflict:
+        return False
+    if record is not None:
+        driver.saved(stored.record, record, version)
+    return True

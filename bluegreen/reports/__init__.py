@@ -1,0 +1,1 @@
+"""Renders the outcome of a release as JUnit XML, Markdown or HTML."""
