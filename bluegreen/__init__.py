@@ -1,5 +1,7 @@
 """Blue-green releases as a library: declare a rollout, and the engine observes the system and takes the next safe step.
 
+    report = bluegreen.deploy("shop.yaml", image="shop:v2", check=smoke_test)
+
     async with memory.connect(rollout) as backend, Engine(rollout, backend) as engine:
         revision = await engine.apply(rollout.with_image("shop:v2"))
         await engine.promote(revision, by="ann")
@@ -24,7 +26,8 @@ if TYPE_CHECKING:
     from bluegreen.core.record import Degraded, Healthy, Paused, Phase, Progressing, Promoting, Record
     from bluegreen.core.snapshot import RouterState, Slot, Snapshot, Target
     from bluegreen.core.spec import RevisionId, Rollout
-    from bluegreen.engine import Engine, release
+    from bluegreen.deployment.deploy import deploy, deploy_async
+    from bluegreen.engine import Engine, ReleaseReport, release
     from bluegreen.manifests import load_all
     from bluegreen.manifests import load_path as load
     from bluegreen.ports import Backend, Records, Router, Workloads
@@ -42,6 +45,7 @@ __all__ = [
     "Promoting",
     "Record",
     "Records",
+    "ReleaseReport",
     "RevisionId",
     "Rollout",
     "Router",
@@ -51,6 +55,8 @@ __all__ = [
     "Target",
     "Workloads",
     "decide",
+    "deploy",
+    "deploy_async",
     "load",
     "load_all",
     "release",
@@ -58,7 +64,8 @@ __all__ = [
 
 _MODULES = {
     "core.decide": ("Decision", "decide"),
-    "engine": ("Engine", "release"),
+    "engine": ("Engine", "ReleaseReport", "release"),
+    "deployment.deploy": ("deploy", "deploy_async"),
     "core.gates": ("Gate",),
     "manifests": ("load", "load_all"),
     "ports": ("Backend", "Records", "Router", "Workloads"),

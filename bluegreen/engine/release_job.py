@@ -1,128 +1,90 @@
-"""`release`, which runs one release from start to finish, for CI jobs and scripts."""
+"""`release`, which runs one release from start to finish on an engine that the caller has opened."""
 
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Awaitable, Callable
-from enum import StrEnum
-from typing import Final, TypeVar
+from contextlib import nullcontext
+from typing import Final
 
-from attrs import evolve, frozen
-
-from bluegreen.core.gates import PROMOTION
-from bluegreen.core.record import Healthy, Paused, Phase, Promoting, Record
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.engine.engine import Engine
-from bluegreen.errors import BackendError, RolloutDegraded
+from bluegreen.engine.engine import POLL_INTERVAL_S, Engine
+from bluegreen.engine.job.check import require_arguments
+from bluegreen.engine.job.end_condition import Ending
+from bluegreen.engine.job.job import ROLLBACK_TIMEOUT_S, STOP_GRACE_S, JobOptions, ReleaseJob, with_retries
+from bluegreen.engine.job.report import ReleaseReport as ReleaseReport
+from bluegreen.engine.job.report import ReleaseResult as ReleaseResult
+from bluegreen.engine.job.signals import StopSignal, library_signals
+from bluegreen.engine.job.state import RolloutState
 
-T = TypeVar("T")
-RETRY_DELAY_S: Final = 0.5
-"""Seconds before retrying a transient backend error that does not specify its own delay."""
-_UNCONFIRMED: Final = (
-    "the rollout may have been applied, but that was not confirmed. "
-    "If it was applied, the release continues as soon as an engine reconciles the rollout"
-)
-
-
-class ReleaseResult(StrEnum):
-    """The outcome of `release`.
-
-    - `released`: every gate passed, and the revision has all live traffic.
-    - `refused`: the release failed. Live traffic has been rolled back, or is being rolled back.
-    - `waiting`: the release is waiting for an operator.
-    - `late`: none of these happened before the timeout.
-    """
-
-    RELEASED = "released"
-    REFUSED = "refused"
-    WAITING = "waiting"
-    LATE = "late"
-
-
-@frozen
-class ReleaseReport:
-    """The result of `release`: how the release ended, and an explanation.
-
-    `revision` is None if it is not known whether the rollout was applied, for example after a timeout.
-    """
-
-    result: ReleaseResult
-    revision: RevisionId | None
-    why: str = ""
+_RECHECK_S: Final = 1.0
+"""Seconds after which the job looks at a running engine's last step again, for its own time limits."""
 
 
 async def release(
     engine: Engine,
     rollout: Rollout,
     *,
-    check: Callable[[RevisionId], Awaitable[bool]] | None = None,
+    check: Callable[[RevisionId], bool | Awaitable[bool]] | None = None,
     timeout_s: float | None = None,
     by: str = "",
+    abort_on_stop: bool = False,
+    rollback_timeout_s: float | None = ROLLBACK_TIMEOUT_S,
 ) -> ReleaseReport:
     """Apply the rollout and wait until the release ends. The work may be done by `engine` or by another process.
 
-    `check` is your own test of the preview. It is called once, when the release is waiting for manual promotion and the
-    preview is confirmed to route to the new revision. True promotes the revision and False aborts it. An exception also
-    aborts it, and is re-raised. `check` is not called if no manual promotion is needed (`autoPromotionEnabled`, or a
-    first deployment).
+    `check` is your own test of the preview. The revision is not promoted until it returns True, whatever the strategy
+    says, and a pass also ends the manual pause. False aborts the release. So does an exception or a result that is not
+    a bool, and the error is raised after the rollback. A plain function runs in a thread. Like every gate, the check is
+    skipped in a first deployment, a fast-track rollback and after `promote --full`.
+
+    With `abort_on_stop`, a timeout, a cancellation or SIGTERM aborts this call's attempt if it is not Healthy yet.
+    SIGTERM is caught only if the application has no handler for it. The wait for any rollback is limited to
+    `rollback_timeout_s` seconds.
 
     Transient backend errors are retried until the timeout. Raises `SpecError` for an invalid rollout, and
     `PermanentBackendError` or `RecordError` if an operator must act.
     """
-    report = ReleaseReport(ReleaseResult.LATE, None)
-    limit = asyncio.timeout(timeout_s)
-    try:
-        async with limit:
-            revision = await _with_retries(lambda: engine.apply(rollout, by=by))
-            report = evolve(report, revision=revision)
-            phase: Phase = await engine.wait(_resting_phase, "released")
-            if check is not None and isinstance(phase, Paused) and phase.gate == PROMOTION:
-                await _run_check(engine, revision, check, by or "release")
-                phase = await engine.wait(_resting_phase, "released")
-    except RolloutDegraded as failed:
-        return evolve(report, result=ReleaseResult.REFUSED, why=str(failed))
-    except TimeoutError:
-        if not limit.expired():
-            raise
-        status = engine.stands() if report.revision else _UNCONFIRMED
-        return evolve(report, why=f"not released within {timeout_s:g} s; {status}")
-    result = ReleaseResult.RELEASED if isinstance(phase, Healthy) else ReleaseResult.WAITING
-    return evolve(report, result=result, why=phase.message)
+    if check is not None:
+        require_arguments(check, "revision")
+    options = JobOptions(by, check, abort_on_stop, rollback_timeout_s)
+    job = ReleaseJob(rollout, options, lambda: nullcontext(engine), engine.clock)
+
+    async def wait(stop: StopSignal) -> Ending:
+        if job.needs_apply:
+            await with_retries(lambda: job.apply(engine))
+        while stop.received is None:
+            state = await with_retries(lambda: _observe(engine))
+            if state is not None and (ending := job.ending(state)).code is not None:
+                return ending
+            await _next_step(engine, stop)
+        return Ending(stop.received)
+
+    with StopSignal(timeout_s, library_signals(sigterm=abort_on_stop)) as stop:
+        await job.run(wait, stop, STOP_GRACE_S if abort_on_stop else 0.0)
+    if job.check_error is not None:
+        raise job.check_error
+    job.findings.last_error = engine.last_error
+    return job.report()
 
 
-async def _with_retries(call: Callable[[], Awaitable[T]]) -> T:
-    """Await `call()` and return its result, trying again after each transient backend error."""
-    while True:
-        try:
-            return await call()
-        except BackendError as error:
-            if error.permanent:
-                raise
-            await asyncio.sleep(error.retry_after_s or RETRY_DELAY_S)
-
-
-async def _run_check(
-    engine: Engine, revision: RevisionId, check: Callable[[RevisionId], Awaitable[bool]], by: str
-) -> None:
-    try:
-        passed = await check(revision)
-    except Exception as error:
-        why = f"the preview check raised {type(error).__name__}"
-        await _with_retries(lambda: engine.abort(revision, by=by, why=why))
-        raise
-    if passed:
-        await _with_retries(lambda: engine.promote(revision, by=by))
-    else:
-        await _with_retries(lambda: engine.abort(revision, by=by, why="the preview check failed"))
-
-
-def _resting_phase(record: Record) -> Phase | None:
-    """Return the phase if the release is complete or is waiting only for an operator. Otherwise return None."""
-    phase = record.phase
-    if isinstance(phase, Healthy):
-        return phase
-    is_waiting = isinstance(phase, Paused) or (isinstance(phase, Promoting) and phase.reason is not None)
-    if not is_waiting or not isinstance(phase, Paused | Promoting):
+async def _observe(engine: Engine) -> RolloutState | None:
+    """Return the last step of a running engine, or else read the backend."""
+    driver = engine._driver
+    if not engine._is_running:
+        return RolloutState(await driver.reader.observe(), engine.clock.now(), None)
+    if (step := driver.last) is None:
         return None
-    in_progress = phase.until is not None or record.asked or record.approved(phase.gate)
-    return None if in_progress else phase
+    return RolloutState.after_step(step.look.rollout, step.look.snapshot, step.decision, engine.clock.now(), os.getpid())
+
+
+async def _next_step(engine: Engine, stop: StopSignal) -> None:
+    if not engine._is_running:
+        await stop.sleep(POLL_INTERVAL_S)
+        return
+    step = asyncio.ensure_future(engine._driver.next())
+    try:
+        await stop.or_(step, _RECHECK_S)
+    finally:
+        step.cancel()

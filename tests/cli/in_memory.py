@@ -20,8 +20,8 @@ from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.program import program
-from bluegreen.cli.stores import local as local_rollouts
-from bluegreen.cli.stores.base import RolloutHandle, RolloutStore
+from bluegreen.deployment.stores import local as local_rollouts
+from bluegreen.deployment.stores.base import RolloutHandle, RolloutStore
 from bluegreen.core.snapshot import RevisionState
 from bluegreen.core.spec import Rollout
 from bluegreen.engine import Engine, clock

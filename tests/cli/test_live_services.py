@@ -1,6 +1,7 @@
 """What `run` warns of in the Services that a cluster has."""
 
 import asyncio
+from contextlib import AsyncExitStack
 
 import pytest
 
@@ -9,7 +10,7 @@ from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.kinds import SERVICE
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.formats import OutputFormat
-from bluegreen.cli.stores.cluster import ClusterRolloutStore
+from bluegreen.deployment.stores.cluster import ClusterRolloutStore
 from tests.controller.simulated.api import SimulatedApi
 from tests.controller.simulated.server import Server
 from tests.lint.found import rollout
@@ -31,7 +32,7 @@ async def warned(written, live, allow=""):
 
     declared = {"kind": "Rollout", "metadata": {"name": "shop", "annotations": {"bluegreen.dev/allow": allow}}}
     objects = [declared, {**WRITTEN, "spec": {**WRITTEN["spec"], **written}}]
-    store = Store(CommonOptions(None, OutputFormat.TEXT, False, backend="kubernetes"))
+    store = Store(AsyncExitStack())
     await store.create_missing(objects, rollout(), said.append)
     return [one for one in said if one.startswith("warning")]
 

@@ -80,7 +80,7 @@ async def test_a_deadline_before_the_first_look_does_not_tell_the_phase_of_the_r
         world.blind("workloads")
         late = await release(engine, rollout("v2"), timeout_s=5)
         assert (late.result, late.revision) == (ReleaseResult.LATE, None)
-        assert late.why.startswith("not released within 5 s; the rollout may have been applied")
+        assert late.why == "not released within 5 s; nothing was applied"
 
 
 @virtual

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Final
 
-from attrs import frozen
+from attrs import field, frozen
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
@@ -18,11 +18,39 @@ HEALTHY: Final = "Healthy"
 
 @frozen
 class RolloutStatus:
-    """The status that the controller wrote. `seen` is True if it describes the current generation of the spec."""
+    """The status that the controller wrote. `seen` is True if it describes the current generation of the spec.
+
+    `current`, `stable` and `active` are revisions. `pause` is the reason of the first pause condition. `template` is
+    the pod template in the spec, and `version` is the object's resourceVersion.
+    """
 
     phase: str
     message: str
     seen: bool
+    current: str
+    stable: str
+    active: str
+    aborted: bool
+    pause: str
+    template: object = field(repr=False)
+    version: str
+
+    @staticmethod
+    def of(obj: Object) -> RolloutStatus:
+        """Return the status of a Rollout object."""
+        status = obj.get("status") or {}
+        return RolloutStatus(
+            phase=str(status.get("phase", "")),
+            message=str(status.get("message", "")),
+            seen=str(status.get("observedGeneration", "")) == str(obj["metadata"]["generation"]),
+            current=str(status.get("currentPodHash", "")),
+            stable=str(status.get("stableRS", "")),
+            active=str((status.get("blueGreen") or {}).get("activeSelector", "")),
+            aborted=bool(status.get("abort")),
+            pause=next((str(pause.get("reason")) for pause in status.get("pauseConditions") or ()), ""),
+            template=obj["spec"].get("template"),
+            version=str(obj["metadata"]["resourceVersion"]),
+        )
 
 
 class RolloutClient:
@@ -45,7 +73,7 @@ class RolloutClient:
             return True
         return False
 
-    async def declare(self, document: Object) -> None:
+    async def declare(self, document: Object) -> RolloutStatus:
         """Update the Rollout from `document`, using server-side apply.
 
         A field that `document` omits is kept if another field manager owns it. Raises `CommandError` if `document`
@@ -58,11 +86,14 @@ class RolloutClient:
                 "the manifest: change the manifest's apiVersion"
             )
         metadata = {**document["metadata"], "namespace": self._rollout.namespace}
-        await self._api.apply(self._kind, self._rollout.namespace, name, {**document, "metadata": metadata})
+        body = {**document, "metadata": metadata}
+        return RolloutStatus.of(await self._api.apply(self._kind, self._rollout.namespace, name, body))
 
     async def status(self) -> RolloutStatus:
         """Read the Rollout's current status."""
-        obj = await self._api.get(self._kind, self._rollout.namespace, self._rollout.name)
-        status = obj.get("status") or {}
-        seen = str(status.get("observedGeneration", "")) == str(obj["metadata"]["generation"])
-        return RolloutStatus(str(status.get("phase", "")), str(status.get("message", "")), seen)
+        return RolloutStatus.of(await self._api.get(self._kind, self._rollout.namespace, self._rollout.name))
+
+    async def abort(self, seen: RolloutStatus) -> None:
+        """Request an abort, as `kubectl argo rollouts abort` does. Raises `Conflict` if the object changed since."""
+        body = {"metadata": {"resourceVersion": seen.version}, "status": {"abort": True}}
+        await self._api.patch(self._kind, self._rollout.namespace, self._rollout.name, body, part="status")

@@ -12,7 +12,7 @@ import click
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, checking_command, manifest_option, run_to_exit_code
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.signals import StopSignal
+from bluegreen.engine.job.signals import StopSignal
 from bluegreen.manifests import read
 
 IMAGE = f"bluegreen:{version('bluegreen')}"

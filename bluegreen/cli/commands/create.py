@@ -17,8 +17,8 @@ from bluegreen.cli.options import CommonOptions, manifest_option, reconciling_co
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.render import add_measurements
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.signals import StopSignal
-from bluegreen.cli.stores.secrets import check_secrets, secrets_in
+from bluegreen.engine.job.signals import StopSignal
+from bluegreen.deployment.stores.secrets import check_secrets, secrets_in
 from bluegreen.core import analysis
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.spec import Analysis, BlueGreen, RevisionId, Rollout

@@ -8,12 +8,13 @@ from collections.abc import Awaitable
 
 import click
 
-from bluegreen.cli.end_condition import Goal, Until
+from bluegreen.engine.job.end_condition import Goal, Until
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.release_command import release_command, save_and_follow, user
-from bluegreen.cli.stores.lookup import find, store_of
+from bluegreen.cli.release.release_command import release_command, save_and_follow
+from bluegreen.deployment.run import user
+from bluegreen.cli.lookup import find, store_of
 from bluegreen.core import commands
 from bluegreen.core.spec import RevisionId
 from bluegreen.engine import Engine

@@ -10,17 +10,17 @@ import asyncio
 import click
 from attrs import evolve
 
-from bluegreen.cli.end_condition import Goal
+from bluegreen.engine.job.end_condition import Goal
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import LOCAL, CommonOptions, command, timeout_option
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.progress import no_supervisor_notice
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import print_how_to_continue
-from bluegreen.cli.release.observe import RolloutReader, read_state
-from bluegreen.cli.signals import StopSignal
-from bluegreen.cli.stores.base import RolloutHandle
-from bluegreen.cli.stores.lookup import find, store_of
+from bluegreen.deployment.observe import RolloutReader, read_state
+from bluegreen.engine.job.signals import StopSignal
+from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.cli.lookup import find, store_of
 from bluegreen.errors import BluegreenError
 from bluegreen.views.history import history_rows, history_table
 from bluegreen.views.rollout import RolloutView
@@ -148,7 +148,7 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
             while True:
                 began_s = clock()
                 state = await reader.read()
-                ending = state.ending(Goal())
+                ending = Goal().ending(state)
                 driver = state.driver
                 if driver is not None or unsupervised_since_s is None:
                     unsupervised_since_s = clock()
@@ -156,7 +156,7 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
                 if ending.code is not None or began_s - unsupervised_since_s > limit_s or stop.received is not None:
                     break
                 await stop.sleep(WATCH_S)
-    view = state.view(ending)
+    view = state.view(decided=ending.code is not None)
     code = ending.code if ending.code is not None else stop.received or Exit.TIMED_OUT
     quiet.summary(view)
     if code is Exit.PAUSED:

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 
 import click
 
-from bluegreen.cli.stores.base import RolloutHandle
+from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.core.snapshot import Outcome
 from bluegreen.errors import CommandError
 from bluegreen.views.hooks import HookView, hook_name, hooks_in

@@ -12,10 +12,10 @@ from bluegreen.cli.commands.hook_logs import ALL_HOOKS, print_hook_logs
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.observe import read_state
-from bluegreen.cli.signals import StopSignal
-from bluegreen.cli.stores.base import PrintedLine, RolloutHandle
-from bluegreen.cli.stores.lookup import find, store_of
+from bluegreen.deployment.observe import read_state
+from bluegreen.engine.job.signals import StopSignal
+from bluegreen.deployment.stores.base import PrintedLine, RolloutHandle
+from bluegreen.cli.lookup import find, store_of
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import CommandError
 from bluegreen.manifests import UnitError, duration_s

@@ -11,8 +11,8 @@ import click
 from attrs import evolve
 
 from bluegreen.cli.options import KUBERNETES, LOCAL, CommonOptions
-from bluegreen.cli.stores.base import RolloutStore
-from bluegreen.cli.stores.lookup import store_of
+from bluegreen.deployment.stores.base import RolloutStore
+from bluegreen.cli.lookup import store_of
 from bluegreen.core.spec import LocalSpec, Rollout
 from bluegreen.errors import Problem
 from bluegreen.manifests import Check, CheckAround, Loaded, ManifestProblem, read

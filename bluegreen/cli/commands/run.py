@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 import click
 
-from bluegreen.cli.end_condition import Until
+from bluegreen.engine.job.end_condition import Until
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import (
     KUBERNETES,
@@ -19,12 +19,16 @@ from bluegreen.cli.options import (
     timeout_option,
 )
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.follow import run_or_follow
+from bluegreen.deployment.follow import run_or_follow
 from bluegreen.cli.release.release_command import until_option
 from bluegreen.cli.release.start import release
-from bluegreen.cli.signals import StopSignal
-from bluegreen.cli.stores.base import RolloutHandle
-from bluegreen.cli.stores.lookup import backend_line, store_of
+from bluegreen.engine.job.signals import StopSignal
+from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.cli.lookup import backend_line, store_of
+from bluegreen.cli.release.report_files import ReportFiles
+from bluegreen.deployment.manifest import only_rollout, read_manifest, select_rollouts, show_warnings, with_image
+from bluegreen.deployment.run import user
+from bluegreen.engine.job.job import ROLLBACK_TIMEOUT_S, JobOptions
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import CommandError, PermanentBackendError
 from bluegreen.manifests import read
@@ -39,11 +43,42 @@ RETRY_MAX_S = 15.0
 @click.command("run")
 @click.argument("name", required=False)
 @manifest_option
+@click.option("--image", metavar="IMAGE", help="Release this image instead of the one in the manifest.")
+@click.option("--container", metavar="NAME", help="The container that gets --image, if the pod has several.")
 @until_option(Until.RETIRED)
 @timeout_option
+@click.option(
+    "--abort-on-stop",
+    is_flag=True,
+    help="On SIGTERM, Ctrl-C or --timeout, abort the release unless it is Healthy, and wait for the rollback.",
+)
+@click.option(
+    "--rollback-timeout",
+    "rollback_timeout_s",
+    type=click.FloatRange(min=0),
+    metavar="SECONDS",
+    help=f"Maximum time to wait for a rollback. Default: {ROLLBACK_TIMEOUT_S:g} with --abort-on-stop, else no limit.",
+)
+@click.option(
+    "--report",
+    "report_files",
+    metavar="FILE",
+    multiple=True,
+    help="Write a report: JUnit (.xml), Markdown (.md, or no suffix to append) or HTML (.html). Can be repeated.",
+)
 @reconciling_command
 async def run(
-    common: CommonOptions, screen: Screen, files: tuple[str, ...], name: str | None, until: str, timeout_s: float | None
+    common: CommonOptions,
+    screen: Screen,
+    files: tuple[str, ...],
+    name: str | None,
+    image: str | None,
+    container: str | None,
+    until: str,
+    timeout_s: float | None,
+    abort_on_stop: bool,
+    rollback_timeout_s: float | None,
+    report_files: tuple[str, ...],
 ) -> Exit:
     """Release a manifest and follow the release until it ends.
 
@@ -56,20 +91,21 @@ async def run(
 
     Several rollouts in a directory are released concurrently. Pass NAME to release only one.
 
-    Example, in a CI job: bluegreen run -f shop.yaml --timeout 600
+    Example, in a CI job: bluegreen run -f shop.yaml --image shop:v2 --timeout 600 --abort-on-stop
     """
-    elsewhere = ("Service",) if common.backend == KUBERNETES else ()  # The Services may already exist in the cluster.
-    namespace = common.namespace or DEFAULT_NAMESPACE
-    store = store_of(common)
-    loaded = read(*files, check=store.check, check_around=store.check_around, namespace=namespace, elsewhere=elsewhere)
-    rollouts = _select_rollouts(files, loaded.rollouts, name)
+    reports = ReportFiles(report_files, screen)
+    with reports.on_error(name or files[0], common.namespace):
+        loaded = read_manifest(store_of(common), files, common.namespace)
+        rollouts = select_rollouts(files, loaded.rollouts, name)
+        if image is not None or container is not None:
+            rollouts = [with_image(only_rollout(rollouts, "name the one that gets --image"), image, container)]
     screen.echo(backend_line(common))
-    for note in loaded.notes:
-        screen.echo(f"note: {note}")
-    for warning in loaded.warnings:
-        screen.echo(f"warning: {warning}")
+    show_warnings(loaded, screen)
+    if abort_on_stop and rollback_timeout_s is None:
+        rollback_timeout_s = ROLLBACK_TIMEOUT_S
+    options = JobOptions(user(), None, abort_on_stop, rollback_timeout_s, Until(until), retry_changed=True)
     with StopSignal(timeout_s) as stop:
-        return await release(common, screen, rollouts, loaded.objects, Until(until), stop)
+        return await release(common, screen, rollouts, loaded.objects, options, stop, reports)
 
 
 @click.command("serve")
@@ -101,17 +137,6 @@ async def serve(common: CommonOptions, screen: Screen, names: tuple[str, ...]) -
                 await stop.sleep(RETRY_S)
     screen.echo("Stopped. Replicas keep running, but are not supervised unless another bluegreen serve is running.")
     return Exit.OK
-
-
-def _select_rollouts(files: Sequence[str], rollouts: Sequence[Rollout], name: str | None) -> Sequence[Rollout]:
-    """Return the rollouts to release: the one named `name`, or all of them if `name` is None."""
-    selected = [rollout for rollout in rollouts if name in (None, rollout.name, f"{rollout.namespace}/{rollout.name}")]
-    if not selected:
-        if name and os.path.exists(name):
-            raise CommandError(f"{name} is a file, not a rollout name: put -f before each file")
-        declared = ", ".join(rollout.name for rollout in rollouts)
-        raise CommandError(f"no rollout named {name} in {', '.join(files)}; choose from: {declared}")
-    return selected
 
 
 async def _serve(common: CommonOptions, handle: RolloutHandle, stop: StopSignal) -> None:

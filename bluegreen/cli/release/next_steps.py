@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import shlex
 
-from bluegreen.cli.end_condition import Ending
+from bluegreen.engine.job.end_condition import Ending
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.stores.base import RolloutHandle
+from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.record import Degraded, PauseReason, Reason
 from bluegreen.core.stored_text import FIRST_DEPLOYMENT

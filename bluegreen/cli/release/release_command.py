@@ -10,15 +10,15 @@ from typing import TypeAlias
 
 import click
 
-from bluegreen.cli.end_condition import Goal, Until
+from bluegreen.engine.job.end_condition import Goal, Until
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommandFunction, CommonOptions, reconciling_command, timeout_option
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.follow import run_or_follow
+from bluegreen.deployment.follow import run_or_follow
 from bluegreen.cli.release.next_steps import print_next_steps
-from bluegreen.cli.signals import StopSignal
-from bluegreen.cli.stores.base import RolloutHandle
-from bluegreen.cli.stores.lookup import backend_line
+from bluegreen.engine.job.signals import StopSignal
+from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.cli.lookup import backend_line
 from bluegreen.core.spec import RevisionId
 from bluegreen.engine import Engine
 from bluegreen.errors import IllegalCommand, driver_words
@@ -40,14 +40,6 @@ def until_option(default: Until) -> Callable[[Callable[..., None]], Callable[...
 def release_command(function: CommandFunction) -> Callable[..., None]:
     """Decorate a command that continues a release, such as `promote`. Adds --until, --timeout and common options."""
     return until_option(Until.HEALTHY)(timeout_option(reconciling_command(function)))
-
-
-def user() -> str:
-    """Return the name of the user who runs this program."""
-    try:
-        return getpass.getuser()
-    except (OSError, KeyError):
-        return f"user {os.getuid()}"
 
 
 async def save_and_follow(

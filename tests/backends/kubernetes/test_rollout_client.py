@@ -8,12 +8,12 @@ from attrs import evolve
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, ROLLOUT, ROLLOUTS, Kind
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient
-from bluegreen.cli.end_condition import Until
+from bluegreen.engine.job.end_condition import Until
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.signals import StopSignal
-from bluegreen.cli.stores import cluster as cluster_rollouts
-from bluegreen.cli.stores.cluster import hand_over
+from bluegreen.engine.job.signals import StopSignal
+from bluegreen.deployment.stores import cluster as cluster_rollouts
+from bluegreen.deployment.stores.cluster import hand_over
 from bluegreen.controller.install import bluegreen_crds
 from bluegreen.errors import CommandError
 from tests.backends.kubernetes import shop

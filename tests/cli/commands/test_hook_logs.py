@@ -3,6 +3,7 @@
 from datetime import UTC, datetime
 from pathlib import Path
 
+from contextlib import AsyncExitStack
 import pytest
 
 from bluegreen import Progressing, Record
@@ -11,7 +12,7 @@ from bluegreen.cli.commands.hook_logs import ALL_HOOKS, print_hook_logs
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.formats import OutputFormat
-from bluegreen.cli.stores.cluster import ClusterRollout, ClusterRolloutStore
+from bluegreen.deployment.stores.cluster import ClusterRollout, ClusterRolloutStore
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import BlueGreen, Hook, HookPoint, RevisionId, Rollout, RolloutPolicy
 from bluegreen.ports import Stored
@@ -58,8 +59,7 @@ async def test_jobs_and_webhooks_on_a_cluster(capsys: pytest.CaptureFixture[str]
         async def stored(self) -> Stored:
             return Stored(record=record, rollout=Rollout("shop", BlueGreen("shop"), policy=policy), version="1")
 
-    common = CommonOptions(None, OutputFormat.TEXT, debug=False)
-    await print_hook_logs(Handle(ClusterRolloutStore(common), "shop", "prod", common), ALL_HOOKS)
+    await print_hook_logs(Handle(ClusterRolloutStore(AsyncExitStack()), "shop", "prod"), ALL_HOOKS)
     output = capsys.readouterr()
     assert output.out == '3 tables\n{"ok": true}\n'
     kubectl = "Full output (secrets are not masked): kubectl logs -n prod --tail=-1 -l "

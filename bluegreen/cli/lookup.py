@@ -5,20 +5,22 @@ from __future__ import annotations
 from difflib import get_close_matches
 from functools import cache
 
-from bluegreen.cli.options import KUBERNETES, CommonOptions
-from bluegreen.cli.stores.base import NoSuchRollout, RolloutHandle, RolloutStore
+from bluegreen.cli.options import CommonOptions
+from bluegreen.deployment.stores.selection import open_store
+from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle, RolloutStore
 
 
 @cache
 def store_of(common: CommonOptions) -> RolloutStore:
     """Return the store that the options select: a Kubernetes namespace or a local state directory."""
-    if common.backend == KUBERNETES:
-        from bluegreen.cli.stores.cluster import ClusterRolloutStore  # Its client takes half a second to import.
-
-        return ClusterRolloutStore(common)
-    from bluegreen.cli.stores.local import LocalRolloutStore
-
-    return LocalRolloutStore(common.state_dir, common.secrets)
+    return open_store(
+        common.backend,
+        common.closing,
+        state_dir=common.state_dir,
+        context=common.context,
+        namespace=common.namespace,
+        secrets=common.secrets,
+    )
 
 
 def backend_line(common: CommonOptions) -> str:

@@ -8,14 +8,15 @@ from collections.abc import Awaitable, Callable
 from datetime import datetime
 from typing import TypeAlias
 
-from attrs import define
+from attrs import define, evolve
 
-from bluegreen.cli.end_condition import NOT_DONE, Ending, Goal, ending_of, release_failed
-from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.observe import RolloutReader, RolloutState
-from bluegreen.cli.signals import StopSignal
-from bluegreen.cli.stores.base import RolloutHandle
+from bluegreen.engine.job.end_condition import NOT_DONE, EndCondition, Ending, release_failed
+from bluegreen.engine.job.exit_code import Exit
+from bluegreen.deployment.progress import Progress
+from bluegreen.deployment.observe import RolloutReader
+from bluegreen.engine.job.state import RolloutState
+from bluegreen.engine.job.signals import StopSignal
+from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.core.decide import Decision
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
@@ -28,7 +29,7 @@ from bluegreen.views.rollout import view_of
 FOLLOW_S = 0.5
 """The interval, in seconds, at which a follower observes the rollout and a supervisor rechecks time-based goals."""
 
-SaveCommand: TypeAlias = Callable[[Engine], Awaitable[Goal]]
+SaveCommand: TypeAlias = Callable[[Engine], Awaitable[EndCondition]]
 """A function that saves a command and returns the goal to wait for."""
 
 
@@ -43,7 +44,7 @@ class ProgressObserver:
     `goal` is the state that the command waits for. If it is None, the observer never produces an exit code.
     """
 
-    def __init__(self, screen: Screen, goal: Goal | None, connected: Rollout) -> None:
+    def __init__(self, screen: Progress, goal: EndCondition | None, connected: Rollout) -> None:
         self.ended: asyncio.Future[Exit | None] = asyncio.get_running_loop().create_future()
         self.ending = NOT_DONE
         self.failed = False
@@ -101,15 +102,16 @@ class ProgressObserver:
         if _settings(observation.rollout) != _settings(self._connected):
             self._end(None)
         elif self._goal is not None:
-            ending = ending_of(self._goal, observation.rollout, decision, observation.snapshot, now)
+            state = RolloutState.after_step(observation.rollout, observation.snapshot, decision, now, os.getpid())
+            ending = self._goal.ending(state)
             if ending.code is not None:
                 self._show(now)
             self._conclude(ending, release_failed(decision.record, observation.snapshot))
 
     def on_state(self, state: RolloutState) -> None:
         """Print the state of a rollout that another process is reconciling, and check whether the command can exit."""
-        ending = state.ending(self._goal) if self._goal is not None else NOT_DONE
-        self._screen.show(state.view(ending))
+        ending = self._goal.ending(state) if self._goal is not None else NOT_DONE
+        self._screen.show(state.view(decided=ending.code is not None))
         if state.decision is not None:
             self._conclude(ending, release_failed(state.decision.record, state.observation.snapshot))
 
@@ -137,12 +139,18 @@ def _settings(rollout: Rollout) -> object:
     return (rollout.policy, rollout.services, strategy.active_service, strategy.preview_service)
 
 
+def _with_gate_code(stored: Rollout, given: Rollout) -> Rollout:
+    """Return the stored rollout with this program's gates, of which only the names are stored."""
+    own = {gate.name: gate for gate in given.gates}
+    return evolve(stored, gates=tuple(own.get(gate.name, gate) for gate in stored.gates)) if own else stored
+
+
 async def run_or_follow(
     handle: RolloutHandle,
     rollout: Rollout,
-    screen: Screen,
+    screen: Progress,
     stop: StopSignal,
-    goal: Goal | None,
+    goal: EndCondition | None,
     *,
     save: SaveCommand | None = None,
 ) -> Ending:
@@ -165,9 +173,9 @@ async def run_or_follow(
         if await handle.is_being_deleted():
             continue
         stored = await handle.stored()
-        rollout = stored.rollout or rollout
+        rollout = _with_gate_code(stored.rollout or rollout, rollout)
         # A command saved after the last observation must be handled before exiting, or nothing would act on it.
-        unseen = watch.last is not None and (stored.record, stored.rollout) != watch.last
+        unseen = watch.last is not None and (stored.record, rollout) != watch.last
         if watch.ending.code is not None and not unseen:
             return watch.ending
         if stop.received is not None:
@@ -181,9 +189,9 @@ class CommandSession:
     """The state of one CLI command while it waits for a release, whether it reconciles the rollout or only watches."""
 
     handle: RolloutHandle
-    screen: Screen
+    screen: Progress
     stop: StopSignal
-    goal: Goal | None
+    goal: EndCondition | None
     save: SaveCommand | None
     followed: int | str | None = None
 

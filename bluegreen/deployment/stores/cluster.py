@@ -1,7 +1,7 @@
-"""Lets the CLI run rollouts in a Kubernetes cluster by itself, with no CRD or controller installed.
+"""Rollouts in a Kubernetes cluster, which need no CRD or controller.
 
 The record is stored in a ConfigMap in the pods' namespace. A rollout may instead exist in the cluster as a Rollout
-object. In that case a controller runs the release, and the CLI only shows its progress.
+object. In that case a controller runs the release, and this process only follows it.
 """
 
 from __future__ import annotations
@@ -9,9 +9,10 @@ from __future__ import annotations
 import asyncio
 import re
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Collection, Iterable
-from contextlib import asynccontextmanager, suppress
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from datetime import UTC, datetime
 
+from pathlib import Path
 from attrs import evolve
 
 from bluegreen import hooks, metrics
@@ -21,13 +22,15 @@ from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, ROLLOUTS, SERVICE, Kind, Object
 from bluegreen.backends.kubernetes.preflight import object_warnings
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient, RolloutStatus
-from bluegreen.cli.end_condition import Until
-from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.options import CommonOptions
-from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.signals import StopSignal
-from bluegreen.cli.stores.base import ManifestObject, PrintedLine, RolloutHandle, RolloutStore
-from bluegreen.cli.stores.secrets import check_rollout_secrets, secrets_in
+from bluegreen.engine.job.end_condition import Until
+from bluegreen.engine.job.exit_code import Exit
+from bluegreen.deployment.hand_over import HandOver
+from bluegreen.deployment.observe import read_state
+from bluegreen.engine.job.job import JobOptions
+from bluegreen.engine.job.state import RolloutState
+from bluegreen.engine.job.signals import StopSignal
+from bluegreen.deployment.stores.base import ManifestObject, PrintedLine, RolloutHandle, RolloutStore
+from bluegreen.deployment.stores.secrets import check_rollout_secrets, secrets_in
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.errors import BackendError, CommandError
@@ -35,10 +38,6 @@ from bluegreen.manifests import Check, CheckAround
 from bluegreen.ports import Backend, Records, Stored
 
 DEFAULT = "default"
-FOLLOW_S = 0.5
-"""The interval, in seconds, at which the status of a Rollout object is read."""
-ANSWER_S = 30.0
-"""How long, in seconds, to wait for a controller to observe a change before assuming that none is running."""
 
 
 class ClusterRolloutStore(RolloutStore):
@@ -48,27 +47,36 @@ class ClusterRolloutStore(RolloutStore):
     check: Check = staticmethod(kubernetes.check)
     check_around: CheckAround = staticmethod(kubernetes.check_around)
 
-    def __init__(self, common: CommonOptions) -> None:
-        self._common = common
+    def __init__(
+        self,
+        closing: AsyncExitStack,
+        context: str | None = None,
+        namespace: str | None = None,
+        secrets: Path | None = None,
+    ) -> None:
+        self.secrets = secrets
+        self._closing = closing
+        self._context = context
+        self._namespace = namespace
         self._opened: Connection | None = None
-        context = f"context {common.context}" if common.context else "the current context"
-        self.where = f"{context}, namespace {common.namespace}" if common.namespace else context
+        cluster = f"context {context}" if context else "the current context"
+        self.where = f"{cluster}, namespace {namespace}" if namespace else cluster
 
     async def connection(self) -> Connection:
         """Return the command's cluster connection, and open it on first use."""
         if self._opened is None:
-            opening = kubernetes.connection(context=self._common.context)
-            self._opened = await self._common.closing.enter_async_context(opening)
+            opening = kubernetes.connection(context=self._context)
+            self._opened = await self._closing.enter_async_context(opening)
         return self._opened
 
     async def namespace(self) -> str:
         """Return the namespace from --namespace, or else from the kubeconfig context."""
-        return self._common.namespace or (await self.connection()).api.namespace
+        return self._namespace or (await self.connection()).api.namespace
 
     async def all(self) -> list[RolloutHandle]:
         namespace = await self.namespace()
         names = await kubernetes.all_records((await self.connection()).api, namespace)
-        return [ClusterRollout(self, name, namespace, self._common) for name in names]
+        return [ClusterRollout(self, name, namespace) for name in names]
 
     async def controlled(self, name: str) -> RolloutHandle | None:
         namespace, _, plain = name.rpartition("/")
@@ -76,11 +84,11 @@ class ClusterRolloutStore(RolloutStore):
         for kind in ROLLOUTS:
             with suppress(NotFound, Forbidden):  # Releasing without Rollout objects needs no permission to read them.
                 await (await self.connection()).api.get(kind, namespace, plain)
-                return ControlledRollout(self, kind, plain, namespace, self._common)
+                return ControlledRollout(self, kind, plain, namespace)
         return None
 
     def handle_for(self, rollout: Rollout) -> RolloutHandle:
-        return ClusterRollout(self, rollout.name, rollout.namespace, self._common)
+        return ClusterRollout(self, rollout.name, rollout.namespace)
 
     async def create_missing(
         self, objects: Iterable[ManifestObject], rollout: Rollout, report: Callable[[str], None]
@@ -108,24 +116,39 @@ class ClusterRolloutStore(RolloutStore):
                     if warning.problem not in reported:
                         report(f"warning: {warning.problem}")
 
-    async def hand_over(
-        self, objects: Iterable[ManifestObject], rollout: Rollout, screen: Screen, stop: StopSignal, until: Until
-    ) -> Exit | None:
-        """If the rollout exists in the cluster as a Rollout object, let the cluster's controller run the release.
-
-        In that case, apply the manifest's Rollout, print the controller's progress, and return the exit code. Otherwise
-        do nothing and return None.
-        """
+    async def controller_for(
+        self, objects: Iterable[ManifestObject], rollout: Rollout, options: JobOptions
+    ) -> HandOver | None:
         client = RolloutClient((await self.connection()).api, rollout)
         if not await client.exists():
             return None
-        return await hand_over(client, objects, rollout.name, screen, stop, until)
+        managed = f"{rollout.name} is a Rollout object that a controller manages"
+        if options.check is not None:
+            remedy = "nothing was applied: move the test into prePromotionAnalysis, for example as a job metric"
+            raise CommandError(f"{managed}, so its release cannot be held for a check; {remedy}")
+        document = next((document for document in objects if _is_declaration(document, rollout)), None)
+        if document is None:
+            raise CommandError(f"{managed}: pass the path of its manifest instead of a Rollout")
+        if rollout.workload_ref is None:
+            document = {**document, "spec": {**document["spec"], "template": rollout.template}}  # with its new image
+
+        async def observe() -> RolloutState:
+            handle = await self.controlled(f"{rollout.namespace}/{rollout.name}")
+            return await read_state(handle or self.handle_for(rollout))
+
+        return HandOver(client, document, rollout, options, observe)
+
+    async def preview_url(self, rollout: Rollout) -> str:
+        name = rollout.strategy.preview_service
+        urls = await kubernetes.addresses(await self.connection(), rollout)
+        ports = [port.port for service in rollout.services if service.name == name for port in service.ports]
+        return urls.get(name) or f"http://{name}.{rollout.namespace}.svc" + (f":{ports[0]}" if ports else "")
 
     async def with_namespace(self, rollout: Rollout) -> Rollout:
-        if self._common.namespace and rollout.namespace not in (DEFAULT, self._common.namespace):
+        if self._namespace and rollout.namespace not in (DEFAULT, self._namespace):
             message = f"the manifest puts {rollout.name} in namespace {rollout.namespace}"
             remedy = "omit --namespace, or remove the namespace from the manifest"
-            raise CommandError(f"{message}, but --namespace is {self._common.namespace}: {remedy}")
+            raise CommandError(f"{message}, but --namespace is {self._namespace}: {remedy}")
         local = evolve(rollout.policy.local, folder="")  # A local directory has no meaning in a cluster.
         rollout = evolve(rollout, policy=evolve(rollout.policy, local=local))
         return evolve(rollout, namespace=await self.namespace()) if rollout.namespace == DEFAULT else rollout
@@ -144,11 +167,11 @@ def _new_service(declared: ManifestObject, namespace: str) -> Object:
 class ClusterRollout(RolloutHandle):
     """One rollout in a cluster."""
 
-    def __init__(self, cluster: ClusterRolloutStore, plain: str, namespace: str, common: CommonOptions) -> None:
+    def __init__(self, cluster: ClusterRolloutStore, plain: str, namespace: str) -> None:
         self.plain = plain
         self.namespace = namespace
         self._cluster = cluster
-        self._secrets = common.secrets
+        self._secrets = cluster.secrets
 
     async def driver(self) -> str | None:
         return await kubernetes.DriverLease((await self._cluster.connection()).api, self.plain, self.namespace).holder()
@@ -240,38 +263,6 @@ def _is_declaration(document: ManifestObject, rollout: Rollout) -> bool:
     return document.get("kind") == "Rollout" and bool(document["metadata"]["name"] == rollout.name)
 
 
-async def hand_over(
-    client: RolloutClient, objects: Iterable[ManifestObject], name: str, screen: Screen, stop: StopSignal, until: Until
-) -> Exit:
-    """Apply the named Rollout object, and follow its status until the release reaches `until`."""
-    screen.echo(f"{name} is a Rollout object in the cluster, so a controller runs the release. Watching its progress.")
-    for document in objects:
-        if document.get("kind") == "Rollout" and document["metadata"]["name"] == name:
-            await client.declare(document)
-    shown = ""
-    deadline_s = asyncio.get_running_loop().time() + ANSWER_S
-    while True:
-        status = await client.status()
-        line = f"{name}: {status.phase}" + (f": {status.message}" if status.message else "")
-        if status.seen and line != shown:
-            shown = line
-            screen.echo(line)
-        if (code := _exit_code(status, until)) is not None:
-            return code
-        if not status.seen and asyncio.get_running_loop().time() > deadline_s:
-            screen.echo(f"No controller has observed Rollout {name}. Start the controller, or delete the Rollout.")
-            return Exit.TIMED_OUT
-        if (code := await stop.sleep(FOLLOW_S)) is not None:
-            return code
-
-
-def _exit_code(status: RolloutStatus, until: Until) -> Exit | None:
-    if not status.seen:
-        return None
-    paused = Exit.OK if until is Until.PAUSED else Exit.PAUSED
-    return {"Healthy": Exit.OK, "Degraded": Exit.DEGRADED, "Paused": paused}.get(status.phase)
-
-
 class ControlledRollout(ClusterRollout):
     """A rollout that the in-cluster controller manages.
 
@@ -279,9 +270,9 @@ class ControlledRollout(ClusterRollout):
     """
 
     def __init__(
-        self, cluster: ClusterRolloutStore, kind: Kind, plain: str, namespace: str, common: CommonOptions
+        self, cluster: ClusterRolloutStore, kind: Kind, plain: str, namespace: str
     ) -> None:
-        super().__init__(cluster, plain, namespace, common)
+        super().__init__(cluster, plain, namespace)
         self._kind = kind
 
     async def driver(self) -> str:

@@ -14,10 +14,11 @@ from __future__ import annotations
 
 from datetime import datetime, timedelta
 from enum import StrEnum
+from typing import Protocol
 
 from attrs import frozen
 
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.engine.job.exit_code import Exit
 from bluegreen.core.actions import Forget, Point, Retire
 from bluegreen.core.decide import Decision
 from bluegreen.core.record import (
@@ -33,6 +34,7 @@ from bluegreen.core.record import (
 )
 from bluegreen.core.snapshot import Observed, Snapshot
 from bluegreen.core.spec import HookPoint, RevisionId, Rollout
+from bluegreen.engine.job.state import RolloutState
 from bluegreen.views.rollout import name_of, replica_shortfall, waits_for_replicas
 
 
@@ -58,6 +60,12 @@ class Goal:
     revision: RevisionId | None = None
     rollback: bool = False
 
+    def ending(self, state: RolloutState) -> Ending:
+        """Decide from this observation whether a command that waits for this goal can exit, and with which code."""
+        if state.decision is None or (state.driver is not None and not state.is_saved):
+            return NOT_DONE
+        return ending_of(self, state.observation.rollout, state.decision, state.observation.snapshot, state.at)
+
 
 @frozen
 class Ending:
@@ -72,6 +80,12 @@ class Ending:
 
 
 NOT_DONE = Ending(None)
+
+
+class EndCondition(Protocol):
+    """Decides from each observation whether a wait is over. `Goal` and `ReleaseJob` implement it."""
+
+    def ending(self, state: RolloutState) -> Ending: ...
 
 
 def ending_of(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapshot, now: datetime) -> Ending:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import AsyncIterator, Callable, Collection, Iterable, Mapping
 from contextlib import AbstractAsyncContextManager
 from datetime import datetime
@@ -9,16 +10,17 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
 from attrs import frozen
 
-from bluegreen.cli.end_condition import Until
-from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.signals import StopSignal
+from bluegreen.engine.job.end_condition import Until
+from bluegreen.engine.job.exit_code import Exit
+from bluegreen.engine.job.signals import StopSignal
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.errors import CommandError
 from bluegreen.ports import Backend, Stored
 
-if TYPE_CHECKING:  # Most commands do not read manifests.
+if TYPE_CHECKING:  # Most commands neither read manifests nor start a release.
+    from bluegreen.deployment.hand_over import HandOver
+    from bluegreen.engine.job.job import JobOptions
     from bluegreen.manifests import Check, CheckAround
 
 ManifestObject: TypeAlias = Mapping[str, Any]
@@ -121,6 +123,8 @@ class RolloutStore(Protocol):
     hint: str = ""
     check: Check
     check_around: CheckAround
+    metrics: Mapping[str, Any] | None = None
+    """The caller's metric providers, which are added to the installed ones."""
 
     async def all(self) -> list[RolloutHandle]:
         """Return all rollouts in the store, sorted by name."""
@@ -141,14 +145,22 @@ class RolloutStore(Protocol):
         """
         return
 
-    async def hand_over(
-        self, objects: Iterable[ManifestObject], rollout: Rollout, screen: Screen, stop: StopSignal, until: Until
-    ) -> Exit | None:
-        """If a Kubernetes controller manages this rollout, apply the manifest and follow the controller's release.
+    async def controller_for(
+        self, objects: Iterable[ManifestObject], rollout: Rollout, options: JobOptions
+    ) -> HandOver | None:
+        """If a Kubernetes controller manages this rollout, return the release through that controller. Otherwise None.
 
-        Returns the exit code, or None if no controller manages the rollout.
+        Raises `CommandError` if the controller cannot do what `options` ask for.
         """
         return None
+
+    async def preview_url(self, rollout: Rollout) -> str:
+        """Return the base URL of the rollout's preview Service."""
+        from bluegreen.metrics.context import services_of
+
+        name = rollout.strategy.preview_service
+        url = services_of(rollout).get(name, f"http://{name}")
+        return re.sub(r"^http://(0\.0\.0\.0|\[::\])?:", "http://127.0.0.1:", url)  # a wildcard is only for listening
 
     async def with_namespace(self, rollout: Rollout) -> Rollout:
         """Return the rollout with the namespace from the command's options, if its manifest sets none."""

@@ -1,1 +1,0 @@
-"""Access to the rollouts on this machine or in a cluster."""

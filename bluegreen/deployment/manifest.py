@@ -1,0 +1,65 @@
+"""Reads a manifest for a store, and selects the rollouts to release."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+
+from bluegreen.core import commands
+from bluegreen.core.spec import Rollout
+from bluegreen.deployment.progress import Progress
+from bluegreen.deployment.stores.base import RolloutStore
+from bluegreen.deployment.stores.selection import KUBERNETES
+from bluegreen.errors import CommandError
+from bluegreen.manifests import Loaded, read
+from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE
+
+
+def read_manifest(store: RolloutStore, files: Sequence[str], namespace: str | None) -> Loaded:
+    """Read the files and check that their rollouts can run in the store. Raises `ManifestError` if not."""
+    elsewhere = ("Service",) if store.backend == KUBERNETES else ()  # The Services may already exist in the cluster.
+    return read(
+        *files,
+        check=store.check,
+        check_around=store.check_around,
+        namespace=namespace or DEFAULT_NAMESPACE,
+        elsewhere=elsewhere,
+    )
+
+
+def show_warnings(loaded: Loaded, progress: Progress) -> None:
+    """Show the notes and warnings about a manifest."""
+    for note in loaded.notes:
+        progress.echo(f"note: {note}")
+    for warning in loaded.warnings:
+        progress.echo(f"warning: {warning}")
+
+
+def select_rollouts(files: Sequence[str], rollouts: Sequence[Rollout], name: str | None) -> Sequence[Rollout]:
+    """Return the rollouts to release: the one named `name`, or all of them if `name` is None."""
+    selected = [rollout for rollout in rollouts if name in (None, rollout.name, f"{rollout.namespace}/{rollout.name}")]
+    if not selected:
+        if name and os.path.exists(name):
+            raise CommandError(f"{name} is a file, not a rollout name: put -f before each file")
+        declared = ", ".join(rollout.name for rollout in rollouts)
+        raise CommandError(f"no rollout named {name} in {', '.join(files)}; choose from: {declared}")
+    return selected
+
+
+def only_rollout(rollouts: Sequence[Rollout], remedy: str) -> Rollout:
+    """Return the only rollout. Raises `CommandError` with `remedy` if there are several."""
+    if len(rollouts) > 1:
+        names = ", ".join(f"{rollout.namespace}/{rollout.name}" for rollout in rollouts)
+        raise CommandError(f"the manifest declares several rollouts ({names}): {remedy}")
+    return rollouts[0]
+
+
+def with_image(rollout: Rollout, image: str | None, container: str | None) -> Rollout:
+    """Return the rollout with a new image, or unchanged if `image` is None."""
+    if image is None:
+        if container is not None:
+            raise CommandError(f"container {container} is named, but no image is given for it")
+        return rollout
+    if not image.strip():
+        raise CommandError("the image is empty: check that the variable with its name is set")
+    return commands.set_image(rollout, image, container)

@@ -1,0 +1,98 @@
+"""Releases one rollout of a manifest, for `deploy()` and `bluegreen run`."""
+
+from __future__ import annotations
+
+import getpass
+import os
+from collections.abc import AsyncGenerator, Sequence
+from contextlib import asynccontextmanager
+
+from attrs import evolve, frozen
+
+from bluegreen.core.record import Healthy
+from bluegreen.core.spec import Rollout
+from bluegreen.deployment.follow import run_or_follow
+from bluegreen.deployment.progress import Progress
+from bluegreen.deployment.stores.base import ManifestObject, RolloutHandle, RolloutStore
+from bluegreen.engine.clock import Clock
+from bluegreen.engine.engine import Engine
+from bluegreen.engine.job.end_condition import Ending, Until
+from bluegreen.engine.job.exit_code import Exit
+from bluegreen.engine.job.job import JobOptions, ReleaseJob, with_retries
+from bluegreen.engine.job.report import ReleaseReport
+from bluegreen.engine.job.signals import StopSignal
+
+
+@frozen
+class FinishedRelease:
+    """How a release ended. `job` is None if a controller ran the release."""
+
+    ending: Ending
+    report: ReleaseReport
+    handle: RolloutHandle
+    job: ReleaseJob | None = None
+
+
+async def release_manifest(
+    store: RolloutStore,
+    rollout: Rollout,
+    objects: Sequence[ManifestObject],
+    options: JobOptions,
+    progress: Progress,
+    stop: StopSignal,
+    *,
+    several: bool = False,
+) -> FinishedRelease:
+    """Create what the rollout needs, apply it, and reconcile it or follow the process that does.
+
+    `objects` are all objects that the manifest declares. If `several` rollouts are released together, an unchanged one
+    does not wait for scale-downs.
+    """
+    handle = store.handle_for(rollout)
+    await handle.finish_deletion()
+    await handle.check_secrets(rollout)
+    controller = await store.controller_for(objects, rollout, options)
+    await store.create_missing(objects, rollout, progress.echo)
+    if controller is not None:
+        ending, report = await controller.run(progress, stop)
+        return FinishedRelease(ending, report, handle)
+
+    @asynccontextmanager
+    async def connect() -> AsyncGenerator[Engine]:
+        async with handle.connect(rollout) as backend:
+            yield Engine(rollout, backend)
+
+    job = ReleaseJob(rollout, options, connect, Clock())
+
+    async def apply(engine: Engine) -> ReleaseJob:
+        await job.apply(engine)
+        if job.retried:
+            progress.echo(f"Retrying revision {job.findings.revision}, because {job.retried}")
+        if several and is_unchanged(job):
+            job.options = evolve(options, until=Until.HEALTHY)
+        return job
+
+    async def wait(stop: StopSignal) -> Ending:
+        if job.needs_apply and stop.received in (Exit.INTERRUPTED, Exit.TERMINATED):
+            return Ending(stop.received)
+        if job.needs_apply:
+            return await run_or_follow(handle, rollout, progress, stop, None, save=apply)
+        return await with_retries(lambda: run_or_follow(handle, rollout, progress, stop, job))
+
+    ending = await job.run(wait, stop)
+    return FinishedRelease(ending, job.report(), handle, job)
+
+
+def is_unchanged(job: ReleaseJob) -> bool:
+    """Return True if the job's rollout was already stored and Healthy."""
+    record = job.before.record if job.before else None
+    healthy = record is not None and isinstance(record.phase, Healthy) and record.current == job.findings.revision
+    return healthy and not job.changed
+
+
+def user() -> str:
+    """Return the name of the user who runs this program."""
+    try:
+        return getpass.getuser()
+    except (OSError, KeyError):
+        return f"user {os.getuid()}"

@@ -1,0 +1,99 @@
+"""Calls the caller's test of the preview, and records its result."""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import inspect
+import threading
+from collections.abc import Awaitable, Callable
+from concurrent.futures import Future
+from datetime import datetime
+from typing import TypeAlias
+
+from attrs import evolve
+
+from bluegreen.core import commands
+from bluegreen.core.check_gate import CheckGate
+from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, Progressing, Record
+from bluegreen.core.spec import RevisionId
+
+Check: TypeAlias = Callable[[RevisionId], bool | Awaitable[bool]]
+
+
+def require_arguments(check: Callable[..., object], *names: str) -> None:
+    """Raise `TypeError` unless `check` can be called with one positional argument for each of `names`."""
+    expected = f"check must be a function that takes ({', '.join(names)}) and returns a bool"
+    if not callable(check):
+        raise TypeError(f"{expected}, got {type(check).__name__}")
+    try:
+        signature = inspect.signature(check)
+    except ValueError:  # some built-in functions have no signature
+        return
+    try:
+        signature.bind(*names)
+    except TypeError as error:
+        raise TypeError(f"{expected}: {error}") from None
+
+
+async def call_check(check: Check, revision: RevisionId) -> bool:
+    """Return the check's result. A plain function runs in a thread. Raises `TypeError` if the result is not a bool."""
+    try:
+        result: object = await call_in_thread(check, revision)
+    except (SystemExit, asyncio.CancelledError) as error:
+        task = asyncio.current_task()
+        if task is not None and task.cancelling():
+            raise
+        raise RuntimeError(f"the check raised {type(error).__name__} instead of returning True or False") from error
+    if not isinstance(result, bool):
+        raise TypeError(
+            f"the check returned {type(result).__name__} instead of True or False; "
+            "to use an exit code, return `code == 0`"
+        )
+    return result
+
+
+async def call_in_thread(check: Callable[..., bool | Awaitable[bool]], *arguments: str) -> bool:
+    """Call the function and return its result. Only a function that is not async runs in a thread."""
+    is_async = inspect.iscoroutinefunction(check)
+    result = check(*arguments) if is_async else await _in_thread(lambda: check(*arguments))
+    return await result if inspect.isawaitable(result) else result
+
+
+def _in_thread(call: Callable[[], bool | Awaitable[bool]]) -> Awaitable[bool | Awaitable[bool]]:
+    """Run `call` in a daemon thread. With `asyncio.to_thread`, a check that hangs would keep the process alive."""
+    future = Future[bool | Awaitable[bool]]()
+
+    def run() -> None:
+        if future.set_running_or_notify_cancel():
+            try:
+                future.set_result(call())
+            except BaseException as error:  # a future cannot carry StopIteration
+                future.set_exception(RuntimeError("StopIteration") if isinstance(error, StopIteration) else error)
+
+    threading.Thread(target=contextvars.copy_context().run, args=(run,), name="bluegreen check", daemon=True).start()
+    return asyncio.wrap_future(future)
+
+
+def is_open(record: Record, revision: RevisionId, attempt: int) -> bool:
+    """Return True if this attempt is the current one, and has neither completed nor failed."""
+    phase = record.phase
+    over = isinstance(phase, Healthy) or (isinstance(phase, Degraded) and phase.reason not in RECOVERING)
+    return (record.current, record.attempt) == (revision, attempt) and not over
+
+
+def passed(record: Record, revision: RevisionId, by: str, now: datetime, *, promote: bool) -> Record:
+    """Return the record with the check gate approved. With `promote`, the manual pause is ended too."""
+    if not isinstance(record.phase, Progressing | Paused | Degraded):
+        return record
+    record = commands.approve(record, revision, by, now, gate=CheckGate(revision).name)
+    return commands.promote(record, revision, by, now) if promote else record
+
+
+def failed(record: Record, revision: RevisionId, by: str, now: datetime, why: str) -> Record:
+    """Return the record with the check gate failed and the attempt aborted, unless an operator has waived its gates."""
+    if record.waived():
+        return record
+    name = CheckGate(revision).name
+    gates = tuple(evolve(gate, answer="no", why=why) if gate.gate == name else gate for gate in record.gates)
+    return commands.abort(evolve(record, gates=gates), revision, by, now, why=why)

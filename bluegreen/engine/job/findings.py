@@ -1,0 +1,202 @@
+"""What a job has learned about its release, and the report that follows from it."""
+
+from __future__ import annotations
+
+from datetime import datetime
+from typing import Final
+
+from attrs import define, evolve
+
+from bluegreen.core.record import Record
+from bluegreen.core.snapshot import Observed
+from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.engine.job.exit_code import Exit
+from bluegreen.engine.job.outcome import (
+    CHECK_FAILED,
+    STALLED,
+    SUPERSEDED,
+    JobOutcome,
+    check_gate_passed,
+    is_rolling_back,
+    live_revision,
+    outcome_of,
+    traffic_text,
+)
+from bluegreen.engine.job.report import ReleaseReport, ReleaseResult
+from bluegreen.engine.job.state import RolloutState
+from bluegreen.reports.content import ReportContent
+from bluegreen.views.analysis import gates_in
+from bluegreen.views.attempts import adopts
+
+STOP_TEXTS: Final = {
+    Exit.TIMED_OUT: "the job that applied the revision timed out",
+    Exit.INTERRUPTED: "the job that applied the revision was cancelled",
+    Exit.TERMINATED: "the job that applied the revision was terminated",
+}
+"""The reasons with which a stopped job aborts. A later job reads them back, and retries such a revision."""
+_UNCONFIRMED: Final = (
+    "the rollout may have been applied, but that was not confirmed. "
+    "If it was applied, the release continues as soon as an engine reconciles the rollout"
+)
+
+
+@define
+class Findings:
+    """The facts that a job has collected.
+
+    - `revision` is the revision of `rollout`, once it is known. `applied` is True once the rollout is surely stored.
+    - `was_stable` is True if the revision was the stable one before the job began.
+    - `stopped` is the exit code of the signal, cancellation or timeout that stopped the job.
+    - `stalled` is True if the job aborted its attempt because that made no progress.
+    - `state` is the latest observation, and `record` is the latest record in which the revision was the current one.
+    """
+
+    rollout: Rollout
+    started_at: datetime
+    has_check: bool = False
+    revision: RevisionId | None = None
+    applied: bool = False
+    was_stable: bool = False
+    stopped: Exit | None = None
+    timeout_s: float | None = None
+    stalled: bool = False
+    state: RolloutState | None = None
+    record: Record | None = None
+    last_error: str = ""
+    _check_passed: bool = False
+    _check_failure: str = ""
+
+    def note(self, state: RolloutState) -> None:
+        """Remember an observation."""
+        self.state = state
+        record = state.observation.stored.record
+        if record is not None and record.current == self.revision:
+            self.record = record
+            adopted = record.attempt == 1 and any(adopts(entry, self.revision) for entry in record.history)
+            self.was_stable = self.was_stable or adopted
+
+    def note_check(self, passed: bool, failure: str) -> None:
+        """Remember the result of the job's check. `failure` explains the result if the check did not pass."""
+        self._check_passed = passed
+        self._check_failure = "" if passed else failure
+
+    @property
+    def is_superseded(self) -> bool:
+        """Whether the latest observation shows that another revision is declared."""
+        workloads = self.state.observation.snapshot.workloads if self.state else None
+        return isinstance(workloads, Observed) and workloads.value.template != self.revision
+
+    @property
+    def is_verified(self) -> bool:
+        """Whether the revision passed the job's check, or needs none."""
+        if not self.has_check or self.was_stable or self._check_passed or self._waiver:
+            return True
+        return self.record is not None and self.revision is not None and check_gate_passed(self.revision, self.record)
+
+    @property
+    def _waiver(self) -> str:
+        waiver = self.record.waived() if self.record else None
+        return waiver.why if waiver else ""
+
+    def outcome(self) -> JobOutcome | None:
+        """Return how the release has ended according to the latest observation, or None if it has not ended."""
+        observation = self.state.observation if self.state else None
+        if observation is None or observation.stored.record is None or self.revision is None:
+            return None
+        outcome = outcome_of(self.revision, observation.rollout, observation.stored.record, observation.snapshot)
+        if outcome is None or outcome.reason == SUPERSEDED:
+            return outcome
+        if outcome.result is ReleaseResult.RELEASED:
+            return self._released(outcome)
+        if outcome.reason != "aborted":
+            return outcome
+        if self._check_failure or self.stalled:
+            return evolve(outcome, reason=CHECK_FAILED if self._check_failure else STALLED)
+        if self.stopped is not None and STOP_TEXTS[self.stopped] in outcome.why:
+            return evolve(outcome, reason=stop_reason(self.stopped), code=self.stopped)
+        return outcome
+
+    def _released(self, outcome: JobOutcome) -> JobOutcome:
+        if self.was_stable:
+            return evolve(outcome, reason="already_live")
+        if self._waiver:
+            why = f"the check was skipped: {self._waiver}" if self.has_check and not self._check_passed else outcome.why
+            return evolve(outcome, reason="gates_waived", why=self._check_failure or why)
+        if self._check_failure:
+            why = f"{self._check_failure}, but the revision was already promoted: use abort or undo to roll back"
+            return JobOutcome(ReleaseResult.WAITING, CHECK_FAILED, why, Exit.DEGRADED)
+        if self.is_verified:
+            return outcome
+        why = "the revision is live, but it was promoted before this job could check it"
+        reason = SUPERSEDED if self.stopped is None else stop_reason(self.stopped)
+        return JobOutcome(ReleaseResult.LATE, reason, why, self.stopped or Exit.DEGRADED)
+
+    def _unfinished(self) -> JobOutcome:
+        """Return the outcome of a job that ends while its release or rollback is still in progress."""
+        observation = self.state.observation if self.state else None
+        record = observation.stored.record if observation else None
+        status = "the rollout could not be observed" if self.applied else _UNCONFIRMED
+        if self.revision is None:
+            status = "nothing was applied"
+        elif observation is not None and record is not None:
+            traffic = traffic_text(observation.snapshot)
+            if is_rolling_back(self.revision, record):
+                why = f"the rollback has not finished: {traffic}; {record.phase.message}"
+                code = Exit.DEGRADED if self.stopped in (None, Exit.TIMED_OUT) else self.stopped
+                return JobOutcome(ReleaseResult.LATE, "rollback_incomplete", why, code or Exit.DEGRADED)
+            message = f": {record.phase.message}" if record.phase.message else ""
+            status = f"the rollout is {type(record.phase).__name__}{message}; {traffic}"
+        if self.last_error:
+            status += f"; the last reconcile step failed: {self.last_error}"
+        if self.stopped is None:
+            return JobOutcome(ReleaseResult.LATE, "unfinished", status, Exit.TIMED_OUT)
+        prefix = f"not released within {self.timeout_s:g} s" if self.stopped is Exit.TIMED_OUT else "the job was stopped"
+        return JobOutcome(ReleaseResult.LATE, stop_reason(self.stopped), f"{prefix}; {status}", self.stopped)
+
+    def report(self, now: datetime) -> ReleaseReport:
+        """Return the report of a job that ends at `now`."""
+        outcome = self.outcome()
+        interrupted = self.stopped is not None and outcome is not None and outcome.reason == "paused"
+        if outcome is None or interrupted:
+            outcome = self._unfinished()
+        elif self.stopped is not None and outcome.reason == SUPERSEDED and not self.applied:
+            why = "the job was stopped, and its rollout is not applied"
+            outcome = JobOutcome(outcome.result, stop_reason(self.stopped), why, self.stopped)
+        return self.report_of(outcome, now)
+
+    def report_of(self, outcome: JobOutcome, now: datetime, live: RevisionId | None = None) -> ReleaseReport:
+        """Return the report with this outcome. `live` is the live revision, if it is known from another source."""
+        revision = self.revision if self.applied or self.record else None
+        status = self.state.view() if self.state else None
+        content = ReportContent(
+            self.rollout.name,
+            self.rollout.namespace,
+            revision,
+            outcome.result is ReleaseResult.RELEASED,
+            outcome.result,
+            outcome.reason,
+            outcome.why,
+            self.started_at,
+            now,
+            status,
+            self.record,
+            self.rollout,
+        )
+        return ReleaseReport(
+            outcome.result,
+            revision,
+            outcome.why,
+            reason=outcome.reason,
+            exit_code=int(outcome.code),
+            live=live or (live_revision(self.state.observation.snapshot) if self.state else None),
+            gates=gates_in(self.record),
+            status=status,
+            started_at=self.started_at,
+            finished_at=now,
+            content=content,
+        )
+
+
+def stop_reason(code: Exit) -> str:
+    """Return the report's reason for a job that was stopped with this exit code."""
+    return "timed_out" if code is Exit.TIMED_OUT else "cancelled"

@@ -1,0 +1,322 @@
+"""`ReleaseJob`, which follows one revision from `apply` to its report."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Coroutine
+from contextlib import AbstractAsyncContextManager
+from datetime import datetime
+from typing import Any, Final, TypeAlias, TypeVar
+
+from attrs import evolve, frozen
+
+from bluegreen.codec import dump_rollout
+from bluegreen.core import commands
+from bluegreen.core.check_gate import CheckGate, without_hold
+from bluegreen.core.gates import PROMOTION
+from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Reason, Record
+from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.engine.clock import Clock
+from bluegreen.engine.engine import Engine
+from bluegreen.engine.job import check as checks
+from bluegreen.engine.job.check import Check
+from bluegreen.engine.job.end_condition import NOT_DONE, Ending, Goal, Until
+from bluegreen.engine.job.exit_code import Exit
+from bluegreen.engine.job.findings import STOP_TEXTS, Findings
+from bluegreen.engine.job.outcome import STALLED, SUPERSEDED, is_rolling_back
+from bluegreen.engine.job.report import ReleaseReport
+from bluegreen.engine.job.signals import StopSignal
+from bluegreen.engine.job.state import RolloutState
+from bluegreen.errors import BackendError
+from bluegreen.ports import Stored
+
+T = TypeVar("T")
+RETRY_DELAY_S: Final = 0.5
+"""Seconds before retrying a transient backend error that does not specify its own delay."""
+ROLLBACK_TIMEOUT_S: Final = 300.0
+"""The default limit, in seconds, of the wait for a rollback."""
+STOP_GRACE_S: Final = 10.0
+"""Seconds that a stopped job allows for a write in progress."""
+
+Wait: TypeAlias = Callable[[StopSignal], Coroutine[Any, Any, Ending]]
+"""Applies the rollout if needed, then passes observations to `ReleaseJob.ending` until the job ends or is stopped."""
+
+
+@frozen
+class JobOptions:
+    """How a job behaves. See `release` for `check`, `abort_on_stop`, `rollback_timeout_s` and `by`.
+
+    `until` is the point at which the job ends. If it is None, the job ends as soon as the outcome is known. With
+    `retry_changed`, a failed revision gets a new attempt if another part of the rollout has changed.
+    """
+
+    by: str = ""
+    check: Check | None = None
+    abort_on_stop: bool = False
+    rollback_timeout_s: float | None = ROLLBACK_TIMEOUT_S
+    until: Until | None = None
+    retry_changed: bool = False
+
+
+class ReleaseJob:
+    """Applies a rollout, runs the caller's check when the release waits for it, and decides when the job is done.
+
+    The job does not reconcile. The caller passes it observations, from an engine in this process or from the backend.
+    `connect` yields an engine through which the job saves its commands.
+    """
+
+    def __init__(
+        self,
+        rollout: Rollout,
+        options: JobOptions,
+        connect: Callable[[], AbstractAsyncContextManager[Engine]],
+        clock: Clock,
+    ) -> None:
+        self.options = options
+        self.findings = Findings(rollout, clock.now(), has_check=options.check is not None)
+        self.check_error: Exception | None = None
+        """The exception that the check raised, if any."""
+        self.before: Stored | None = None
+        """The stored state before the rollout was applied."""
+        self.changed = False
+        """Whether `apply` changed the stored rollout."""
+        self.retried = ""
+        """Why `apply` requested a new attempt of a failed revision, or "" if it did not."""
+        self._connect = connect
+        self._clock = clock
+        self._attempt = 0
+        """The attempt that this job started or joined. A stopped job aborts no other."""
+        self._checks: dict[int, asyncio.Task[None]] = {}
+        self._abort: asyncio.Task[None] | None = None
+        self._rollback_since: datetime | None = None
+        self._ended = False
+
+    # Starting and stopping.
+
+    async def apply(self, engine: Engine) -> None:
+        """Store the rollout, with a hold if the job has a check."""
+        findings = self.findings
+        rollout = findings.rollout
+        stored = await engine.backend.records.load()
+        # Note the revision first, so that a job that is stopped during the save still knows what to abort.
+        findings.revision = (await engine.backend.workloads.observe(rollout)).template
+        self._join(self.before or stored, findings.revision)
+        declaration = await engine._apply(rollout, self.options.by, hold=findings.has_check)
+        revision = findings.revision = declaration.revision
+        if declaration.rollout != declaration.before.rollout:  # otherwise an earlier try may have saved it
+            self._join(declaration.before, revision)
+        before = self.before or stored
+        self.changed = before.rollout is not None and dump_rollout(without_hold(before.rollout)) != dump_rollout(without_hold(declaration.rollout))
+        phase = before.record.phase if before.record and is_rolling_back(revision, before.record) else None
+        if isinstance(phase, Degraded) and phase.why.endswith(tuple(STOP_TEXTS.values())):
+            self.retried = "its last attempt was only interrupted"
+        elif phase is not None and self.changed and self.options.retry_changed:
+            self.retried = "the manifest has changed"
+        if self.retried:
+            self._attempt += 1
+            await engine._command(lambda record, now: self._retry(record, revision, now))
+        findings.applied = True
+
+    def _retry(self, record: Record, revision: RevisionId, now: datetime) -> Record:
+        return commands.retry(record, revision, self._by, now) if is_rolling_back(revision, record) else record
+
+    def _join(self, before: Stored, revision: RevisionId) -> None:
+        record = before.record
+        self.before = before
+        continues = record is not None and record.current == revision and record.request is None
+        self._attempt = (record.attempt if record else 0) + (0 if continues else 1)
+        self.findings.was_stable = record is not None and record.stable == revision
+
+    async def run(self, wait: Wait, stop: StopSignal, grace_s: float = STOP_GRACE_S) -> Ending:
+        """Call `wait` until the job ends. If the job is stopped or cancelled first, abort as the options say.
+
+        A stopped `wait` has `grace_s` seconds to return. A cancellation is raised again after the rollback, with the
+        report's summary as a note.
+        """
+        try:
+            try:
+                ending = await until_stopped(wait, stop, grace_s)
+            except asyncio.CancelledError as cancelled:
+                await self._stopped(wait, stop, Exit.INTERRUPTED, grace_s)
+                cancelled.add_note(str(self.report()))
+                raise
+            if stop.received is not None and not self._ended:
+                await self._stopped(wait, stop, stop.received, grace_s)
+            return ending
+        finally:
+            tasks = [*self._checks.values(), *filter(None, [self._abort])]
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+
+    async def _stopped(self, wait: Wait, stop: StopSignal, code: Exit, grace_s: float) -> None:
+        self.findings.stopped = code
+        self.findings.timeout_s = stop.timeout_s
+        for task in self._checks.values():
+            task.cancel()
+        if not self.options.abort_on_stop or self.findings.revision is None:
+            return
+        if self._abort is None:
+            self._abort = asyncio.create_task(self._abort_attempt(STOP_TEXTS[code]))
+        with StopSignal(self.options.rollback_timeout_s, stop.signals) as limit:
+            await until_stopped(wait, limit, grace_s)
+
+    @property
+    def needs_apply(self) -> bool:
+        """Whether `apply` still has to be called. A stopped job applies nothing."""
+        return not self.findings.applied and self.findings.stopped is None
+
+    def report(self) -> ReleaseReport:
+        """Return the report for the latest observation."""
+        return self.findings.report(self._clock.now())
+
+    # Following.
+
+    def ending(self, state: RolloutState) -> Ending:
+        """Take note of an observation, start the check if it is due, and return whether the job can end."""
+        for task in (*self._checks.values(), self._abort):
+            if task is not None and task.done() and not task.cancelled() and (error := task.exception()):
+                raise error
+        self.findings.note(state)
+        ending = self._ending(state)
+        self._ended = ending.code is not None
+        return ending
+
+    def _ending(self, state: RolloutState) -> Ending:
+        findings = self.findings
+        record = state.observation.stored.record
+        revision = findings.revision
+        if record is None or revision is None:
+            return NOT_DONE
+        outcome = findings.outcome()
+        if findings.is_superseded and outcome is not None:
+            return Ending(outcome.code, outcome.why if outcome.reason == SUPERSEDED else "")
+        if findings.stopped is None and self._is_checking(state.observation.rollout, record, revision):
+            return NOT_DONE
+        overdue = self._is_rollback_overdue(revision, record)
+        if outcome is None and overdue:
+            return Ending(Exit.DEGRADED, "the rollback has not finished")
+        if outcome is not None and self.options.abort_on_stop and self._may_abort(record, revision):
+            if outcome.reason == STALLED and isinstance(record.phase, Degraded) and self._abort is None:
+                findings.stalled = True
+                self._abort = asyncio.create_task(self._abort_attempt(record.phase.why))
+            if self._abort is not None:
+                return NOT_DONE
+        if self.options.until is None or findings.stopped is not None:
+            hooks_run = is_rolling_back(revision, record) and record.asked and not overdue
+            return Ending(outcome.code) if outcome is not None and not hooks_run else NOT_DONE
+        return Goal(self.options.until, revision).ending(state) if state.is_saved else NOT_DONE
+
+    def _is_rollback_overdue(self, revision: RevisionId, record: Record) -> bool:
+        now = self._clock.now()
+        self._rollback_since = (self._rollback_since or now) if is_rolling_back(revision, record) else None
+        limit_s = self.options.rollback_timeout_s
+        if limit_s is None or self._rollback_since is None:
+            return False
+        return (now - self._rollback_since).total_seconds() >= limit_s
+
+    # The check.
+
+    def _is_checking(self, rollout: Rollout, record: Record, revision: RevisionId) -> bool:
+        """Start the check if the release has reached it. Return True if the job must wait for the check's effect."""
+        check = self.options.check
+        phase = record.phase
+        if check is None or record.current != revision:
+            return False
+        task = self._checks.get(record.attempt)
+        if record.waived() or is_rolling_back(revision, record):
+            return False
+        manual = not rollout.strategy.auto_promotion_enabled
+        held = isinstance(phase, Paused) and phase.gate in (CheckGate(revision).name, PROMOTION if manual else None)
+        if task is not None:
+            return held or not task.done()
+        # If the promotion had begun before this job could hold it, the revision is tested late.
+        if held or (isinstance(phase, Promoting | Healthy) and not self.findings.is_verified):
+            self._checks[record.attempt] = asyncio.create_task(self._check(check, revision, record.attempt))
+            return True
+        return False
+
+    async def _check(self, check: Check, revision: RevisionId, attempt: int) -> None:
+        why = "the preview check failed"
+        try:
+            passed = await checks.call_check(check, revision)
+        except Exception as error:
+            passed = False
+            self.check_error = error
+            why = f"the preview check raised {type(error).__name__}"
+        self.findings.note_check(passed, why)
+
+        def result(record: Record, rollout: Rollout, now: datetime) -> Record:
+            if not checks.is_open(record, revision, attempt):
+                return record
+            if passed:
+                return checks.passed(record, revision, self._by, now, promote=not rollout.strategy.auto_promotion_enabled)
+            return checks.failed(record, revision, self._by, now, why)
+
+        await self._save(result)
+
+    # Commands.
+
+    def _may_abort(self, record: Record, revision: RevisionId) -> bool:
+        return checks.is_open(record, revision, self._attempt) and record.stable != revision
+
+    async def _abort_attempt(self, why: str) -> None:
+        """Abort this job's attempt. If the attempt has not started yet, wait until it has."""
+        revision = self.findings.revision
+        assert revision is not None  # checked by the callers
+        started = False
+
+        def abort(record: Record, _rollout: Rollout, now: datetime) -> Record:
+            nonlocal started
+            started = record.attempt >= self._attempt
+            return commands.abort(record, revision, self._by, now, why=why) if self._may_abort(record, revision) else record
+
+        await self._save(abort)
+        while not started:
+            await asyncio.sleep(0.2)
+            await self._save(abort)
+
+    async def _save(self, command: Callable[[Record, Rollout, datetime], Record]) -> None:
+        async def save() -> None:
+            async with self._connect() as engine:
+
+                def change(stored: Stored) -> tuple[Record | None, Rollout | None]:
+                    rollout = stored.rollout or engine.rollout
+                    return command(stored.record, rollout, engine.clock.now()) if stored.record else None, stored.rollout
+
+                await engine._update_stored(change)
+                engine._driver.wake.set()
+
+        await with_retries(save)
+
+    @property
+    def _by(self) -> str:
+        return self.options.by or "release"
+
+
+async def until_stopped(wait: Wait, stop: StopSignal, grace_s: float) -> Ending:
+    """Return the result of `wait(stop)`. Cancel it if it has not returned `grace_s` seconds after a stop."""
+    task = asyncio.create_task(wait(stop))
+    try:
+        await stop.or_(task)
+    except asyncio.CancelledError:
+        stop.receive(Exit.INTERRUPTED)
+        raise
+    finally:
+        try:
+            await asyncio.wait([task], timeout=grace_s)
+        finally:
+            task.cancel()
+            await asyncio.gather(task, return_exceptions=True)
+    return Ending(stop.received) if task.cancelled() else task.result()
+
+
+async def with_retries(call: Callable[[], Awaitable[T]]) -> T:
+    """Await `call()` and return its result, trying again after each transient backend error."""
+    while True:
+        try:
+            return await call()
+        except BackendError as error:
+            if error.permanent:
+                raise
+            await asyncio.sleep(error.retry_after_s or RETRY_DELAY_S)

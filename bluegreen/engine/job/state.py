@@ -1,0 +1,62 @@
+"""One observation of a rollout, together with what its engine would decide next."""
+
+from __future__ import annotations
+
+from datetime import datetime
+
+from attrs import field, frozen
+
+from bluegreen.core.decide import Decision, decide
+from bluegreen.core.record import Record
+from bluegreen.core.snapshot import Snapshot
+from bluegreen.core.spec import Rollout
+from bluegreen.engine.observation import Observation
+from bluegreen.ports import Stored
+from bluegreen.views.rollout import RolloutView, view_of
+
+
+@frozen
+class RolloutState:
+    """One observation of a rollout. `decision` is what the engine would do next, or None if there is no record."""
+
+    observation: Observation
+    at: datetime
+    driver: int | str | None
+    decision: Decision | None = field()
+
+    @decision.default
+    def _decide(self) -> Decision | None:
+        observation = self.observation
+        record = observation.stored.record
+        return decide(observation.rollout, record, observation.snapshot, self.at) if record is not None else None
+
+    @staticmethod
+    def after_step(
+        rollout: Rollout, snapshot: Snapshot, decision: Decision, at: datetime, driver: int | str | None
+    ) -> RolloutState:
+        """Return the state after this process has made `decision` from `snapshot`, and has saved its record."""
+        return RolloutState(Observation(Stored("", decision.record, rollout), rollout, snapshot), at, driver, decision)
+
+    def view(self, *, decided: bool = False) -> RolloutView:
+        """Return the rollout's state for display.
+
+        The state comes from the stored record, or with `decided` from the record that the engine would save next. A
+        command's exit code is based on the latter, so its final output uses that record too.
+        """
+        record = self.decision.record if self.decision and decided else self.observation.stored.record
+        return view_of(self.observation.rollout, record, self.observation.snapshot, self.at, self.driver)
+
+    @property
+    def is_saved(self) -> bool:
+        """Whether the stored record has caught up with the decision.
+
+        If another process reconciles the rollout, a command waits for that process to save before it exits, so that the
+        user's next command does not see an older state. Only the phase, the revisions, the attempt and the pending user
+        request are compared.
+        """
+        stored = self.observation.stored.record
+
+        def state(record: Record) -> tuple[object, ...]:
+            return (type(record.phase), record.current, record.stable, record.attempt, record.request)
+
+        return stored is not None and self.decision is not None and state(stored) == state(self.decision.record)
