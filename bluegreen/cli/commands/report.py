@@ -1,0 +1,70 @@
+"""The `report` command, which writes the latest release as JUnit XML, Markdown or HTML."""
+
+from __future__ import annotations
+
+import click
+
+from bluegreen import reports
+from bluegreen.cli.exit_codes import Exit
+from bluegreen.cli.options import CommonOptions, command
+from bluegreen.cli.output.formats import OutputFormat
+from bluegreen.cli.output.screen import Screen
+from bluegreen.cli.release.observe import read_state
+from bluegreen.cli.stores.lookup import find, store_of
+from bluegreen.errors import BluegreenError, CommandError
+from bluegreen.reports.latest import latest_attempt
+
+
+@click.command("report")
+@click.argument("name", required=False)
+@click.option(
+    "--to",
+    "files",
+    metavar="FILE",
+    multiple=True,
+    help="File to write: .xml, .md or .html. Markdown is appended to a file without a suffix. Can be repeated. "
+    "Default: standard output.",
+)
+@click.option(
+    "--format",
+    "report_format",
+    type=click.Choice(reports.FORMATS),
+    help="Report format. Default: by the file's suffix, or markdown on standard output.",
+)
+@command
+async def report(
+    common: CommonOptions, screen: Screen, name: str | None, files: tuple[str, ...], report_format: str | None
+) -> Exit:
+    """Write the latest release as JUnit XML, Markdown or HTML.
+
+    The report has the verdict, the live traffic, each gate with its measurements, and the history. This command does
+    not wait for a release in progress. It exits with code 0 once the report is written, even if the release failed.
+
+    On a cluster, NAME can also be a Rollout object that a controller manages.
+
+    Example: bluegreen report shop --to report.html --to junit.xml
+    """
+    files = tuple(dict.fromkeys(files))
+    formats = {file: reports.format_of(file, report_format) for file in files if file != "-"}
+    prints = not files or "-" in files
+    if prints and screen.output is not OutputFormat.TEXT:
+        raise CommandError(f"a report cannot be printed as {screen.output.value}; use --format, or add --to FILE")
+    controlled = await store_of(common).controlled(name) if name else None
+    state = await read_state(controlled or await find(common, name))
+    content = latest_attempt(state.observation.rollout, state.observation.stored.record, state.view())
+    failures = list[str]()
+    for file, file_format in formats.items():
+        try:
+            reports.write(content, file, file_format)
+        except OSError as error:
+            failures.append(f"cannot write {file}: {error.strerror or error}")
+        else:
+            if not prints:
+                screen.echo(f"Wrote {file}")
+    if prints:  # as bytes, because a report is UTF-8 in every locale
+        click.echo(reports.render(content, report_format or "markdown").encode(), nl=False)
+    if failures:
+        raise BluegreenError("; ".join(failures))
+    if screen.output is not OutputFormat.TEXT:
+        screen.data({"ok": content.ok, "result": content.result, "reason": content.reason, "files": list(formats)})
+    return Exit.OK

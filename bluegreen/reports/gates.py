@@ -1,0 +1,205 @@
+"""Lists the gates and metrics of the reported attempt, each with a verdict, including those that never ran."""
+
+from __future__ import annotations
+
+from datetime import datetime
+from enum import StrEnum
+from typing import Final
+
+from attrs import evolve, frozen
+
+from bluegreen.core import stored_text
+from bluegreen.core.analysis import AnalysisGate
+from bluegreen.core.analysis.run import definition_of
+from bluegreen.core.check_gate import check_gate_named
+from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.gates import Gate, Stage
+from bluegreen.core.record import RECOVERING, Degraded, Healthy, Record, elapsed
+from bluegreen.core.runs import AnalysisPhase, AnalysisRun, Measurement, MetricResult
+from bluegreen.core.spec import Metric
+from bluegreen.reports.content import ReportContent
+from bluegreen.views.analysis import GateView, gates_in, measurement_counts
+from bluegreen.views.hooks import hook_name, hooks_in
+
+
+class Mark(StrEnum):
+    """The verdict on a gate, a metric or a measurement, as a report words it."""
+
+    PASSED = "Passed"
+    FAILED = "Failed"
+    ERROR = "Error"
+    INCONCLUSIVE = "Inconclusive"
+    IGNORED = "Ignored"  # It did not pass, but that did not block the release.
+    PENDING = "Pending"
+    STOPPED = "Stopped"  # It started, but the attempt or the analysis ended before it had a result.
+    SKIPPED = "Skipped"
+
+
+PROBLEMS: Final = (Mark.FAILED, Mark.ERROR, Mark.INCONCLUSIVE)
+_MARKS: Final = {
+    AnalysisPhase.SUCCESSFUL: Mark.PASSED,
+    AnalysisPhase.FAILED: Mark.FAILED,
+    AnalysisPhase.ERROR: Mark.ERROR,
+    AnalysisPhase.INCONCLUSIVE: Mark.INCONCLUSIVE,
+}
+_STAGES: Final = {
+    Stage.PRE_PREVIEW: "before the preview",
+    Stage.PRE_PROMOTION: "before promotion",
+    Stage.POST_PROMOTION: "after promotion",
+    Stage.ON_ABORT: "after an abort",
+}
+
+
+@frozen
+class MetricSection:
+    """One metric of an analysis. The conditions are empty if the metric has none, or if they are no longer known."""
+
+    name: str
+    mark: Mark
+    why: str
+    success_condition: str = ""
+    failure_condition: str = ""
+    counts: str = ""
+    measurements: tuple[Measurement, ...] = ()
+    seconds: float = 0.0
+
+    @property
+    def conditions(self) -> tuple[tuple[str, str], ...]:
+        """The conditions that are set, each with a label."""
+        labelled = (("Success condition", self.success_condition), ("Failure condition", self.failure_condition))
+        return tuple((label, condition) for label, condition in labelled if condition)
+
+
+@frozen
+class GateSection:
+    """One gate. `stage` is a phrase such as `before promotion`, or empty if the gate is no longer declared."""
+
+    name: str
+    stage: str
+    mark: Mark
+    why: str
+    seconds: float = 0.0
+    metrics: tuple[MetricSection, ...] = ()
+
+
+def mark_of(measurement: Measurement) -> Mark:
+    """Return the verdict on one measurement."""
+    return Mark.SKIPPED if measurement.skipped else _MARKS.get(measurement.phase, Mark.PENDING)
+
+
+def gate_sections(content: ReportContent, record: Record | None) -> tuple[GateSection, ...]:
+    """Return the gates in evaluation order. `record` is the record of the attempt, or None if it never started."""
+    rollout = content.rollout
+    declared = {gate.name: gate for stage in Stage for gate in gates_of(rollout, stage)} if rollout else {}
+    evaluated = {gate.name: gate for gate in gates_in(record)}
+    sections = list[GateSection]()
+    for name in {**declared, **evaluated}:
+        check = check_gate_named(name)
+        if check and check.revision != content.revision:
+            continue  # a hold that an earlier job left behind, which passes every other revision
+        gate = declared.get(name) or check
+        if record and name in evaluated:
+            section = _evaluated(content, record, evaluated[name], gate)
+        else:
+            section = _never_ran(name, gate, _why_skipped(record, gate))
+        # The check gate's own name differs in every release, and test viewers track a test case by its name.
+        sections.append(evolve(section, name=name.partition("/")[0]) if check else section)
+    return tuple(sections)
+
+
+def _why_skipped(record: Record | None, gate: Gate | None) -> str:
+    if record is None:
+        return "the release has not started"
+    if gate and gate.stage == Stage.ON_ABORT:
+        return "runs only after an abort"
+    if waiver := record.waived():
+        return f"waived{f' by {waiver.by}' if waiver.by else ''}: {waiver.why}"
+    if isinstance(record.phase, Healthy):
+        return "not evaluated in this attempt"
+    return "the release ended before this gate" if _has_ended(record) else "the release has not reached this gate"
+
+
+def _has_ended(record: Record) -> bool:
+    phase = record.phase
+    return isinstance(phase, Healthy) or (isinstance(phase, Degraded) and phase.reason not in RECOVERING)
+
+
+def _never_ran(name: str, gate: Gate | None, why: str) -> GateSection:
+    declared = gate.analysis.metrics if isinstance(gate, AnalysisGate) else ()
+    metrics = tuple(
+        MetricSection(metric.name, Mark.SKIPPED, why, metric.success_condition, metric.failure_condition)
+        for metric in declared
+    )
+    return GateSection(name, _STAGES[gate.stage] if gate else "", Mark.SKIPPED, why, metrics=metrics)
+
+
+def _evaluated(content: ReportContent, record: Record, view: GateView, gate: Gate | None) -> GateSection:
+    mark, why = _gate_verdict(content, record, view)
+    metrics = tuple[MetricSection, ...]()
+    if run := view.run:
+        # Conditions that were edited after the run did not produce its verdicts, so they are left out.
+        same = isinstance(gate, AnalysisGate) and definition_of(gate.analysis) == run.definition
+        declared = gate.analysis.metrics if same and isinstance(gate, AnalysisGate) else ()
+        by_name = {metric.name: metric for metric in declared}
+        metrics = tuple(_metric(run, result, by_name.get(result.name), view) for result in run.metrics)
+    seconds = elapsed(view.asked_at, _ended_at(content, record, view)).total_seconds()
+    return GateSection(view.name, _STAGES[gate.stage] if gate else "", mark, why, seconds, metrics)
+
+
+def _gate_verdict(content: ReportContent, record: Record, view: GateView) -> tuple[Mark, str]:
+    if view.answer == "no":
+        return Mark.FAILED, view.why
+    if view.answer == "yes":
+        hook = hooks_in(record).get(view.name)
+        hook_failed = hook is not None and hook.outcome is not None and not hook.succeeded
+        ignored = hook_failed or view.why.startswith(stored_text.NO_ANSWER)
+        return Mark.IGNORED if ignored else Mark.PASSED, view.why
+    if check_gate_named(view.name) and content.reason == "check_failed":
+        return Mark.FAILED, content.why  # a failed check aborts the release, and leaves its gate without an answer
+    if hook_name(view.name) and view.name.startswith(Stage.ON_ABORT):
+        return Mark.PENDING, "the hook has not finished"
+    if _has_ended(record) or record.waived() or content.reason == "superseded":
+        return Mark.STOPPED, "the release moved on or ended before this gate had a result"
+    waits_here = getattr(record.phase, "gate", "") == view.name
+    why = record.phase.message.removeprefix(f"{view.name}: ") if waits_here else "no result yet"
+    return Mark.INCONCLUSIVE if view.run and view.run.phase is AnalysisPhase.INCONCLUSIVE else Mark.PENDING, why
+
+
+def _ended_at(content: ReportContent, record: Record, view: GateView) -> datetime:
+    """Return when the gate got its result, or else the end of the attempt or of the report."""
+    if view.run and view.run.finished_at:
+        return view.run.finished_at
+    suffixes = (stored_text.GATE_PASSED_SUFFIX, stored_text.GATE_FAILED_SUFFIX)
+    events = {stored_text.GATE_PREFIX + view.name + suffix for suffix in suffixes}
+    for entry in reversed(record.history):
+        if entry.what in events and entry.at >= view.asked_at:
+            return entry.at
+    if view.answer == "yes":
+        return view.asked_at  # the history has dropped the entry, so the duration is unknown
+    return record.phase.since if _has_ended(record) else content.finished_at
+
+
+def _metric(run: AnalysisRun, result: MetricResult, declared: Metric | None, gate: GateView) -> MetricSection:
+    mark = _MARKS.get(result.phase, Mark.PENDING)
+    why = result.message.removeprefix(f"metric {result.name}").lstrip(": ") or "no measurement yet"
+    if result.message == MetricResult(result.name).stopped(run.phase).message:
+        mark = Mark.STOPPED
+    elif mark in PROBLEMS and result.dry_run:
+        mark = Mark.IGNORED
+        why = f"{result.phase} in a dry run: {why}"
+    elif mark in PROBLEMS and gate.answer == "yes":
+        mark = Mark.IGNORED
+        why = f"{result.phase}, but {gate.why}: {why}"
+    counts = measurement_counts(result)
+    if len(result.measurements) < result.taken:
+        counts += f"; the record keeps the last {len(result.measurements)}"
+    return MetricSection(
+        result.name,
+        mark,
+        why,
+        declared.success_condition if declared else "",
+        declared.failure_condition if declared else "",
+        counts,
+        result.measurements,
+        elapsed(run.started_at, result.last_finished_at or run.started_at).total_seconds(),
+    )

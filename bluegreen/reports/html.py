@@ -1,0 +1,135 @@
+"""Renders a report as one HTML file, with no script and no external resource."""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+from typing import Final
+from xml.etree.ElementTree import Element, tostring
+
+from bluegreen.reports.chart import draw
+from bluegreen.reports.content import ReportContent
+from bluegreen.reports.gates import GateSection, Mark, MetricSection
+from bluegreen.reports.markup import add, tone_of
+from bluegreen.reports.outline import Grid, Outline, measurement_grid, outline_of
+from bluegreen.reports.series import charts_of
+from bluegreen.reports.style import STYLE
+from bluegreen.views.text import format_duration
+
+_ICONS: Final = {
+    Mark.PASSED: "M3.5 8.5l3 3 6-7",
+    Mark.FAILED: "M4 4l8 8M12 4l-8 8",
+    Mark.ERROR: "M8 3v6M8 12.5v.1",
+    Mark.INCONCLUSIVE: "M5.5 5.5a2.5 2.5 0 1 1 2.5 2.5v1M8 12.5v.1",
+    Mark.IGNORED: "M8 3v6M8 12.5v.1",
+    Mark.PENDING: "M7 3v6h5",
+    Mark.STOPPED: "M5 5h6v6H5z",
+    Mark.SKIPPED: "M4 8h8",
+}
+"""An SVG path for each verdict. Symbol characters would depend on the fonts of the reader's machine."""
+
+
+def render(content: ReportContent) -> str:
+    """Return the report as an HTML document."""
+    outline = outline_of(content)
+    root = Element("html", lang="en")
+    _head(add(root, "head"), outline)
+    main = add(add(root, "body"), "main")
+    _verdict(main, outline)
+    if outline.revisions.rows or outline.routers.rows:
+        add(main, "h2", "Revisions and traffic")
+        for grid in (outline.revisions, outline.routers):
+            if grid.rows:
+                _table(add(main, "section", css="card"), grid)
+    if outline.gates:
+        add(main, "h2", "Gates")
+        for gate in outline.gates:
+            _gate(main, gate)
+    if outline.history.rows:
+        add(main, "h2", "History")
+        _table(add(main, "section", css="card history"), outline.history)
+    return f"<!DOCTYPE html>\n{tostring(root, encoding='unicode', method='html')}\n"
+
+
+def _head(head: Element, outline: Outline) -> None:
+    digest = base64.b64encode(hashlib.sha256(STYLE.encode()).digest()).decode()
+    policy = f"default-src 'none'; style-src 'sha256-{digest}'; base-uri 'none'; form-action 'none'"
+    add(head, "meta", charset="utf-8")
+    add(head, "meta", http_equiv="Content-Security-Policy", content=policy)
+    add(head, "meta", name="viewport", content="width=device-width, initial-scale=1")
+    add(head, "title", f"{outline.name}: {outline.headline}")
+    add(head, "style").text = STYLE
+
+
+def _verdict(main: Element, outline: Outline) -> None:
+    header = add(main, "header", css=f"card verdict {tone_of(outline.mark)}")
+    heading = add(header, "h1")
+    _icon(heading, outline.mark)
+    add(heading, "span", f"{outline.name}: {outline.headline}")
+    add(header, "p", outline.traffic, "traffic")
+    _message(header, outline.why)
+    facts = add(header, "dl")
+    for label, value in outline.facts:
+        fact = add(facts, "div")
+        add(fact, "dt", label)
+        add(fact, "dd", value)
+
+
+def _message(parent: Element, text: str) -> None:
+    """Append a message. Lines after the first are usually a quoted log, so they keep their layout."""
+    first, _, log = text.strip().partition("\n")
+    if first:
+        add(parent, "p", first, "why")
+    if log:
+        add(parent, "pre", log)
+
+
+def _gate(main: Element, gate: GateSection) -> None:
+    section = add(main, "section", css="card gate")
+    duration = "" if gate.mark is Mark.SKIPPED else format_duration(round(gate.seconds))
+    _heading(section, "h3", gate.name, gate.mark, " · ".join(filter(None, (gate.stage, duration))))
+    if not (gate.metrics and gate.mark in (Mark.PASSED, Mark.FAILED) and gate.why.startswith("metric ")):
+        _message(section, gate.why)  # otherwise it only repeats the messages of the metrics
+    for metric in gate.metrics:
+        _metric(add(section, "div", css="metric"), metric)
+
+
+def _metric(section: Element, metric: MetricSection) -> None:
+    _heading(section, "h4", metric.name, metric.mark, "")
+    if metric.mark is not Mark.SKIPPED:
+        _message(section, metric.why)
+    for label, condition in metric.conditions:
+        add(add(section, "p", f"{label} ", "condition"), "code", condition)
+    for data in charts_of(metric):
+        draw(section, metric, data)
+    if metric.measurements:
+        details = add(section, "details")
+        add(details, "summary", metric.counts)
+        _table(details, measurement_grid(metric))
+
+
+def _heading(parent: Element, tag: str, name: str, mark: Mark, note: str) -> None:
+    row = add(parent, "div", css="heading")
+    add(row, tag, name)
+    _icon(add(row, "span", css=f"badge {tone_of(mark)}"), mark).tail = str(mark)
+    if note:
+        add(row, "span", note, "note")
+
+
+def _icon(parent: Element, mark: Mark) -> Element:
+    icon = add(parent, "svg", css="icon", viewBox="0 0 16 16", aria_hidden="true")
+    add(icon, "path", d=_ICONS[mark])
+    return icon
+
+
+def _table(parent: Element, grid: Grid) -> None:
+    """Append a table. On a narrow screen, the style sheet stacks each row's cells, labelled by `data-label`."""
+    table = add(parent, "table")
+    header = add(add(table, "thead"), "tr")
+    for column in grid.columns:
+        add(header, "th", column, scope="col")
+    body = add(table, "tbody")
+    for cells in grid.rows:
+        row = add(body, "tr")
+        for column, cell in zip(grid.columns, cells, strict=True):
+            add(row, "td", cell, data_label=column)

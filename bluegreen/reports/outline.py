@@ -1,0 +1,181 @@
+"""Selects and words what a report shows, so that all formats agree. The renderers escape the text."""
+
+from __future__ import annotations
+
+from datetime import datetime
+from typing import Final
+
+from attrs import evolve, frozen
+
+from bluegreen.core import stored_text
+from bluegreen.core.json_values import brief
+from bluegreen.core.record import Degraded, Entry, Record, elapsed
+from bluegreen.reports.content import ReportContent
+from bluegreen.reports.gates import GateSection, Mark, MetricSection, gate_sections, mark_of
+from bluegreen.reports.text import time_of_day, timestamp
+from bluegreen.views.history import history_rows, history_table
+from bluegreen.views.rollout import LayerView, RolloutView
+from bluegreen.views.text import format_duration
+
+IN_PROGRESS: Final = "in_progress"
+"""The reason that `bluegreen report` gives for a release that is still running."""
+
+
+@frozen
+class Grid:
+    """A table of plain text."""
+
+    columns: tuple[str, ...]
+    rows: tuple[tuple[str, ...], ...]
+
+
+@frozen
+class Outline:
+    """Everything that a report shows, in order. `mark` is `PASSED` only if the release succeeded."""
+
+    name: str
+    mark: Mark
+    headline: str
+    why: str
+    traffic: str
+    facts: tuple[tuple[str, str], ...]
+    routers: Grid
+    revisions: Grid
+    gates: tuple[GateSection, ...]
+    history: Grid
+    seconds: float
+
+
+def outline_of(content: ReportContent) -> Outline:
+    """Return the outline of the report. A record of another revision is ignored: its gates prove nothing here."""
+    record = content.record if content.record and content.record.current == content.revision else None
+    status = content.status
+    mark, headline = _verdict(content, record)
+    seconds = elapsed(content.started_at, content.finished_at).total_seconds()
+    routers = tuple(_router(status, layer) for layer in status.layers) if status else ()
+    return Outline(
+        name=content.name,
+        mark=mark,
+        headline=headline,
+        why=content.why,
+        traffic=_traffic(content),
+        facts=_facts(content, record, seconds),
+        routers=Grid(("Router", "Live traffic", "Preview"), routers),
+        revisions=_revisions(content),
+        gates=gate_sections(content, record),
+        history=_history(record, status),
+        seconds=seconds,
+    )
+
+
+def _verdict(content: ReportContent, record: Record | None) -> tuple[Mark, str]:
+    if content.ok:
+        headlines = {"already_live": "already live", "gates_waived": "released with gates waived"}
+        return Mark.PASSED, headlines.get(content.reason, "released")
+    if content.result == "error":
+        return Mark.ERROR, "release ended with an error"
+    if content.reason in ("superseded", "cancelled"):
+        return Mark.FAILED, f"release {content.reason}"
+    if content.result == "refused" or (record and isinstance(record.phase, Degraded)):
+        return Mark.FAILED, "release failed"
+    if content.result == "waiting":
+        return Mark.PENDING, "release waiting for an operator"
+    headlines = {IN_PROGRESS: "release in progress", "timed_out": "release timed out"}
+    return Mark.PENDING, headlines.get(content.reason, "release not confirmed")
+
+
+def _revision_text(status: RolloutView, target: str) -> str:
+    """Describe a router's destination with its images: `revision 2 (3f2a91c0de), shop:v2`."""
+    images = next((revision.images for revision in status.revisions if revision.id == target), ())
+    return ", ".join((status.describe(target), *images))
+
+
+def _traffic(content: ReportContent) -> str:
+    """Return a few sentences on where live traffic is."""
+    status = content.status
+    observed = [layer for layer in status.layers if not layer.error] if status else []
+    if status is None or not observed:
+        return "Live traffic is unknown: no router was observed."
+    targets = list(dict.fromkeys(layer.active for layer in observed))
+    places = " and ".join(_revision_text(status, target) for target in targets)
+    sentences = [f"Live traffic is {'split between' if len(targets) > 1 else 'on'} {places}."]
+    sentences += [f"Router {layer.name} could not be observed." for layer in status.layers if layer.error]
+    sentences += [f"Router {layer.name} has not confirmed that yet." for layer in observed if not layer.converged]
+    if not content.ok and content.revision in targets and content.revision != status.stable:
+        sentences.append("The new revision has live traffic although its release has not succeeded.")
+    return " ".join(sentences)
+
+
+def _facts(content: ReportContent, record: Record | None, seconds: float) -> tuple[tuple[str, str], ...]:
+    revision = content.revision or "unknown"
+    if content.status and content.revision:
+        revision = _revision_text(content.status, content.revision).removeprefix("revision ")
+    waiver = record.waived() if record else None
+    facts = (
+        ("Revision", revision),
+        ("Namespace", content.namespace),
+        ("Attempt", str(record.attempt) if record else ""),
+        ("Result", content.result),
+        ("Reason", content.reason),
+        ("Started", timestamp(content.started_at)),
+        ("Duration", format_duration(round(seconds))),
+        ("Gates waived", waiver.why if waiver else ""),
+    )
+    return tuple((label, value) for label, value in facts if value)
+
+
+def _router(status: RolloutView, layer: LayerView) -> tuple[str, ...]:
+    if layer.error:
+        return (layer.name, f"unknown: {layer.error}", "unknown")
+    live = status.describe(layer.active) + ("" if layer.converged else ", not confirmed yet")
+    return (layer.name, live, status.describe(layer.preview) if layer.preview is not None else "-")
+
+
+def _revisions(content: ReportContent) -> Grid:
+    """Return the revisions that have replicas, traffic or a role."""
+    rows = list[tuple[str, ...]]()
+    for revision in content.status.revisions if content.status else ():
+        roles = ["this release"] if revision.id == content.revision else []
+        roles += [role for role in revision.roles if role != "current" or revision.id != content.revision]
+        roles += ["live"] if revision.live_on else []
+        if roles or revision.replicas:
+            replicas = "; ".join((f"{revision.available} of {revision.replicas}", *revision.reasons))
+            label = f"{revision.ordinal} ({revision.id})"
+            rows.append((label, ", ".join(revision.images) or "-", ", ".join(roles) or "-", replicas))
+    return Grid(("Revision", "Image", "Role", "Available"), tuple(rows))
+
+
+def attempt_entries(record: Record) -> tuple[Entry, ...]:
+    """Return the history of the latest attempt, including the change of the manifest or the retry that started it."""
+    history = record.history
+    start = max((index for index, entry in enumerate(history) if entry.what == stored_text.STARTED), default=0)
+    causes = (stored_text.DECLARED, stored_text.RETRIED)
+    if start and history[start - 1].what in causes and history[start - 1].revision == record.current:
+        start -= 1
+    return history[start:]
+
+
+def _history(record: Record | None, status: RolloutView | None) -> Grid:
+    columns = ("Time (UTC)", "Event", "By", "Reason")
+    if record is None:
+        return Grid(columns, ())
+    runs = tuple(run for run in record.runs if run.attempt == record.attempt)
+    record = evolve(record, history=attempt_entries(record), runs=runs)
+    times = (timestamp(datetime.fromisoformat(row["at"])).removesuffix(" UTC") for row in history_rows(record))
+    table = history_table(record, status.revision_numbers if status else {})
+    return Grid(columns, tuple((at, row[1], row[3], row[4]) for at, row in zip(times, table, strict=True)))
+
+
+def measurement_grid(metric: MetricSection) -> Grid:
+    """Return the recorded measurements of a metric, oldest first."""
+    rows = (
+        (
+            str(measurement.number + 1),
+            time_of_day(measurement.finished_at),
+            "-" if measurement.value is None else brief(measurement.value),
+            str(mark_of(measurement)),
+            measurement.why,
+        )
+        for measurement in metric.measurements
+    )
+    return Grid(("No.", "Time (UTC)", "Value", "Verdict", "Detail"), tuple(rows))
