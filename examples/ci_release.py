@@ -2,41 +2,30 @@
 
     python -m examples.ci_release MANIFEST IMAGE
 
-The revision is promoted automatically once the manifest's analysis passes. If the release fails, traffic is rolled back
-before the job exits with code 1.
+The revision is promoted once the manifest's analysis and the smoke test have passed. If the release fails or the job is
+cancelled, traffic is rolled back before the job exits. The job must be able to reach the preview Service.
 """
 
-from __future__ import annotations
-
-import asyncio
+import logging
 import sys
+from urllib.request import urlopen
 
-from attrs import evolve
-
-from bluegreen import Engine, load, metrics, release
-from bluegreen.backends import kubernetes
+import bluegreen
 
 
-async def main(manifest: str, image: str) -> int:
+def smoke_test(revision: str, preview_url: str) -> bool:
+    """Return True if the preview answers. An exception, such as an HTTP error, fails the release too."""
+    with urlopen(preview_url, timeout=10) as response:
+        return response.status == 200
+
+
+def main(manifest: str, image: str) -> int:
     """Release the image using the manifest, and return the exit code."""
-    rollout = load(manifest).with_image(image)
-    rollout = evolve(rollout, strategy=evolve(rollout.strategy, auto_promotion_enabled=True))  # CI has no operator.
-    async with (
-        kubernetes.connection() as cluster,
-        kubernetes.backend_for(rollout, cluster) as backend,
-        kubernetes.backend_for(rollout, cluster, drive=False) as read_only,
-        metrics.connect(
-            rollout, read_only.workloads, services=await kubernetes.addresses(cluster, rollout)
-        ) as providers,
-        Engine(rollout, evolve(backend, metrics=providers)) as engine,
-    ):
-        report = await release(engine, rollout, timeout_s=600, by="ci")
-        print(f"{image} was {report.result}. {report.why}".strip())
-        if report.result != "released":
-            return 1
-        await engine.wait_until_retired(timeout_s=600)
-    return 0
+    report = bluegreen.deploy(manifest, image=image, backend="kubernetes", check=smoke_test, timeout_s=900)
+    print(report)
+    return report.exit_code
 
 
 if __name__ == "__main__":
-    sys.exit(asyncio.run(main(*sys.argv[1:3])))
+    logging.basicConfig(level=logging.INFO)
+    sys.exit(main(*sys.argv[1:3]))

@@ -7,7 +7,6 @@ from collections.abc import Iterable
 from bluegreen.engine.job.exit_code import Exit as Exit
 from bluegreen.errors import BluegreenError, CommandError, RolloutDegraded, SpecError, WaitTimedOut
 
-
 _WORST_FIRST = (
     Exit.INTERRUPTED,
     Exit.TERMINATED,

@@ -6,8 +6,8 @@ from difflib import get_close_matches
 from functools import cache
 
 from bluegreen.cli.options import CommonOptions
-from bluegreen.deployment.stores.selection import open_store
 from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle, RolloutStore
+from bluegreen.deployment.stores.selection import open_store
 
 
 @cache

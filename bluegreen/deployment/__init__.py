@@ -1,10 +1,10 @@
 """Opens a backend by name and releases a manifest on it. `deploy()` and `bluegreen run` share this code.
 
-    deploy      the public `deploy()` and `deploy_async()`
-    run         the steps of one release: prepare, apply, reconcile or follow, report
-    follow      reconciles the rollout, or follows the process that does and takes over when it exits
-    hand_over   leaves the release to the controller, if the cluster has a Rollout object
-    observe     reads a rollout without changing it
-    progress    where progress is shown
-    stores      the rollouts in a state directory or a cluster
+deploy      the public `deploy()` and `deploy_async()`
+run         the steps of one release: prepare, apply, reconcile or follow, report
+follow      reconciles the rollout, or follows the process that does and takes over when it exits
+hand_over   leaves the release to the controller, if the cluster has a Rollout object
+observe     reads a rollout without changing it
+progress    where progress is shown
+stores      the rollouts in a state directory or a cluster
 """

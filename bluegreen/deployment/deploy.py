@@ -128,7 +128,7 @@ async def deploy_async(
     return finished.report
 
 
-def _check_options(backend: object, options: Mapping[str, object], **limits: float | None) -> None:
+def _check_options(backend: object, options: Mapping[str, object], **limits: object) -> None:
     """Raise `CommandError` for an unknown backend, an option that the backend would ignore, or an invalid limit."""
     if not isinstance(backend, Backend) and backend not in (LOCAL, KUBERNETES):
         raise CommandError(f"unknown backend {backend!r}: use 'local', 'kubernetes', or a Backend object")

@@ -10,18 +10,18 @@ from typing import TypeAlias
 
 from attrs import define, evolve
 
-from bluegreen.engine.job.end_condition import NOT_DONE, EndCondition, Ending, release_failed
-from bluegreen.engine.job.exit_code import Exit
-from bluegreen.deployment.progress import Progress
-from bluegreen.deployment.observe import RolloutReader
-from bluegreen.engine.job.state import RolloutState
-from bluegreen.engine.job.signals import StopSignal
-from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.core.decide import Decision
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
+from bluegreen.deployment.observe import RolloutReader
+from bluegreen.deployment.progress import Progress
+from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine import Engine
 from bluegreen.engine.events import Decided, Event, Failed, Resting, Saved, SaveLost, SnapshotTaken
+from bluegreen.engine.job.end_condition import NOT_DONE, EndCondition, Ending, release_failed
+from bluegreen.engine.job.exit_code import Exit
+from bluegreen.engine.job.signals import StopSignal
+from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import DriverBusy, RecordDamaged, RecordFromTheFuture, driver_words
 from bluegreen.ports import Backend
 from bluegreen.views.rollout import view_of
@@ -74,6 +74,7 @@ class ProgressObserver:
                 self._show()
                 self.check_goal(self._observation.at if self._observation else None)
             case Failed(operation, error, action=None):
+                self._decision = None  # The last observation is no longer current.
                 self._report_failure(operation, error)
             case _:  # A failed action appears in the next snapshot's `troubles`.
                 pass

@@ -59,7 +59,9 @@ class HandOver:
     async def run(self, progress: Progress, stop: StopSignal) -> tuple[Ending, ReleaseReport]:
         """Release the rollout, and return the exit code for `bluegreen run` with the report."""
         name = self._findings.rollout.name
-        progress.echo(f"{name} is a Rollout object in the cluster, so a controller runs the release. Watching its progress.")
+        progress.echo(
+            f"{name} is a Rollout object in the cluster, so a controller runs the release. Watching its progress."
+        )
         self._template = (await self._client.declare(self._document)).template
         self._findings.applied = True
         try:
@@ -70,7 +72,7 @@ class HandOver:
         if self._observe is not None:
             with suppress(BluegreenError, TimeoutError):
                 async with asyncio.timeout(5):
-                    self._findings.note(await self._observe())
+                    self._findings.note(await self._observe(), datetime.now(UTC))
         live = RevisionId(self._status.active) if self._status and self._status.active else None
         paused = outcome.code is Exit.PAUSED and self._options.until is Until.PAUSED
         return Ending(Exit.OK if paused else outcome.code), self._findings.report_of(outcome, datetime.now(UTC), live)

@@ -2,21 +2,13 @@
 
 from __future__ import annotations
 
-from datetime import datetime
-
-from attrs import field, frozen
-
-from bluegreen.engine.job.end_condition import NOT_DONE, Ending, Goal, ending_of
-from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.core.decide import Decision, decide
-from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
+from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.clock import Clock
-from bluegreen.engine.observation import Observation, WorldReader
-from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.job.state import RolloutState
+from bluegreen.engine.observation import WorldReader
+from bluegreen.engine.tasks import Tasks
 from bluegreen.ports import Backend
-from bluegreen.views.rollout import RolloutView, view_of
 
 
 class RolloutReader:

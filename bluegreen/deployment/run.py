@@ -18,9 +18,10 @@ from bluegreen.engine.clock import Clock
 from bluegreen.engine.engine import Engine
 from bluegreen.engine.job.end_condition import Ending, Until
 from bluegreen.engine.job.exit_code import Exit
-from bluegreen.engine.job.job import JobOptions, ReleaseJob, with_retries
+from bluegreen.engine.job.job import RETRY_DELAY_S, JobOptions, ReleaseJob
 from bluegreen.engine.job.report import ReleaseReport
 from bluegreen.engine.job.signals import StopSignal
+from bluegreen.errors import BackendError
 
 
 @frozen
@@ -75,9 +76,17 @@ async def release_manifest(
     async def wait(stop: StopSignal) -> Ending:
         if job.needs_apply and stop.received in (Exit.INTERRUPTED, Exit.TERMINATED):
             return Ending(stop.received)
-        if job.needs_apply:
-            return await run_or_follow(handle, rollout, progress, stop, None, save=apply)
-        return await with_retries(lambda: run_or_follow(handle, rollout, progress, stop, job))
+        while True:
+            try:
+                if job.needs_apply:
+                    return await run_or_follow(handle, rollout, progress, stop, None, save=apply)
+                return await run_or_follow(handle, rollout, progress, stop, job)
+            except BackendError as error:
+                if error.permanent or job.findings.revision is None:  # Until the first save, giving up is harmless.
+                    raise
+                progress.failure(f"error: {error}")
+                if await stop.sleep(error.retry_after_s or RETRY_DELAY_S):
+                    return Ending(stop.received, str(error))
 
     ending = await job.run(wait, stop)
     return FinishedRelease(ending, job.report(), handle, job)

@@ -74,9 +74,13 @@ async def _observe(engine: Engine) -> RolloutState | None:
     driver = engine._driver
     if not engine._is_running:
         return RolloutState(await driver.reader.observe(), engine.clock.now(), None)
-    if (step := driver.last) is None:
+    if driver.failure is not None:
+        raise driver.failure
+    if (step := driver.last) is None or engine.last_error:
         return None
-    return RolloutState.after_step(step.look.rollout, step.look.snapshot, step.decision, engine.clock.now(), os.getpid())
+    return RolloutState.after_step(
+        step.look.rollout, step.look.snapshot, step.decision, engine.clock.now(), os.getpid()
+    )
 
 
 async def _next_step(engine: Engine, stop: StopSignal) -> None:

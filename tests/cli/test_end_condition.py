@@ -11,17 +11,17 @@ from attrs import define, evolve
 
 from bluegreen import Backend, Degraded, Engine, Healthy, Paused, Promoting, Rollout
 from bluegreen.backends import memory
-from bluegreen.engine.job.end_condition import Ending, Goal, Until
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.output.screen import Screen
-from bluegreen.deployment.follow import ProgressObserver, run_or_follow
 from bluegreen.cli.release.release_command import current_revision
-from bluegreen.engine.job.signals import StopSignal
-from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.core.gates import Answer, CannotSay, Gate, No, Release, Stage, WaitUntil, Yes
 from bluegreen.core.record import PauseReason
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import BlueGreen, Hook, HookPoint, RolloutPolicy
+from bluegreen.deployment.follow import ProgressObserver, run_or_follow
+from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.engine.job.end_condition import Ending, Goal, Until
+from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import IllegalCommand
 from bluegreen.ports import Hooks, Stored
 from bluegreen.testing.virtual_time import run

@@ -102,7 +102,7 @@ def test_a_run_whose_revision_was_replaced_has_not_done_what_it_was_asked_for(ma
         await asyncio.sleep(1)
         assert (await machine("set", "image", "shop:v3")).code is Exit.OK
         replaced = await first
-        assert (replaced.code, "was superseded by revision 3" in replaced.text) == (Exit.DEGRADED, True)
+        assert (replaced.code, "revision 2 was superseded by revision " in replaced.text) == (Exit.DEGRADED, True)
 
     play(main(), machine)
 

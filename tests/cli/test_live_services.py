@@ -8,8 +8,6 @@ import pytest
 from bluegreen.backends.kubernetes import Connection
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.kinds import SERVICE
-from bluegreen.cli.options import CommonOptions
-from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.deployment.stores.cluster import ClusterRolloutStore
 from tests.controller.simulated.api import SimulatedApi
 from tests.controller.simulated.server import Server

@@ -23,7 +23,12 @@ AREAS = {
     "record": ("bluegreen/core/record.py", "bluegreen/codec.py"),
     "memory": ("bluegreen/backends/memory/",),
     "lint": ("bluegreen/lint/", "bluegreen/manifests/syntax/allowances.py"),
-    "cli": ("bluegreen/cli/", "bluegreen/backends/local/state/lock.py"),
+    "cli": (
+        "bluegreen/cli/",
+        "bluegreen/deployment/",
+        "bluegreen/engine/job/",
+        "bluegreen/backends/local/state/lock.py",
+    ),
     "controller": ("bluegreen/controller/",),
     "kubernetes": ("bluegreen/backends/kubernetes/",),
 }

@@ -17,12 +17,12 @@ from bluegreen.cli.options import CommonOptions, manifest_option, reconciling_co
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.render import add_measurements
 from bluegreen.cli.output.screen import Screen
-from bluegreen.engine.job.signals import StopSignal
-from bluegreen.deployment.stores.secrets import check_secrets, secrets_in
 from bluegreen.core import analysis
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.spec import Analysis, BlueGreen, RevisionId, Rollout
+from bluegreen.deployment.stores.secrets import check_secrets, secrets_in
 from bluegreen.engine.clock import Clock
+from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.tasks import Tasks
 from bluegreen.errors import CommandError
 from bluegreen.metrics import Context, Providers

@@ -8,16 +8,16 @@ from collections.abc import Awaitable
 
 import click
 
-from bluegreen.engine.job.end_condition import Goal, Until
 from bluegreen.cli.exit_codes import Exit
+from bluegreen.cli.lookup import find, store_of
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.release_command import release_command, save_and_follow
-from bluegreen.deployment.run import user
-from bluegreen.cli.lookup import find, store_of
 from bluegreen.core import commands
 from bluegreen.core.spec import RevisionId
+from bluegreen.deployment.run import user
 from bluegreen.engine import Engine
+from bluegreen.engine.job.end_condition import Goal, Until
 from bluegreen.errors import CommandError, IllegalCommand
 
 NUMBER_LENGTH_MAX = 18

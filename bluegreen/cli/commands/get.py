@@ -10,17 +10,17 @@ import asyncio
 import click
 from attrs import evolve
 
-from bluegreen.engine.job.end_condition import Goal
 from bluegreen.cli.exit_codes import Exit
+from bluegreen.cli.lookup import find, store_of
 from bluegreen.cli.options import LOCAL, CommonOptions, command, timeout_option
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.progress import no_supervisor_notice
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import print_how_to_continue
 from bluegreen.deployment.observe import RolloutReader, read_state
-from bluegreen.engine.job.signals import StopSignal
 from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.cli.lookup import find, store_of
+from bluegreen.engine.job.end_condition import Goal
+from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError
 from bluegreen.views.history import history_rows, history_table
 from bluegreen.views.rollout import RolloutView

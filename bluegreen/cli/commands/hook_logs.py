@@ -11,8 +11,8 @@ from collections.abc import Mapping
 
 import click
 
-from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.core.snapshot import Outcome
+from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.errors import CommandError
 from bluegreen.views.hooks import HookView, hook_name, hooks_in
 

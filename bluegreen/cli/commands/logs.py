@@ -10,13 +10,13 @@ import click
 
 from bluegreen.cli.commands.hook_logs import ALL_HOOKS, print_hook_logs
 from bluegreen.cli.exit_codes import Exit
+from bluegreen.cli.lookup import find, store_of
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.screen import Screen
-from bluegreen.deployment.observe import read_state
-from bluegreen.engine.job.signals import StopSignal
-from bluegreen.deployment.stores.base import PrintedLine, RolloutHandle
-from bluegreen.cli.lookup import find, store_of
 from bluegreen.core.spec import RevisionId
+from bluegreen.deployment.observe import read_state
+from bluegreen.deployment.stores.base import PrintedLine, RolloutHandle
+from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import CommandError
 from bluegreen.manifests import UnitError, duration_s
 from bluegreen.views.rollout import RolloutView

@@ -10,10 +10,10 @@ from collections.abc import Sequence
 import click
 from attrs import evolve
 
-from bluegreen.cli.options import KUBERNETES, LOCAL, CommonOptions
-from bluegreen.deployment.stores.base import RolloutStore
 from bluegreen.cli.lookup import store_of
+from bluegreen.cli.options import KUBERNETES, LOCAL, CommonOptions
 from bluegreen.core.spec import LocalSpec, Rollout
+from bluegreen.deployment.stores.base import RolloutStore
 from bluegreen.errors import Problem
 from bluegreen.manifests import Check, CheckAround, Loaded, ManifestProblem, read
 from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE

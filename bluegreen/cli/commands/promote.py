@@ -7,18 +7,18 @@ from collections.abc import Awaitable, Callable
 
 import click
 
-from bluegreen.engine.job.end_condition import Goal, Until
 from bluegreen.cli.exit_codes import Exit
+from bluegreen.cli.lookup import backend_line, find
 from bluegreen.cli.options import CommonOptions, reconciling_command, timeout_option
 from bluegreen.cli.output.screen import Screen
-from bluegreen.deployment.observe import read_state
 from bluegreen.cli.release.release_command import current_revision, release_command, save_and_follow
-from bluegreen.deployment.run import user
-from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.cli.lookup import backend_line, find
 from bluegreen.core import commands
 from bluegreen.core.spec import RevisionId
+from bluegreen.deployment.observe import read_state
+from bluegreen.deployment.run import user
+from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine import Engine
+from bluegreen.engine.job.end_condition import Goal, Until
 from bluegreen.views.rollout import summary
 
 name_argument = click.argument("name", required=False)

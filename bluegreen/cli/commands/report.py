@@ -6,11 +6,11 @@ import click
 
 from bluegreen import reports
 from bluegreen.cli.exit_codes import Exit
+from bluegreen.cli.lookup import find, store_of
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.observe import read_state
-from bluegreen.cli.stores.lookup import find, store_of
+from bluegreen.deployment.observe import read_state
 from bluegreen.errors import BluegreenError, CommandError
 from bluegreen.reports.latest import latest_attempt
 

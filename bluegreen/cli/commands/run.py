@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import os
-from collections.abc import Sequence
 
 import click
 
-from bluegreen.engine.job.end_condition import Until
 from bluegreen.cli.exit_codes import Exit
+from bluegreen.cli.lookup import backend_line, store_of
 from bluegreen.cli.options import (
-    KUBERNETES,
     CommonOptions,
     error_text,
     manifest_option,
@@ -19,20 +16,17 @@ from bluegreen.cli.options import (
     timeout_option,
 )
 from bluegreen.cli.output.screen import Screen
-from bluegreen.deployment.follow import run_or_follow
 from bluegreen.cli.release.release_command import until_option
-from bluegreen.cli.release.start import release
-from bluegreen.engine.job.signals import StopSignal
-from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.cli.lookup import backend_line, store_of
 from bluegreen.cli.release.report_files import ReportFiles
+from bluegreen.cli.release.start import release
+from bluegreen.deployment.follow import run_or_follow
 from bluegreen.deployment.manifest import only_rollout, read_manifest, select_rollouts, show_warnings, with_image
 from bluegreen.deployment.run import user
+from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.engine.job.end_condition import Until
 from bluegreen.engine.job.job import ROLLBACK_TIMEOUT_S, JobOptions
-from bluegreen.core.spec import Rollout
-from bluegreen.errors import CommandError, PermanentBackendError
-from bluegreen.manifests import read
-from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE
+from bluegreen.engine.job.signals import StopSignal
+from bluegreen.errors import PermanentBackendError
 
 RETRY_S = 1.0
 """The interval, in seconds, at which `serve` looks for rollouts to supervise."""

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import shlex
 
-from bluegreen.engine.job.end_condition import Ending
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.screen import Screen
-from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.record import Degraded, PauseReason, Reason
 from bluegreen.core.stored_text import FIRST_DEPLOYMENT
+from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.engine.job.end_condition import Ending
 from bluegreen.errors import driver_words
 from bluegreen.views.rollout import RevisionView, RolloutView, summary
 from bluegreen.views.text import format_duration, format_time

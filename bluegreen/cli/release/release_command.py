@@ -3,24 +3,22 @@
 from __future__ import annotations
 
 import asyncio
-import getpass
-import os
 from collections.abc import Awaitable, Callable
 from typing import TypeAlias
 
 import click
 
-from bluegreen.engine.job.end_condition import Goal, Until
 from bluegreen.cli.exit_codes import Exit
+from bluegreen.cli.lookup import backend_line
 from bluegreen.cli.options import CommandFunction, CommonOptions, reconciling_command, timeout_option
 from bluegreen.cli.output.screen import Screen
-from bluegreen.deployment.follow import run_or_follow
 from bluegreen.cli.release.next_steps import print_next_steps
-from bluegreen.engine.job.signals import StopSignal
-from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.cli.lookup import backend_line
 from bluegreen.core.spec import RevisionId
+from bluegreen.deployment.follow import run_or_follow
+from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine import Engine
+from bluegreen.engine.job.end_condition import Goal, Until
+from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import IllegalCommand, driver_words
 
 BEGIN_S = 3.0

@@ -5,23 +5,20 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 
-from bluegreen.engine.job.end_condition import Ending
 from bluegreen.cli.exit_codes import Exit, code_of, worst
+from bluegreen.cli.lookup import store_of
 from bluegreen.cli.options import CommonOptions, error_text
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
-from bluegreen.deployment.follow import run_or_follow
 from bluegreen.cli.release.next_steps import print_next_steps
-from bluegreen.engine.job.signals import StopSignal
-from bluegreen.deployment.stores.base import ManifestObject
-from bluegreen.cli.lookup import store_of
-from bluegreen.core.record import Degraded, Healthy, Reason, Record
 from bluegreen.cli.release.report_files import ReportFiles
+from bluegreen.core.spec import Rollout
 from bluegreen.deployment.run import FinishedRelease, is_unchanged, release_manifest
+from bluegreen.deployment.stores.base import ManifestObject
+from bluegreen.engine.job.end_condition import Ending
 from bluegreen.engine.job.job import JobOptions
 from bluegreen.engine.job.report import ReleaseResult
-from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.engine import Engine
+from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError
 
 

@@ -10,9 +10,6 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
 from attrs import frozen
 
-from bluegreen.engine.job.end_condition import Until
-from bluegreen.engine.job.exit_code import Exit
-from bluegreen.engine.job.signals import StopSignal
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.errors import CommandError

@@ -6,13 +6,12 @@ object. In that case a controller runs the release, and this process only follow
 
 from __future__ import annotations
 
-import asyncio
 import re
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Collection, Iterable
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from datetime import UTC, datetime
-
 from pathlib import Path
+
 from attrs import evolve
 
 from bluegreen import hooks, metrics
@@ -21,18 +20,15 @@ from bluegreen.backends.kubernetes import Connection
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, ROLLOUTS, SERVICE, Kind, Object
 from bluegreen.backends.kubernetes.preflight import object_warnings
-from bluegreen.backends.kubernetes.rollout_client import RolloutClient, RolloutStatus
-from bluegreen.engine.job.end_condition import Until
-from bluegreen.engine.job.exit_code import Exit
-from bluegreen.deployment.hand_over import HandOver
-from bluegreen.deployment.observe import read_state
-from bluegreen.engine.job.job import JobOptions
-from bluegreen.engine.job.state import RolloutState
-from bluegreen.engine.job.signals import StopSignal
-from bluegreen.deployment.stores.base import ManifestObject, PrintedLine, RolloutHandle, RolloutStore
-from bluegreen.deployment.stores.secrets import check_rollout_secrets, secrets_in
+from bluegreen.backends.kubernetes.rollout_client import RolloutClient
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.deployment.hand_over import HandOver
+from bluegreen.deployment.observe import read_state
+from bluegreen.deployment.stores.base import ManifestObject, PrintedLine, RolloutHandle, RolloutStore
+from bluegreen.deployment.stores.secrets import check_rollout_secrets, secrets_in
+from bluegreen.engine.job.job import JobOptions
+from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import BackendError, CommandError
 from bluegreen.manifests import Check, CheckAround
 from bluegreen.ports import Backend, Records, Stored
@@ -269,9 +265,7 @@ class ControlledRollout(ClusterRollout):
     CLI commands can read its state with the user's own permissions, but cannot reconcile it themselves.
     """
 
-    def __init__(
-        self, cluster: ClusterRolloutStore, kind: Kind, plain: str, namespace: str
-    ) -> None:
+    def __init__(self, cluster: ClusterRolloutStore, kind: Kind, plain: str, namespace: str) -> None:
         super().__init__(cluster, plain, namespace)
         self._kind = kind
 

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import AsyncIterator
 from contextlib import AbstractAsyncContextManager, nullcontext
 
 from bluegreen.core.spec import Rollout
-from bluegreen.deployment.stores.base import RolloutHandle, RolloutStore
-from bluegreen.errors import Problem
+from bluegreen.deployment.stores.base import PrintedLine, RolloutHandle, RolloutStore
+from bluegreen.errors import CommandError
 from bluegreen.ports import Backend, Stored
 
 
@@ -48,6 +49,18 @@ class GivenBackendRollout(RolloutHandle):
     async def exists(self) -> bool:
         return True
 
+    async def driver(self) -> None:
+        return None
 
-def _no_problems(*_arguments: object) -> tuple[list[Problem], list[Problem]]:
-    return [], []
+    async def check_secrets(self, rollout: Rollout) -> None:
+        """Check nothing: the backend reads its secrets when it needs them."""
+
+    async def delete(self) -> None:
+        raise CommandError("a rollout on a given backend is deleted through that backend")
+
+    def logs(self, *_arguments: object, follow: bool) -> AsyncIterator[PrintedLine]:
+        raise CommandError("the logs of a given backend are read through that backend")
+
+
+def _no_problems(*_arguments: object) -> tuple[tuple[()], tuple[()]]:
+    return (), ()

@@ -11,10 +11,10 @@ from pathlib import Path
 from attrs import evolve
 
 from bluegreen.backends import local
-from bluegreen.deployment.stores.base import PrintedLine, RolloutHandle, RolloutStore
-from bluegreen.deployment.stores.secrets import check_rollout_secrets, secrets_in
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.deployment.stores.base import PrintedLine, RolloutHandle, RolloutStore
+from bluegreen.deployment.stores.secrets import check_rollout_secrets, secrets_in
 from bluegreen.errors import DriverBusy
 from bluegreen.ports import Backend, Stored
 

@@ -18,7 +18,6 @@ from typing import Protocol
 
 from attrs import frozen
 
-from bluegreen.engine.job.exit_code import Exit
 from bluegreen.core.actions import Forget, Point, Retire
 from bluegreen.core.decide import Decision
 from bluegreen.core.record import (
@@ -34,6 +33,7 @@ from bluegreen.core.record import (
 )
 from bluegreen.core.snapshot import Observed, Snapshot
 from bluegreen.core.spec import HookPoint, RevisionId, Rollout
+from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.views.rollout import name_of, replica_shortfall, waits_for_replicas
 

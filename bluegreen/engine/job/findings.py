@@ -34,6 +34,8 @@ STOP_TEXTS: Final = {
     Exit.TERMINATED: "the job that applied the revision was terminated",
 }
 """The reasons with which a stopped job aborts. A later job reads them back, and retries such a revision."""
+STALE_S: Final = 10.0
+"""The age, in seconds, above which an observation is too old for a report. The backend has failed since then."""
 _UNCONFIRMED: Final = (
     "the rollout may have been applied, but that was not confirmed. "
     "If it was applied, the release continues as soon as an engine reconciles the rollout"
@@ -63,11 +65,13 @@ class Findings:
     state: RolloutState | None = None
     record: Record | None = None
     last_error: str = ""
+    _noted_at: datetime | None = None
     _check_passed: bool = False
     _check_failure: str = ""
 
-    def note(self, state: RolloutState) -> None:
-        """Remember an observation."""
+    def note(self, state: RolloutState, now: datetime) -> None:
+        """Remember an observation that is current at `now`."""
+        self._noted_at = now
         self.state = state
         record = state.observation.stored.record
         if record is not None and record.current == self.revision:
@@ -135,7 +139,9 @@ class Findings:
         """Return the outcome of a job that ends while its release or rollback is still in progress."""
         observation = self.state.observation if self.state else None
         record = observation.stored.record if observation else None
-        status = "the rollout could not be observed" if self.applied else _UNCONFIRMED
+        status = (
+            "the rollout cannot be observed, so it is unknown where live traffic goes" if self.applied else _UNCONFIRMED
+        )
         if self.revision is None:
             status = "nothing was applied"
         elif observation is not None and record is not None:
@@ -150,11 +156,15 @@ class Findings:
             status += f"; the last reconcile step failed: {self.last_error}"
         if self.stopped is None:
             return JobOutcome(ReleaseResult.LATE, "unfinished", status, Exit.TIMED_OUT)
-        prefix = f"not released within {self.timeout_s:g} s" if self.stopped is Exit.TIMED_OUT else "the job was stopped"
+        prefix = (
+            f"not released within {self.timeout_s:g} s" if self.stopped is Exit.TIMED_OUT else "the job was stopped"
+        )
         return JobOutcome(ReleaseResult.LATE, stop_reason(self.stopped), f"{prefix}; {status}", self.stopped)
 
     def report(self, now: datetime) -> ReleaseReport:
         """Return the report of a job that ends at `now`."""
+        if self.state is not None and (now - (self._noted_at or now)).total_seconds() > STALE_S:
+            self.state = None
         outcome = self.outcome()
         interrupted = self.stopped is not None and outcome is not None and outcome.reason == "paused"
         if outcome is None or interrupted:

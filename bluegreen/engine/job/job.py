@@ -8,13 +8,13 @@ from contextlib import AbstractAsyncContextManager
 from datetime import datetime
 from typing import Any, Final, TypeAlias, TypeVar
 
-from attrs import evolve, frozen
+from attrs import frozen
 
 from bluegreen.codec import dump_rollout
 from bluegreen.core import commands
 from bluegreen.core.check_gate import CheckGate, without_hold
 from bluegreen.core.gates import PROMOTION
-from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Reason, Record
+from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.engine import Engine
@@ -106,7 +106,9 @@ class ReleaseJob:
         if declaration.rollout != declaration.before.rollout:  # otherwise an earlier try may have saved it
             self._join(declaration.before, revision)
         before = self.before or stored
-        self.changed = before.rollout is not None and dump_rollout(without_hold(before.rollout)) != dump_rollout(without_hold(declaration.rollout))
+        self.changed = before.rollout is not None and dump_rollout(without_hold(before.rollout)) != dump_rollout(
+            without_hold(declaration.rollout)
+        )
         phase = before.record.phase if before.record and is_rolling_back(revision, before.record) else None
         if isinstance(phase, Degraded) and phase.why.endswith(tuple(STOP_TEXTS.values())):
             self.retried = "its last attempt was only interrupted"
@@ -177,7 +179,7 @@ class ReleaseJob:
         for task in (*self._checks.values(), self._abort):
             if task is not None and task.done() and not task.cancelled() and (error := task.exception()):
                 raise error
-        self.findings.note(state)
+        self.findings.note(state, self._clock.now())
         ending = self._ending(state)
         self._ended = ending.code is not None
         return ending
@@ -250,7 +252,9 @@ class ReleaseJob:
             if not checks.is_open(record, revision, attempt):
                 return record
             if passed:
-                return checks.passed(record, revision, self._by, now, promote=not rollout.strategy.auto_promotion_enabled)
+                return checks.passed(
+                    record, revision, self._by, now, promote=not rollout.strategy.auto_promotion_enabled
+                )
             return checks.failed(record, revision, self._by, now, why)
 
         await self._save(result)
@@ -269,7 +273,11 @@ class ReleaseJob:
         def abort(record: Record, _rollout: Rollout, now: datetime) -> Record:
             nonlocal started
             started = record.attempt >= self._attempt
-            return commands.abort(record, revision, self._by, now, why=why) if self._may_abort(record, revision) else record
+            return (
+                commands.abort(record, revision, self._by, now, why=why)
+                if self._may_abort(record, revision)
+                else record
+            )
 
         await self._save(abort)
         while not started:
@@ -282,7 +290,9 @@ class ReleaseJob:
 
                 def change(stored: Stored) -> tuple[Record | None, Rollout | None]:
                     rollout = stored.rollout or engine.rollout
-                    return command(stored.record, rollout, engine.clock.now()) if stored.record else None, stored.rollout
+                    return command(
+                        stored.record, rollout, engine.clock.now()
+                    ) if stored.record else None, stored.rollout
 
                 await engine._update_stored(change)
                 engine._driver.wake.set()

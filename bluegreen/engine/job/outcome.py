@@ -104,7 +104,9 @@ def _is_switching(record: Record) -> bool:
 
 def _superseded(revision: RevisionId, declared: RevisionId, record: Record, snapshot: Snapshot) -> JobOutcome:
     why = f"revision {revision} was superseded by revision {declared}"
-    routed = any(not isinstance(layer.seen, Observed) or layer.seen.value.active == revision for layer in snapshot.layers)
+    routed = any(
+        not isinstance(layer.seen, Observed) or layer.seen.value.active == revision for layer in snapshot.layers
+    )
     if routed or revision in record.may_show:
         return JobOutcome(ReleaseResult.LATE, SUPERSEDED, f"{why}; {traffic_text(snapshot)}", Exit.DEGRADED)
     return JobOutcome(ReleaseResult.REFUSED, SUPERSEDED, why, Exit.DEGRADED)

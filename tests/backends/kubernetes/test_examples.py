@@ -51,7 +51,7 @@ async def test_a_ci_job_releases_and_says_what_became_of_it(
     await shop.expose(api, namespace, "shop-preview")
     image = image_behind(api, namespace, "shop")
     for wanted in ("shop:v1", "shop:v2"):
-        assert await ci_release.main(manifest, wanted) == 0
+        assert await asyncio.to_thread(ci_release.main, manifest, wanted) == 0
         assert await image() == wanted
 
 

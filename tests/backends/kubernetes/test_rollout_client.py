@@ -8,13 +8,13 @@ from attrs import evolve
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, ROLLOUT, ROLLOUTS, Kind
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient
-from bluegreen.engine.job.end_condition import Until
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.output.screen import Screen
-from bluegreen.engine.job.signals import StopSignal
-from bluegreen.deployment.stores import cluster as cluster_rollouts
-from bluegreen.deployment.stores.cluster import hand_over
 from bluegreen.controller.install import bluegreen_crds
+from bluegreen.deployment import hand_over
+from bluegreen.engine.job.end_condition import Until
+from bluegreen.engine.job.job import JobOptions
+from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import CommandError
 from tests.backends.kubernetes import shop
 from tests.cluster.cluster import Cluster
@@ -67,18 +67,23 @@ async def test_a_rollout_with_a_controller_is_declared_and_followed(
     assert await rollout.exists()
     with pytest.raises(CommandError, match="change the manifest's apiVersion"):
         await rollout.declare(declared(OWN_ROLLOUT if kind is ROLLOUT else ROLLOUT, "shop:v2"))
+
+    async def released(image: str, stop: StopSignal) -> Exit | None:
+        options = JobOptions(until=Until.HEALTHY)
+        release = hand_over.HandOver(rollout, declared(kind, image), shop.rollout(namespace), options)
+        return (await release.run(Screen(), stop))[0].code
+
     controller = asyncio.create_task(answering(api, kind, namespace, ["Progressing Healthy", "Progressing Degraded"]))
     for image, code in (("shop:v2", Exit.OK), ("shop:v3", Exit.DEGRADED)):
-        documents = [declared(kind, image)]
         with StopSignal(timeout_s=30) as stop:
-            assert await hand_over(rollout, documents, "shop", Screen(), stop, Until.HEALTHY) is code
+            assert await released(image, stop) is code
         found = await api.get(kind, namespace, "shop")
         assert found["spec"]["template"]["spec"]["containers"][0]["image"] == image
     await controller
     assert "shop: Degraded: as it is" in capsys.readouterr().out
 
-    monkeypatch.setattr(cluster_rollouts, "ANSWER_S", 0.1)
+    monkeypatch.setattr(hand_over, "ANSWER_S", 0.1)
     with StopSignal(timeout_s=30) as stop:
-        code = await hand_over(rollout, [declared(kind, "shop:v4")], "shop", Screen(), stop, Until.HEALTHY)
+        code = await released("shop:v4", stop)
     assert code is Exit.TIMED_OUT
     assert "No controller has observed Rollout" in capsys.readouterr().out

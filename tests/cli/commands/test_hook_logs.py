@@ -1,20 +1,18 @@
 """`logs --hook` prints what the record keeps of a hook, and where its full output is."""
 
+from contextlib import AsyncExitStack
 from datetime import UTC, datetime
 from pathlib import Path
 
-from contextlib import AsyncExitStack
 import pytest
 
 from bluegreen import Progressing, Record
 from bluegreen.backends.kubernetes.jobs.manifest import job_object
 from bluegreen.cli.commands.hook_logs import ALL_HOOKS, print_hook_logs
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.options import CommonOptions
-from bluegreen.cli.output.formats import OutputFormat
-from bluegreen.deployment.stores.cluster import ClusterRollout, ClusterRolloutStore
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import BlueGreen, Hook, HookPoint, RevisionId, Rollout, RolloutPolicy
+from bluegreen.deployment.stores.cluster import ClusterRollout, ClusterRolloutStore
 from bluegreen.ports import Stored
 from tests.cli.support import Cli, Manifest
 
