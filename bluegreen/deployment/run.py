@@ -6,6 +6,7 @@ import getpass
 import os
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import asynccontextmanager
+from functools import partial
 
 from attrs import evolve, frozen
 
@@ -57,13 +58,13 @@ async def release_manifest(
     if controller is not None:
         ending, report = await controller.run(progress, stop)
         return FinishedRelease(ending, report, handle)
+    return await _release(handle, rollout, options, progress, stop, several)
 
-    @asynccontextmanager
-    async def connect() -> AsyncGenerator[Engine]:
-        async with handle.connect(rollout) as backend:
-            yield Engine(rollout, backend)
 
-    job = ReleaseJob(rollout, options, connect, Clock())
+async def _release(
+    handle: RolloutHandle, rollout: Rollout, options: JobOptions, progress: Progress, stop: StopSignal, several: bool
+) -> FinishedRelease:
+    job = ReleaseJob(rollout, options, partial(_command_engine, handle, rollout), Clock())
 
     async def apply(engine: Engine) -> ReleaseJob:
         await job.apply(engine)
@@ -78,9 +79,9 @@ async def release_manifest(
             return Ending(stop.received)
         while True:
             try:
-                if job.needs_apply:
-                    return await run_or_follow(handle, rollout, progress, stop, None, save=apply)
-                return await run_or_follow(handle, rollout, progress, stop, job)
+                return await run_or_follow(
+                    handle, rollout, progress, stop, job, save=apply if job.needs_apply else None
+                )
             except BackendError as error:
                 if error.permanent or job.findings.revision is None:  # Until the first save, giving up is harmless.
                     raise
@@ -90,6 +91,12 @@ async def release_manifest(
 
     ending = await job.run(wait, stop)
     return FinishedRelease(ending, job.report(), handle, job)
+
+
+@asynccontextmanager
+async def _command_engine(handle: RolloutHandle, rollout: Rollout) -> AsyncGenerator[Engine]:
+    async with handle.connect(rollout) as backend:
+        yield Engine(rollout, backend)
 
 
 def is_unchanged(job: ReleaseJob) -> bool:

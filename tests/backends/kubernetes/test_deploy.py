@@ -1,0 +1,91 @@
+"""`deploy()` on a real cluster, with pods that answer."""
+
+import asyncio
+from urllib.request import urlopen
+
+import pytest
+import yaml
+from attrs import evolve
+
+from bluegreen import deploy_async, load
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, SERVICE
+from bluegreen.core.gates import Yes
+from tests.backends.kubernetes import server, shop
+from tests.support.jobs import answer, judged_after
+
+pytestmark = [pytest.mark.real, pytest.mark.cluster]
+
+
+@pytest.fixture
+def manifest(tmp_path, cluster, namespace, monkeypatch):
+    """The path of a manifest with two Services, which the cluster does not have yet."""
+    monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
+    delays = {"scaleDownDelaySeconds": 1, "abortScaleDownDelaySeconds": 1}
+    strategy = {"blueGreen": {"activeService": "shop", "previewService": "shop-preview", **delays}}
+    service = {"selector": shop.LABELS, "ports": [{"port": 80, "targetPort": server.PORT}]}
+    objects = [
+        (
+            "argoproj.io/v1alpha1",
+            "Rollout",
+            "shop",
+            {"selector": {"matchLabels": shop.LABELS}, "template": shop.template(), "strategy": strategy},
+        ),
+        ("v1", "Service", "shop", service),
+        ("v1", "Service", "shop-preview", service),
+        (
+            "bluegreen.dev/v1alpha1",
+            "RolloutPolicy",
+            "shop",
+            {"rolloutRef": {"name": "shop"}, "drain": {"minSeconds": 0}},
+        ),
+    ]
+    documents = [
+        {"apiVersion": version, "kind": kind, "metadata": {"name": name, "namespace": namespace}, "spec": spec}
+        for version, kind, name, spec in objects
+    ]
+    (path := tmp_path / "shop.yaml").write_text(
+        yaml.safe_dump_all(yaml.safe_load(yaml.safe_dump(item)) for item in documents)
+    )
+    return path
+
+
+async def selected(api, namespace):
+    """Return the revision that the active Service selects."""
+    return (await api.get(SERVICE, namespace, "shop"))["spec"]["selector"].get(HASH_LABEL)
+
+
+async def test_a_check_decides_and_an_overtaken_job_fails(manifest, api, namespace):
+    first = await deploy_async(manifest, backend="kubernetes")
+    refused = await deploy_async(manifest, image="shop:bad", backend="kubernetes", check=answer(False))
+    assert (refused.reason, refused.live, await selected(api, namespace)) == (
+        "check_failed",
+        first.revision,
+        first.revision,
+    )
+
+    def smoke_test(revision, url):
+        with urlopen(url, timeout=10) as response:
+            return revision in response.read().decode()
+
+    calls = []
+    slow = answer(True, after_s=1000, calls=calls)
+    overtaken = asyncio.create_task(deploy_async(manifest, image="shop:v2", backend="kubernetes", check=slow))
+    while not calls and not overtaken.done():
+        await asyncio.sleep(0.1)
+    report = await deploy_async(manifest, image="shop:v3", backend="kubernetes", check=smoke_test)
+    assert (report.reason, (await overtaken).reason) == ("released", "superseded")
+    assert await selected(api, namespace) == report.revision
+    assert [revision.id for revision in report.status.revisions if revision.replicas] == [report.revision]
+
+
+async def test_a_cancelled_job_rolls_back_a_build_that_is_not_verified(manifest, api, namespace):
+    first = await deploy_async(manifest, backend="kubernetes")
+    rollout = evolve(load(manifest), gates=judged_after(1000, Yes("fine")).gates)
+    job = asyncio.create_task(deploy_async(rollout, image="shop:v2", backend="kubernetes"))
+    while await selected(api, namespace) == first.revision and not job.done():
+        await asyncio.sleep(0.1)
+    job.cancel()
+    with pytest.raises(asyncio.CancelledError) as cancelled:
+        await job
+    assert "refused (cancelled)" in cancelled.value.__notes__[0]
+    assert await selected(api, namespace) == first.revision
