@@ -3,15 +3,16 @@
 The `argoproj.io` CRDs are for clusters that never had Argo Rollouts. Argo's own CRDs also work, and are left unchanged.
 Scale and status are subresources, as in Argo's CRDs, so autoscalers and Argo's clients see no difference.
 
-The schema of each spec is generated from the field tables of the manifest parser. It lets the API server reject a
-string where a number is required, and lets `kubectl explain` list the fields. Unknown fields are preserved, because
-they may belong to Argo or to a newer version. The controller reports a misspelled field with its path and a suggestion.
+The fields of each spec and their descriptions, which `kubectl explain` shows, come from `manifests.json_schema`. The
+API server checks only the types of the fields in the manifest parser's main tables, so that it rejects a string where a
+number is required. All other values are preserved, because they may belong to Argo or to a newer version. The
+controller reports a misspelled field or a wrong value with its path and a suggestion.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from bluegreen.backends.kubernetes.client.kinds import (
     ANALYSIS_RUN,
@@ -25,6 +26,8 @@ from bluegreen.backends.kubernetes.client.kinds import (
     Object,
 )
 from bluegreen.manifests.analysis.templates import RUN, TEMPLATE
+from bluegreen.manifests.json_schema.document import SPECS
+from bluegreen.manifests.json_schema.shapes import Schema
 from bluegreen.manifests.kinds.policy import POLICY, DefaultFor
 from bluegreen.manifests.kinds.rollout import BLUE_GREEN, SPEC
 from bluegreen.manifests.schema.fields import Reader, mapping
@@ -39,9 +42,8 @@ from bluegreen.manifests.schema.readers import (
     timestamp,
 )
 
-Schema: TypeAlias = dict[str, Any]
-
 _ANY: Final[Schema] = {"x-kubernetes-preserve-unknown-fields": True}
+_UNCHECKED: Final[Schema] = {**_ANY, "nullable": True}
 _OBJECT: Final[Schema] = {"type": "object", **_ANY}
 """The schema of an object with arbitrary fields."""
 _INTEGER: Final[Schema] = {"type": "integer", "format": "int32"}
@@ -65,6 +67,25 @@ def _object_schema(readers: Mapping[str, Reader], **nested: Schema) -> Schema:
     of the field with that name explicitly.
     """
     return {**_OBJECT, "properties": {key: nested.get(key) or _TYPES.get(readers[key], _ANY) for key in readers}}
+
+
+def _described(checked: Schema, source: Schema) -> Schema:
+    """Return the OpenAPI schema `checked` with the descriptions and the nested fields of the JSON Schema `source`.
+
+    The added fields accept and keep any value, including null, so the API server stores the same objects with or
+    without them. References are not followed, which leaves out pod templates and keeps the CRDs small.
+    """
+    schema = {"description": source["description"], **checked} if "description" in source else dict(checked)
+    if not checked.keys() >= _ANY.keys():
+        return schema
+    if fields := source.get("properties"):
+        known = checked.get("properties", {})
+        schema["properties"] = {key: _described(known.get(key, _UNCHECKED), fields[key]) for key in fields}
+        return schema
+    for key in ("items", "additionalProperties"):
+        if isinstance(nested := source.get(key), dict) and "properties" in nested:
+            schema[key] = _described(_UNCHECKED, nested)
+    return schema
 
 
 _BLUE_GREEN: Final = _object_schema(BLUE_GREEN, maxUnavailable={"x-kubernetes-int-or-string": True})
@@ -154,6 +175,7 @@ def _definition(
         "plural": kind.plural,
         "singular": kind.name.lower(),
     }
+    source = SPECS.get((kind.version, kind.name), {})
     version: dict[str, Any] = {
         "name": kind.version.partition("/")[2],
         "served": True,
@@ -161,9 +183,10 @@ def _definition(
         "additionalPrinterColumns": [{"name": name, "type": type_, "jsonPath": path} for name, type_, path in columns],
         "schema": {
             "openAPIV3Schema": {
+                **({"description": source["description"]} if source else {}),
                 "type": "object",
                 "required": ["spec"],
-                "properties": {"spec": spec, "status": status},
+                "properties": {"spec": _described(spec, source), "status": status},
             }
         },
     }

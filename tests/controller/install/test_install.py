@@ -16,6 +16,7 @@ import yaml
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL
 from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
 from bluegreen.controller.install import ARGO_SERVICE
+from tests.cli.support import eventually
 from tests.cluster import crds
 from tests.cluster.programs import find
 from tests.cluster.skipping import skipping
@@ -294,3 +295,33 @@ def test_each_of_several_controllers_comes_and_goes_by_itself(kubectl: Kubectl, 
     assert shop in kubectl("get", "rollouts"), "no rollout goes with it"
     kubectl("get", "clusterrole", "rollout-viewer", "rollout-promoter", "rollout-editor")
     assert "(NotFound)" in kubectl.tried("-nbluegreen", "get", "service", ARGO_SERVICE).stderr
+
+
+def test_kubectl_explains_the_fields_of_a_policy(kubectl: Kubectl) -> None:
+    def explained(field: str) -> str:
+        return " ".join(kubectl.tried("explain", f"rolloutpolicy.spec.{field}").stdout.split())
+
+    eventually(lambda: "Default: 120." in explained("layerDeadlineSeconds"))
+    assert "The time limit for the hook" in explained("hooks.beforePreview.deadlineSeconds")
+
+
+@pytest.mark.parametrize("verb", ["create", "apply --server-side"])
+def test_a_described_field_keeps_any_value_for_the_controller_to_report(kubectl: Kubectl, verb: str) -> None:
+    spec = {
+        "rolloutRef": {"name": 1, "unknown": "kept"},
+        "routers": [{"service": None, "plugin": {"a": [1]}, "probe": {"url": None, "unknown": 1}}, "word", None],
+        "drain": "5s",
+        "gates": {},
+        "local": ["word"],
+        "hooks": {
+            "unknown": [{"a": 1}],
+            "onAbort": {"a": {"b": 1}},
+            "beforePreview": [{"webhook": {"body": {"a": None}}}],
+        },
+        "metrics": {"a": None, "b": {"unknown": {"c": 1}, "minSamples": "3"}, "c": [{"d": 1}]},
+    }
+    policy = {"apiVersion": "bluegreen.dev/v1alpha1", "kind": "RolloutPolicy", "metadata": {"name": "odd"}}
+    kubectl(*verb.split(), "-f-", given=json.dumps({**policy, "spec": spec}))
+    kept = kubectl.json("rolloutpolicy", "odd")["spec"]
+    kubectl("delete", "rolloutpolicy", "odd")
+    assert kept == spec
