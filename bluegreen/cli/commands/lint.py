@@ -5,32 +5,62 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 import click
+from attrs import field, frozen
 
 from bluegreen.cli.commands.preflight import read_for_lint
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.options import CommonOptions, checking_command, error_text, manifest_option
+from bluegreen.cli.options import CommonOptions, checking_command, error_text, expand_paths
+from bluegreen.cli.output.annotations import annotation, log_line
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
 from bluegreen.core.spec import JSON, PolicyValue, Rollout, policy_values
 from bluegreen.lint import Part, name_of
 from bluegreen.manifests import Loaded, ManifestError, ManifestProblem
+from bluegreen.manifests.changed_files import manifest_groups
 from bluegreen.manifests.syntax.problems import KEPT_MAX
 from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE
 from bluegreen.views.policy import policy_data, policy_lines
 from bluegreen.views.text import plural
 
 PARTS = ("RolloutPolicy", "Service", "AnalysisTemplate", "ClusterAnalysisTemplate")
+_FILE_HELP = "Manifest file or directory, or - for standard input. Can be repeated. The same as a FILE argument."
+_CHANGED_HELP = (
+    "Treat the files as a list of changed files, as in a Git hook. Skip those that are not part of a rollout, and "
+    "check each of the others with the related files in its directory."
+)
+
+
+@frozen
+class _Checked:
+    """The result for one set of files that are read together. `text` is the summary line, or the errors."""
+
+    text: str
+    problems: Sequence[ManifestProblem] = ()
+    warnings: Sequence[ManifestProblem] = ()
+    notes: Sequence[ManifestProblem] = ()
+    policies: Mapping[str, Mapping[str, PolicyValue]] = field(factory=dict[str, Mapping[str, PolicyValue]])
 
 
 @click.command("lint")
-@manifest_option
+@click.argument("paths", metavar="[FILE]...", nargs=-1)
+@click.option("-f", "--file", "files", metavar="FILE", multiple=True, help=_FILE_HELP)
 @click.option("--strict", is_flag=True, help="Treat warnings as errors.")
+@click.option("--changed", is_flag=True, help=_CHANGED_HELP)
+@click.option("--github", is_flag=True, help="Print errors and warnings as GitHub Actions annotations.")
 @checking_command
-async def lint(common: CommonOptions, screen: Screen, files: tuple[str, ...], strict: bool) -> Exit:
+async def lint(
+    common: CommonOptions,
+    screen: Screen,
+    paths: tuple[str, ...],
+    files: tuple[str, ...],
+    strict: bool,
+    changed: bool,
+    github: bool,
+) -> Exit:
     """Check a manifest without starting anything.
 
-    All errors are printed together, each with its line and a suggested fix. You can also check part of a rollout, such
-    as a single AnalysisTemplate.
+    All files are read together. All errors are printed, each with its line and a suggested fix. You can also check part
+    of a rollout, such as a single AnalysisTemplate.
 
     The manifest is checked for Kubernetes, unless it has a `local` policy section, a command hook, or a container with
     a command and no image. Use --backend to override that.
@@ -39,34 +69,62 @@ async def lint(common: CommonOptions, screen: Screen, files: tuple[str, ...], st
 
     Each warning has a name that you can use to allow it, with a reason. See docs/reference/lint.md.
 
-    Example: bluegreen lint -f shop.yaml
+    Example: bluegreen lint shop.yaml
     """
-    problems: Sequence[ManifestProblem] = ()
-    policies = dict[str, Mapping[str, PolicyValue]]()
+    if not (files or paths or changed):
+        raise click.UsageError("no manifest was given: pass a file or a directory, as in bluegreen lint shop.yaml")
+    if github and screen.output is not OutputFormat.TEXT:
+        raise click.UsageError(f"--github cannot be combined with --output {screen.output}")
+    files = expand_paths((*files, *paths))
+    results = [_check(common, group) for group in (manifest_groups(files) if changed else [files])]
+    results = results or [_Checked("nothing was checked: no changed file is part of a rollout")]
+    if github:
+        _print_annotations(results, strict=strict)
+    elif screen.output is OutputFormat.TEXT:
+        _print_text(results)
+    else:
+        screen.data(_all_data(results))
+    return Exit.BAD_INPUT if any(result.problems or (strict and result.warnings) for result in results) else Exit.OK
+
+
+def _check(common: CommonOptions, files: Sequence[str]) -> _Checked:
     try:
         loaded = read_for_lint(common, files)
-        warnings = loaded.warnings
-        notes = loaded.notes
-        text = f"{', '.join(files)}: {_result(loaded)}"
-        policies = {_name(rollout): policy_values(rollout) for rollout in loaded.rollouts}
     except ManifestError as error:
-        problems = error.problems
-        warnings = error.warnings
-        notes = error.notes
-        text = error_text(error)
-    if screen.output is OutputFormat.TEXT:
-        for kind, findings in (("note", notes), ("warning", warnings)):
+        return _Checked(error_text(error), error.problems, error.warnings, error.notes)
+    policies = {_name(rollout): policy_values(rollout) for rollout in loaded.rollouts}
+    return _Checked(f"{', '.join(files)}: {_result(loaded)}", (), loaded.warnings, loaded.notes, policies)
+
+
+def _print_text(results: Sequence[_Checked]) -> None:
+    for result in results:
+        for kind, findings in (("note", result.notes), ("warning", result.warnings)):
             for finding in findings:
                 click.echo(f"{kind}: {finding}", err=True)
-        click.echo(text)
-        for name, values in policies.items():
+        click.echo(result.text)
+        for name, values in result.policies.items():
             for line in policy_lines(values):
                 click.echo(f"{name}: {line}")
-    else:
-        kinds = {"problems": problems, "warnings": warnings, "notes": notes}
-        data: dict[str, JSON] = {kind: [_data(finding) for finding in findings] for kind, findings in kinds.items()}
-        screen.data({**data, "policies": {name: policy_data(values) for name, values in policies.items()}})
-    return Exit.BAD_INPUT if problems or (strict and warnings) else Exit.OK
+
+
+def _print_annotations(results: Sequence[_Checked], *, strict: bool) -> None:
+    lines = list[str]()
+    for result in results:
+        lines += [log_line("note", str(note)) for note in result.notes]
+        lines += [annotation("error", problem) for problem in result.problems]
+        lines += [annotation("error" if strict else "warning", warning) for warning in result.warnings]
+        if not result.problems:
+            lines.append(log_line("lint", result.text))
+    click.echo("\n".join(dict.fromkeys(lines)))  # a file that is in several sets is annotated once
+
+
+def _all_data(results: Sequence[_Checked]) -> dict[str, JSON]:
+    return {
+        "problems": [_data(problem) for result in results for problem in result.problems],
+        "warnings": [_data(warning) for result in results for warning in result.warnings],
+        "notes": [_data(note) for result in results for note in result.notes],
+        "policies": {name: policy_data(values) for result in results for name, values in result.policies.items()},
+    }
 
 
 def _result(loaded: Loaded) -> str:

@@ -1,0 +1,48 @@
+"""Format lint findings as GitHub Actions workflow commands, which GitHub shows beside the lines of a pull request.
+
+The runner takes a line as a command if it starts with `::`, or if it contains `##[` anywhere. Every line from this
+module therefore starts with fixed text, and users' text can neither break the line nor contain `##[`.
+"""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+from bluegreen.manifests import ManifestProblem
+from bluegreen.manifests.syntax.problems import dotted
+
+_MESSAGE_ESCAPES = str.maketrans({"%": "%25", "\r": "%0D", "\n": "%0A"})
+_PROPERTY_ESCAPES = {**_MESSAGE_ESCAPES, **str.maketrans({":": "%3A", ",": "%2C"})}
+
+
+def annotation(level: str, finding: ManifestProblem) -> str:
+    """Return the workflow command for a finding. `level` is `error` or `warning`."""
+    properties: dict[str, str | int] = {}
+    if os.path.isfile(finding.file):
+        properties["file"] = _path_in_repository(finding.file)
+        if finding.line:
+            properties |= {"line": finding.line, "col": finding.column}
+    properties["title"] = f"bluegreen lint ({finding.rule})" if finding.rule else "bluegreen lint"
+    listed = ",".join(f"{key}={str(value).translate(_PROPERTY_ESCAPES)}" for key, value in properties.items())
+    # The job's log shows only the message, so the message repeats the position.
+    place = f"{finding.file}:{finding.line}:{finding.column}" if finding.line else finding.file
+    message = ": ".join(filter(None, (place, dotted(finding.path), finding.message)))
+    message += f"\n{finding.remedy}" if finding.remedy else ""
+    return _without_old_commands(f"::{level} {listed}::{message.translate(_MESSAGE_ESCAPES)}")
+
+
+def log_line(label: str, text: str) -> str:
+    """Return `label: text` as one line that the runner cannot take as a command."""
+    return _without_old_commands(f"{label}: {' '.join(text.split())}")
+
+
+def _without_old_commands(line: str) -> str:
+    return line.replace("##[", "## [")
+
+
+def _path_in_repository(file: str) -> str:
+    """Return the path relative to the checkout, which may differ from the working directory of the step."""
+    path = Path(file).resolve()
+    root = Path(os.environ.get("GITHUB_WORKSPACE") or ".").resolve()
+    return (path.relative_to(root) if path.is_relative_to(root) else path).as_posix()

@@ -1,0 +1,162 @@
+"""Group an arbitrary list of changed files, as a Git hook gets it, into sets of manifests that belong together."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from attrs import frozen
+
+from bluegreen.core.spec import JSON
+from bluegreen.errors import nearest
+from bluegreen.manifests.syntax.files import FILE_BYTES_MAX, SUFFIXES, from_paths
+from bluegreen.manifests.syntax.nodes import MapNode, documents
+from bluegreen.manifests.syntax.other_tools import kustomize_patches
+from bluegreen.manifests.syntax.problems import ProblemList
+from bluegreen.manifests.syntax.values import DocumentReader
+
+_KINDS = dict.fromkeys(("Rollout", "RolloutPolicy", "AnalysisTemplate", "ClusterAnalysisTemplate"))
+_KIND_IN_TEXT = re.compile(rf"""(?m)(?:^|[{{,]\s*)["']?kind["']?\s*:\s*["']?(?:{"|".join(_KINDS)})\b""")
+"""Recognizes one of `_KINDS` in a file that cannot be parsed."""
+
+
+@frozen
+class _Outline:
+    """What a file contains, read without validation.
+
+    - `objects`: the kind, namespace and name of each object.
+    - `words`: all string values outside `metadata`. They include the names of the objects that the file refers to.
+    - `has_own_kind`: whether the file has a Rollout, a RolloutPolicy or an analysis template.
+    - `has_canary`: whether it has a canary Rollout, which bluegreen rejects.
+    """
+
+    path: Path
+    objects: frozenset[tuple[str, str, str]]
+    words: frozenset[str]
+    has_own_kind: bool
+    has_canary: bool
+
+    def refers_to(self, other: _Outline) -> bool:
+        """Return True if this file mentions the name of an object in the other file."""
+        return any(name in self.words for _, _, name in other.objects if name)
+
+
+def manifest_groups(changed: Iterable[str]) -> list[tuple[str, ...]]:
+    """Return the sets of files to check, so that each changed manifest is checked with the files that it belongs to.
+
+    Files belong together if they are in the same directory, and one mentions the name of an object in another. Files
+    that declare the same object, such as `staging.yaml` and `production.yaml`, are alternatives and are never combined.
+
+    Files that have nothing to do with a rollout are left out, and so are Helm templates and kustomize patches. A path
+    that is not a regular file forms its own set, so that the reader lists the directory or reports the error.
+    """
+    groups = dict[tuple[str, ...], None]()
+    by_folder = dict[Path, set[Path]]()
+    for name in changed:
+        if os.path.isfile(name):
+            by_folder.setdefault(Path(name).parent, set()).add(Path(name))
+        else:
+            groups[name,] = None
+    for folder, paths in by_folder.items():
+        outlines = [_outline(path) for path in _candidates(folder, paths)]
+        counts = Counter(identity for outline in outlines for identity in outline.objects)
+        shared = [
+            outline
+            for outline in outlines
+            if not outline.has_canary and all(counts[identity] == 1 for identity in outline.objects)
+        ]
+        for outline in outlines:
+            if outline.has_own_kind and (outline.path in paths or not outline.has_canary):
+                group = _related(outline, shared)
+                if not paths.isdisjoint(group):
+                    groups[tuple(sorted(map(str, group)))] = None
+    return [group for group in groups if not any(set(group) < set(other) for other in groups)]
+
+
+def _candidates(folder: Path, changed: set[Path]) -> list[Path]:
+    """Return the changed files and their neighbours, except those that are only input for Helm or kustomize."""
+    absolute = Path(os.path.abspath(folder))
+    patches = set[str]()
+    for parent in (absolute, *absolute.parents):
+        if parent.name == "templates" and os.path.isfile(parent.parent / "Chart.yaml"):
+            return []
+        with suppress(OSError):
+            patches |= {os.path.normpath(parent / patch) for patch in kustomize_patches(parent)}
+    paths = set(changed)
+    with suppress(OSError):
+        paths |= {path for path in folder.iterdir() if path.suffix.lower() in SUFFIXES and os.path.isfile(path)}
+    return sorted(path for path in paths if str(absolute / path.name) not in patches)
+
+
+def _related(start: _Outline, others: Sequence[_Outline]) -> set[Path]:
+    group = [start]
+    paths = {start.path}
+    for member in group:  # grows during the loop
+        for other in others:
+            if other.path not in paths and (member.refers_to(other) or other.refers_to(member)):
+                group.append(other)
+                paths.add(other.path)
+    return paths
+
+
+def _outline(path: Path) -> _Outline:
+    problems = ProblemList()
+    objects = list[JSON]()
+    for source in from_paths([path], problems):
+        reader = DocumentReader(source, problems)
+        for root in documents(source, problems):
+            if isinstance(root, MapNode) and not reader.spent and (document := reader.document(root)):
+                items = document.value.get("items")
+                objects += items if isinstance(items, list) else [document.value]
+    objects = [obj for obj in objects if _text(obj, "kind") or _text(obj, "apiVersion")]
+    return _Outline(
+        path,
+        frozenset(
+            (_text(obj, "kind"), _text(obj, "metadata", "namespace"), _text(obj, "metadata", "name")) for obj in objects
+        ),
+        frozenset(word for obj in objects for key in obj if key != "metadata" for word in _strings(obj[key])),
+        has_own_kind=any(map(_is_own_kind, objects)) or (problems.failed and _mentions_own_kind(path)),
+        has_canary=any(_value(obj, "spec", "strategy", "canary") is not None for obj in objects),
+    )
+
+
+def _is_own_kind(obj: JSON) -> bool:
+    """Return True for a kind that bluegreen reads, also if the object's `kind` or `apiVersion` is wrong."""
+    kind = _text(obj, "kind")
+    version = _text(obj, "apiVersion")
+    if version.startswith("bluegreen.dev/") or _text(obj, "spec", "strategy", "blueGreen", "activeService"):
+        return True
+    if version.startswith("argoproj.io/"):
+        return kind != "AnalysisRun" and bool(nearest(kind, _KINDS))
+    return kind in _KINDS and "/" not in version
+
+
+def _mentions_own_kind(path: Path) -> bool:
+    try:
+        with path.open(encoding="utf-8", errors="replace") as file:
+            return bool(_KIND_IN_TEXT.search(file.read(FILE_BYTES_MAX)))
+    except OSError:
+        return True  # the reader reports the error
+
+
+def _value(value: JSON, *path: str) -> JSON:
+    for key in path:
+        value = value.get(key) if isinstance(value, dict) else None
+    return value
+
+
+def _text(value: JSON, *path: str) -> str:
+    text = _value(value, *path)
+    return text if isinstance(text, str) else ""
+
+
+def _strings(value: JSON) -> Iterator[str]:
+    if isinstance(value, str):
+        yield value
+    elif isinstance(value, dict | list):
+        for child in value.values() if isinstance(value, dict) else value:
+            yield from _strings(child)
