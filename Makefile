@@ -8,7 +8,7 @@ export PIP_DISABLE_PIP_VERSION_CHECK := 1
 unexport PYTHONDONTWRITEBYTECODE # the tests start hundreds of programs: each would compile all of it again
 BIN := .venv/bin
 READY := .venv/.ready
-SOURCES := $(wildcard bluegreen tests examples benchmarks)
+SOURCES := $(wildcard bluegreen tests examples benchmarks deploy/action)
 # Half of the tests wait, so there are more processes than processors. The tests of one file stay together, and each run
 # of pytest has a memory of its own.
 PROCESSES := $(shell expr 2 + $$(getconf _NPROCESSORS_ONLN))
@@ -45,7 +45,7 @@ searches: $(READY) ## property tests at full size, long searches and crash drill
 	@echo "== property tests and long searches"
 	@$(PYTEST) -n 4 -m "(search or property or hypothesis) and not (servers or cluster)"
 
-servers: $(READY) ## the tests with Prometheus, InfluxDB, Graphite, HAProxy, nginx, Traefik and Caddy, from Debian and conda-forge
+servers: $(READY) ## the tests with Prometheus, InfluxDB, Graphite, HAProxy, nginx, Traefik, Caddy and actionlint, from Debian and conda-forge
 	@.ci/debian
 	@$(BIN)/python -m tests.cluster.conda
 	@echo "== tests with servers from Debian and conda-forge"

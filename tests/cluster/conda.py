@@ -1,4 +1,4 @@
-"""Programs that tests take from conda-forge, because Debian has no build of them that is new enough.
+"""Programs that tests take from conda-forge, because Debian has no build of them, or none that is new enough.
 
     python -m tests.cluster.conda [PROGRAM ...]    install these programs, or all, once, into the user's cache
 
@@ -23,6 +23,7 @@ from tests.cluster.programs import Missing, kept, once
 from tests.cluster.skipping import skipping
 
 PACKAGES: Final[Mapping[str, tuple[str, str]]] = {
+    "actionlint": ("actionlint=1.7.12", "bin/actionlint"),
     "caddy": ("caddy=2.11.2", "bin/caddy"),  # the oldest version that the local backend supports
     "nginx": ("nginx=1.31.1", "sbin/nginx"),  # bin/nginx is a wrapper script that adds options
     "traefik": ("traefik=3.7.1", "bin/traefik"),
