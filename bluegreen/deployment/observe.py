@@ -1,0 +1,33 @@
+"""Observes a rollout without changing it, and computes what its engine would decide next."""
+
+from __future__ import annotations
+
+from bluegreen.core.spec import Rollout
+from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.engine.clock import Clock
+from bluegreen.engine.job.state import RolloutState
+from bluegreen.engine.observation import WorldReader
+from bluegreen.engine.tasks import Tasks
+from bluegreen.ports import Backend
+
+
+class RolloutReader:
+    """Observes one rollout repeatedly over an open backend connection."""
+
+    def __init__(self, handle: RolloutHandle, rollout: Rollout, backend: Backend) -> None:
+        self._handle = handle
+        self._clock = Clock()
+        self._world = WorldReader(rollout, backend, self._clock, Tasks(backend, self._clock, lambda _outcome: None))
+
+    async def read(self) -> RolloutState:
+        """Observe the rollout once, and return its state. An error while loading the record is raised to the caller."""
+        observation = await self._world.observe()
+        driver = await self._handle.driver()
+        return RolloutState(observation, self._clock.now(), driver)
+
+
+async def read_state(handle: RolloutHandle) -> RolloutState:
+    """Connect to the rollout's backend and observe the rollout once."""
+    rollout = await handle.declared()
+    async with handle.connect(rollout) as backend:
+        return await RolloutReader(handle, rollout, backend).read()
