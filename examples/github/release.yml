@@ -20,6 +20,7 @@ jobs:
         with:
           command: lint
           files: deploy/
+          namespace: shop
 
   release:
     if: github.event_name == 'push'

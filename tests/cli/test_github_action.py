@@ -93,10 +93,11 @@ def active_commands(log: str) -> list[str]:
 
 @pytest.mark.real
 def test_a_good_release_succeeds_and_a_bad_or_cancelled_one_is_rolled_back(runner: Runner, manifest: Manifest) -> None:
-    check = 'case $BLUEGREEN_IMAGE in *bad) echo "##[warning]text"; exit 1;; *slow) exec sleep 600;; esac'
-    hooks = {"afterPromotion": [{"name": "smoke", "command": ["sh", "-c", check]}]}
+    check = runner.workspace / "check.sh"
+    hooks = {"afterPromotion": [{"name": "smoke", "command": ["sh", str(check)]}]}
     files = manifest.write(policy={"hooks": hooks, "settleSeconds": 0})
 
+    check.write_text("")
     good = runner.run(files=files, name="shop", image="shop:good", until="healthy")
     assert (good.code, manifest.live(), active_commands(good.log)) == (0, "shop:good", []), good.log
     stable = good.outputs["stable-revision"]
@@ -104,6 +105,7 @@ def test_a_good_release_succeeds_and_a_bad_or_cancelled_one_is_rolled_back(runne
     assert stable
     assert stable in good.summary
 
+    check.write_text('echo "##[warning]text"; exit 1')
     bad = runner.run(files=files, image="shop:bad", reports="release.xml\n\nthe report.html\n", until="healthy")
     assert (bad.code, manifest.live()) == (Exit.DEGRADED, "shop:good"), bad.log
     assert bad.outputs == {"exit-code": "3", "phase": "Degraded", "stable-revision": stable}
@@ -113,6 +115,7 @@ def test_a_good_release_succeeds_and_a_bad_or_cancelled_one_is_rolled_back(runne
     assert JUnitXml.fromfile(str(runner.workspace / "release.xml")).failures
     assert (runner.workspace / "the report.html").exists()
 
+    check.write_text("exec sleep 600")
     process = runner.start("run", files=files, image="shop:slow", rollback_timeout="100")
     eventually(lambda: manifest.live() == "shop:slow")
     process.send_signal(signal.SIGINT)  # the runner signals only this process

@@ -166,7 +166,9 @@ def test_the_schema_has_the_fields_and_types_of_the_reader(version, kind, monkey
     spec = filled(SPECS[version, kind])
     spec.pop("defaultFor", None)  # a default policy has fewer fields
     path = tmp_path / "filled.yaml"
-    path.write_text(json.dumps({"apiVersion": version, "kind": kind, "metadata": {"name": "shop"}, "spec": spec}))
+    path.write_text(
+        json.dumps({"apiVersion": version, "kind": kind, "metadata": {"name": "shop"}, "spec": spec}, indent=1)
+    )
     with monkeypatch.context() as patch:
         for name, module in list(sys.modules.items()):
             if name.startswith("bluegreen.manifests") and vars(module).get("fields") is fields:

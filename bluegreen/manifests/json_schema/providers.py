@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from bluegreen.manifests.json_schema.kubernetes import job
-from bluegreen.manifests.json_schema.shapes import Schema, object_of, options_of, string, typed
+from bluegreen.manifests.json_schema.shapes import object_of, options_of, string, typed
 
 _HTTP: Final = {
     "headers": "Request headers, as a list of {key, value}.",
@@ -121,8 +121,5 @@ _PLUGIN: Final = object_of(
     {f"bluegreen/{name}": schema for name, schema in PROVIDER_TYPES.items()},
     others=_OTHER,
 )
-PROVIDER: Final[Schema] = {
-    **object_of("", {**PROVIDER_TYPES, "plugin": _PLUGIN}, others=_OTHER),
-    "minProperties": 1,
-    "maxProperties": 1,
-}
+PROVIDER: Final = object_of("", {**PROVIDER_TYPES, "plugin": _PLUGIN}, others=_OTHER)
+"""The schema of a metric's `provider`. It has no `maxProperties`, which would turn off completion in editors."""
