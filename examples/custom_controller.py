@@ -52,6 +52,7 @@ async def control(namespace: str) -> None:
                 name = shop["metadata"]["name"]
                 if name not in engines:
                     backend = await closing.enter_async_context(kubernetes.backend_for(rollout_of(shop), cluster))
+                    await closing.enter_async_context(backend.lease())  # Tells the CLI to only send its commands.
                     engines[name] = Engine(rollout_of(shop), backend)
                     await closing.enter_async_context(engines[name].tasks)  # Runs measurements and hooks for gates.
                 try:

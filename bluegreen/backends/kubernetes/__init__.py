@@ -27,33 +27,39 @@ The steps of a release
     `ConfigMapRecords` saves the record before each of these writes.
 
 The packages, from the bottom up: `client` (requests and credentials), `cache` (informers), `workloads` (ReplicaSets),
-then `routers` and `jobs`.
+then `routers` and `jobs`. The module `adapters` keeps them in step with each applied rollout.
 """
 
 from __future__ import annotations
 
+from collections import ChainMap
 from collections.abc import AsyncGenerator, Mapping, Sequence
-from contextlib import asynccontextmanager, suppress
-from typing import TYPE_CHECKING
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from typing import TYPE_CHECKING, Any, cast
 
 from attrs import frozen
 
 from bluegreen import deprecated_names
+from bluegreen.backends.kubernetes.adapters import Declarations, FollowedReplicaSets, open_routers
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import QPS, Api, RequestInterceptor
 from bluegreen.backends.kubernetes.client.api import connect as connect_api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
-from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, JOB, REPLICA_SET, ROLLOUT_LABEL, SERVICE, Object
+from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, JOB, REPLICA_SET, ROLLOUT_LABEL, SERVICE
 from bluegreen.backends.kubernetes.configmap_records import ConfigMapRecords, all_records, record_name
 from bluegreen.backends.kubernetes.jobs import JobMetric, Jobs
 from bluegreen.backends.kubernetes.lease import DriverLease
+from bluegreen.backends.kubernetes.owners import read_owner
 from bluegreen.backends.kubernetes.preflight import check, check_around, in_series
-from bluegreen.backends.kubernetes.routers.factory import routers_of
 from bluegreen.backends.kubernetes.secrets import KubernetesSecrets
+from bluegreen.backends.kubernetes.services import cluster_urls, reachable_urls, service_names
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.core.gates import Gate
 from bluegreen.core.spec import Rollout
-from bluegreen.ports import Backend, Hooks, MetricProvider, Records, Secrets
+from bluegreen.ports import Backend, Hooks, Records, Secrets
+
+if TYPE_CHECKING:
+    from kubernetes_asyncio.client import ApiClient
 
 __all__ = [
     "ConfigMapRecords",
@@ -87,16 +93,22 @@ async def connection(
     *,
     context: str | None = None,
     kubeconfig: str | None = None,
+    client: ApiClient | None = None,
     qps: float = QPS,
     burst: int | None = None,
     interceptor: RequestInterceptor | None = None,
 ) -> AsyncGenerator[Connection]:
     """Connect to the cluster of a kubeconfig context, or to the cluster that this process runs in.
 
+    To share your own `ApiClient` of `kubernetes_asyncio`, pass it as `client` instead of `context` and `kubeconfig`.
+    Requests then use its credentials, TLS settings and proxy. It stays open when the block exits.
+
     `qps` limits the requests per second, and `burst` is how many may be sent at once (None: twice `qps`). `interceptor`
     is called with each request and may reject it.
     """
-    opening = connect_api(context=context, kubeconfig=kubeconfig, qps=qps, burst=burst or 0, interceptor=interceptor)
+    opening = connect_api(
+        context=context, kubeconfig=kubeconfig, client=client, qps=qps, burst=burst or 0, interceptor=interceptor
+    )
     async with opening as api, Informers(api) as caches:
         yield Connection(api, caches)
 
@@ -107,15 +119,19 @@ async def connect(
     *,
     context: str | None = None,
     kubeconfig: str | None = None,
-    metrics: Mapping[str, MetricProvider] | None = None,
+    client: ApiClient | None = None,
+    owner: object = None,
+    metrics: Mapping[str, Any] | None = None,
     hooks: Hooks | None = None,
     secrets: Secrets | None = None,
     gates: Sequence[Gate] = (),
 ) -> AsyncGenerator[Backend]:
-    """Open a connection and yield a backend for one rollout. See `backend_for` for the arguments."""
+    """Open a connection and yield a backend for one rollout. See `connection` and `backend_for` for the arguments."""
     async with (
-        connection(context=context, kubeconfig=kubeconfig) as opened,
-        backend_for(rollout, opened, metrics=metrics, hooks=hooks, secrets=secrets, gates=gates) as backend,
+        connection(context=context, kubeconfig=kubeconfig, client=client) as opened,
+        backend_for(
+            rollout, opened, metrics=metrics, hooks=hooks, secrets=secrets, gates=gates, owner=owner
+        ) as backend,
     ):
         yield backend
 
@@ -125,39 +141,60 @@ async def backend_for(
     rollout: Rollout,
     opened: Connection,
     *,
-    metrics: Mapping[str, MetricProvider] | None = None,
+    metrics: Mapping[str, Any] | None = None,
     hooks: Hooks | None = None,
     secrets: Secrets | None = None,
     gates: Sequence[Gate] = (),
     records: Records | None = None,
-    owner: Object | None = None,
+    owner: object = None,
     drive: bool = True,
 ) -> AsyncGenerator[Backend]:
     """Yield the backend for one rollout. `opened` is the cluster connection, which other rollouts may share.
 
-    Set `drive` to True if this process runs the rollout. Whenever the backend reads the ReplicaSets, it then also
-    brings their labels and annotations up to date. Set it to False to only observe.
-    Reading then changes nothing, and the result includes the addresses of all replicas.
+    The backend has every installed metric provider, and `metrics` adds or replaces providers by name. By default,
+    `hooks` runs Jobs and webhooks, `secrets` reads the cluster's Secrets, and `records` uses a ConfigMap. `gates` are
+    custom gates in addition to `rollout.gates`.
 
-    By default, `hooks` runs only Jobs, `secrets` reads the cluster's Secrets, and `records` uses a ConfigMap. `gates`
-    are custom gates written in Python. `owner` becomes the ReplicaSets' owner reference.
+    Opening the backend creates nothing. `Engine.apply` creates the missing Services in `rollout.services`, and a
+    running `Engine` holds the rollout's Lease when it can.
 
-    Raises `SpecError`, listing every problem, if the rollout's routers are misconfigured.
+    `owner` is a Kubernetes object, as a mapping or as a model object of the client. Deleting it deletes the rollout's
+    ReplicaSets, record, Lease and hook Jobs, and the Services that `apply` created.
+
+    Set `drive` to False if this process only observes the rollout and sends commands. The backend then opens no metric
+    providers and runs no webhooks. It does not update the ReplicaSets' labels and annotations when it reads them, and
+    it reports the addresses of all replicas.
+
+    Raises `SpecError`, listing every problem, if the rollout's routers or the owner are invalid.
     """
     api = opened.api
     caches = opened.caches
+    name = rollout.name
+    owning = None if owner is None else read_owner(owner, rollout.namespace)
     secrets = secrets or KubernetesSecrets(api, rollout.namespace)
-    routers = routers_of(rollout, api, caches, secrets)
-    records = records or ConfigMapRecords(api, caches, rollout.name, rollout.namespace, gates)
-    hooks = hooks or Jobs(api, caches, rollout)
-    workloads = ReplicaSets(api, caches, rollout, owner=owner, drives=drive, addressed=not drive)
-    try:
-        yield Backend(workloads, routers, records, {} if metrics is None else metrics, hooks, secrets)
-    finally:
-        for router in routers:
-            if close := getattr(router, "close", None):
-                with suppress(Exception):
-                    await close()
+    records = records or ConfigMapRecords(api, caches, name, rollout.namespace, (*rollout.gates, *gates), owner=owning)
+    runner = hooks or Jobs(api, caches, rollout, owner=owning)
+    declarations = Declarations(api, rollout, records, owning, drives=drive)
+    workloads = FollowedReplicaSets(api, caches, rollout, owner=owning, drives=drive, addressed=not drive)
+    workloads.follow = declarations.follow
+    lease = DriverLease(api, name, rollout.namespace, owner=owning).held_when_free
+    providers = {} if metrics is None else metrics
+    async with AsyncExitStack() as stack:
+        opening = open_routers(rollout, api, caches, secrets, declarations.service_routers)
+        routers = await stack.enter_async_context(opening)
+        if drive:
+            from bluegreen.hooks import with_webhooks  # commands that only read must start quickly
+            from bluegreen.metrics import connect as connect_metrics
+
+            if hooks is None:
+                runner = await stack.enter_async_context(with_webhooks("job", runner))
+            replicas = ReplicaSets(api, caches, rollout, owner=owning, drives=False, addressed=True)
+            own = ChainMap(cast("dict[str, Any]", providers), {"job": JobMetric(api, caches, rollout)})
+            measuring = connect_metrics(rollout, replicas, services={}, own=own)
+            providers = declarations.providers = await stack.enter_async_context(measuring)
+        yield Backend(
+            workloads, routers, records, providers, runner, secrets, prepare=declarations.prepare, lease=lease
+        )
 
 
 async def addresses(opened: Connection, rollout: Rollout) -> dict[str, str]:
@@ -165,14 +202,7 @@ async def addresses(opened: Connection, rollout: Rollout) -> dict[str, str]:
 
     The address comes from `policy.local.listen`, or else is the cluster IP, which is reachable only in the cluster.
     """
-    urls = dict[str, str]()
-    for name in filter(None, (rollout.strategy.active_service, rollout.strategy.preview_service)):
-        with suppress(NotFound):
-            spec = (await opened.api.get(SERVICE, rollout.namespace, name))["spec"]
-            host = spec.get("clusterIP", "None")
-            if host != "None" and spec.get("ports"):
-                urls[name] = f"http://{f'[{host}]' if ':' in host else host}:{spec['ports'][0]['port']}"
-    return urls | {name: f"http://{address}" for name, address in rollout.policy.local.listen.items()}
+    return reachable_urls(rollout, await cluster_urls(opened.api, rollout.namespace, service_names(rollout)))
 
 
 async def delete(opened: Connection, rollout: str, namespace: str) -> None:

@@ -7,15 +7,16 @@ from typing import Any, Final
 
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.errors import AlreadyExists, NotFound
-from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, MANAGER, new_write
+from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound, Refused
+from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, MANAGER, Object, new_write
+from bluegreen.backends.kubernetes.owners import controller_of, discard, is_left_over, owned_by
 from bluegreen.backends.kubernetes.workloads.revisions import MANAGED_BY
 from bluegreen.backends.last_observed import LastObserved
 from bluegreen.codec import dump_record, dump_rollout, load_record, load_rollout
 from bluegreen.core.gates import Gate
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
-from bluegreen.errors import Conflict, PermanentBackendError, RecordConflict, RecordDamaged
+from bluegreen.errors import BackendError, Conflict, PermanentBackendError, RecordConflict, RecordDamaged
 from bluegreen.ports import Stored
 
 RECORD_LABEL: Final = "bluegreen.dev/record"
@@ -34,9 +35,28 @@ class ConfigMapRecords:
     Concurrent saves are detected by the ConfigMap's resourceVersion, which never repeats, even if the ConfigMap is
     recreated. The ConfigMap also stores the Rollout. If that refers to custom gates written in Python, pass them as
     `gates`.
+
+    `owner`, if given, owns the ConfigMap. A record of an earlier object with the owner's name is ignored and replaced.
     """
 
-    def __init__(self, api: Api, caches: Informers, rollout: str, namespace: str, gates: Sequence[Gate] = ()) -> None:
+    def __init__(
+        self,
+        api: Api,
+        caches: Informers,
+        rollout: str,
+        namespace: str,
+        gates: Sequence[Gate] = (),
+        *,
+        owner: Object | None = None,
+    ) -> None:
+        self._owner = owner
+        self._has_owned = False
+        """Whether the ConfigMap has belonged to `owner`. If another owner appears later, that one is the successor."""
+        self._left_over: Object | None = None
+        """The ConfigMap as it was last loaded, if it belongs to the owner's predecessor."""
+        self._adoption: dict[str, Any] = {}
+        """The metadata that the next save adds, if the ConfigMap has no owner yet."""
+        self._may_adopt = True
         self._api = api
         self._caches = caches
         self._rollout = rollout
@@ -51,7 +71,7 @@ class ConfigMapRecords:
         configmaps, seen = await self._api.list(CONFIG_MAP, self._namespace, fields=f"metadata.name={self._name}")
         version = configmaps[0]["metadata"]["resourceVersion"] if configmaps else _NO_VERSION
         self._seen.observe((version, seen))
-        if not configmaps:
+        if not configmaps or not self._is_own(configmaps[0]):
             return Stored(version)
         texts = configmaps[0].get("data") or {}
         if not {"record", "rollout"} <= set(texts):
@@ -61,7 +81,7 @@ class ConfigMapRecords:
             )
         record = load_record(texts["record"]) if texts["record"] != _NULL else None
         rollout = load_rollout(texts["rollout"], self._gates) if texts["rollout"] != _NULL else None
-        return Stored(version, record, rollout)
+        return Stored(version, record, rollout, unsaved=bool(self._adoption) and record is not None)
 
     async def save(self, record: Record | None, rollout: Rollout | None, *, if_version: str) -> str:
         data = {
@@ -69,16 +89,14 @@ class ConfigMapRecords:
             "rollout": dump_rollout(rollout) if rollout else _NULL,
         }
         self._check_size(data)
-        annotations = new_write()
+        left_over = self._left_over
         try:
             if if_version == _NO_VERSION:
-                labels = {RECORD_LABEL: self._rollout, MANAGED_BY: MANAGER}
-                metadata: dict[str, Any] = {"name": self._name, "labels": labels, "annotations": annotations}
-                saved = await self._api.create(CONFIG_MAP, self._namespace, {"metadata": metadata, "data": data})
+                saved = await self._create(data)
+            elif left_over is not None and left_over["metadata"]["resourceVersion"] == if_version:
+                saved = await self._replace(left_over, data)
             else:
-                metadata = {"resourceVersion": if_version, "annotations": annotations}
-                body = {"metadata": metadata, "data": data}
-                saved = await self._api.patch(CONFIG_MAP, self._namespace, self._name, body)
+                saved = await self._update(data, if_version)
         except (Conflict, AlreadyExists, NotFound) as error:
             raise RecordConflict("another process saved the record after it was read") from error
         version: str = saved["metadata"]["resourceVersion"]
@@ -89,6 +107,59 @@ class ConfigMapRecords:
     async def changed(self) -> None:
         """Wait until another process has written the record's ConfigMap."""
         await self._caches.newer(CONFIG_MAP, self._namespace, self._seen.wait()[1], name=self._name)
+
+    def _is_own(self, configmap: Object) -> bool:
+        """Return False if the ConfigMap belongs to the owner's predecessor. Raises if any other object owns it."""
+        self._left_over = None
+        self._adoption = {}
+        if self._owner is None:
+            return True
+        controller = controller_of(configmap)
+        if controller is None:
+            self._adoption = owned_by(self._owner, configmap) if self._may_adopt else {}
+            return True
+        if controller["uid"] == self._owner["metadata"]["uid"]:
+            self._has_owned = True
+            return True
+        where = f"ConfigMap {self._namespace}/{self._name}, which stores the rollout's state,"
+        other = f"{controller['kind']} {controller['name']}"
+        if not is_left_over(configmap, self._owner):
+            raise BackendError(f"{where} belongs to {other}: delete that object, or give this rollout another name")
+        if self._has_owned:
+            remedy = "stop this engine, and open a new backend with the new object as its owner"
+            raise PermanentBackendError(f"{where} belongs to a newer {other}", remedy=remedy)
+        self._left_over = configmap
+        return False
+
+    async def _create(self, data: dict[str, str]) -> Object:
+        labels = {RECORD_LABEL: self._rollout, MANAGED_BY: MANAGER}
+        metadata = {"name": self._name, "labels": labels, "annotations": new_write(), **owned_by(self._owner)}
+        created = await self._api.create(CONFIG_MAP, self._namespace, {"metadata": metadata, "data": data})
+        self._has_owned = True
+        return created
+
+    async def _replace(self, left_over: Object, data: dict[str, str]) -> Object:
+        """Create a new ConfigMap instead of reusing the old one, which the garbage collector is about to delete."""
+        await discard(self._api, CONFIG_MAP, left_over)
+        try:
+            return await self._create(data)
+        except AlreadyExists:
+            if is_left_over(await self._api.get(CONFIG_MAP, self._namespace, self._name), self._owner):
+                message = f"ConfigMap {self._namespace}/{self._name} is being deleted, and will be recreated"
+                raise BackendError(message, retry_after_s=1) from None
+            raise
+
+    async def _update(self, data: dict[str, str], version: str) -> Object:
+        adoption = self._adoption
+        body = {"metadata": {"resourceVersion": version, "annotations": new_write(), **adoption}, "data": data}
+        try:
+            return await self._api.patch(CONFIG_MAP, self._namespace, self._name, body)
+        except (Forbidden, Refused):
+            if not adoption:
+                raise
+        self._may_adopt = False  # some clusters let only an account that may delete an object change its owners
+        self._adoption = {}
+        return await self._update(data, version)
 
     def _check_size(self, data: dict[str, str]) -> None:
         sizes = {name: len(text.encode()) for name, text in data.items()}

@@ -8,21 +8,33 @@ from __future__ import annotations
 
 import asyncio
 import getpass
+import logging
 import os
 import socket
-from collections.abc import AsyncGenerator
-from contextlib import asynccontextmanager, suppress
+from collections import Counter
+from collections.abc import AsyncGenerator, Generator
+from contextlib import asynccontextmanager, contextmanager, suppress
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final
 
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.errors import AlreadyExists, NotFound
+from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound, Refused
 from bluegreen.backends.kubernetes.client.kinds import LEASE, Object
-from bluegreen.errors import BackendError, Conflict, DriverBusy
+from bluegreen.backends.kubernetes.owners import owned_by
+from bluegreen.errors import BackendError, BluegreenError, Conflict, DriverBusy
 
 LASTS_S: Final = 15
 RENEW_S: Final = 4.0
 RELEASE_TRIES: Final = 3
+RELEASE_S: Final = 2.0
+"""Seconds that a stopping engine spends on releasing its Lease. After that, the Lease is left to expire."""
+FORBIDDEN_RETRY_S: Final = 60.0
+log = logging.getLogger("bluegreen")
+
+_required = Counter[tuple[str, str, str]]()
+"""How many `held` blocks this process has open, by API server, namespace and Lease name."""
+_wanted = Counter[tuple[str, str, str]]()
+"""The same for `held_when_free`. All blocks share one holder identity, so only the last one releases the Lease."""
 
 
 def identity() -> str:
@@ -57,10 +69,12 @@ class DriverLease:
     """The Kubernetes Lease that a process holds while it runs one rollout.
 
     Each process judges expiry by its own clock. With clock skew, two processes may therefore both hold it for a while.
+    `owner`, if given, owns the Lease.
     """
 
-    def __init__(self, api: Api, rollout: str, namespace: str) -> None:
+    def __init__(self, api: Api, rollout: str, namespace: str, *, owner: Object | None = None) -> None:
         self._api = api
+        self._owner = owner
         self._rollout = rollout
         self._namespace = namespace
         self._name = f"bluegreen-{rollout}"
@@ -77,37 +91,97 @@ class DriverLease:
     @asynccontextmanager
     async def held(self) -> AsyncGenerator[None]:
         """Hold the Lease during the block. Raises `DriverBusy` if another process has it, or takes it meanwhile."""
-        version = await self._acquire()
+        with self._counted_in(_required):
+            version = await self._acquire()
         try:
-            async with asyncio.TaskGroup() as group:
-                renewing = group.create_task(self._renew(version), name=f"lease of {self._rollout}")
-                yield
-                renewing.cancel()
+            with self._counted_in(_required):
+                async with asyncio.TaskGroup() as group:
+                    renewing = group.create_task(self._renew(version), name=f"lease of {self._rollout}")
+                    yield
+                    renewing.cancel()
         except BaseExceptionGroup as errors:
             raise errors.exceptions[0] from None
         finally:
             with suppress(BackendError):
-                await release_lease(self._api, self._namespace, self._name, self._identity)
+                await self._release()
+
+    @asynccontextmanager
+    async def held_when_free(self) -> AsyncGenerator[None]:
+        """Hold the Lease during the block whenever no other process has it. Never raises, and never waits for it."""
+        done = asyncio.Event()
+        holding = asyncio.create_task(self._hold_until(done), name=f"lease of {self._rollout}")
+        try:
+            yield
+        finally:
+            done.set()
+            try:
+                await asyncio.wait([holding], timeout=RELEASE_S)
+            finally:
+                holding.cancel()
+
+    async def _hold_until(self, done: asyncio.Event) -> None:
+        """Keep taking or renewing the Lease, and release it once `done` is set.
+
+        A write is not cancelled for the release, because it could then be applied after the release.
+        """
+        with self._counted_in(_wanted):
+            while not done.is_set():
+                delay_s = RENEW_S
+                try:
+                    if not _required[self._key]:  # otherwise `held` renews it
+                        await self._acquire()
+                except Exception as error:
+                    delay_s = FORBIDDEN_RETRY_S if isinstance(error, Forbidden) else RENEW_S
+                    why = error if isinstance(error, BluegreenError) else type(error).__name__
+                    log.debug("continuing without Lease %s/%s: %s", self._namespace, self._name, why)
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(delay_s):
+                        await done.wait()
+        with suppress(Exception):
+            await self._release()
+
+    @property
+    def _key(self) -> tuple[str, str, str]:
+        return self._api.server, self._namespace, self._name
+
+    @contextmanager
+    def _counted_in(self, blocks: Counter[tuple[str, str, str]]) -> Generator[None]:
+        key = self._key
+        blocks[key] += 1
+        try:
+            yield
+        finally:
+            blocks[key] -= 1
+            if not blocks[key]:
+                del blocks[key]
+
+    async def _release(self) -> None:
+        if not _required[self._key] and not _wanted[self._key]:
+            await release_lease(self._api, self._namespace, self._name, self._identity)
 
     async def _acquire(self) -> str:
+        """Take or renew the Lease, and return its resourceVersion. Raises `DriverBusy` if another process has it."""
+        for _ in range(RELEASE_TRIES):  # a conflict may come from another block in this process
+            with suppress(AlreadyExists, Conflict):
+                return await self._try_to_acquire()
+        raise self._busy(await self.holder())
+
+    async def _try_to_acquire(self) -> str:
         try:
             lease = await self._api.get(LEASE, self._namespace, self._name)
         except NotFound:
-            with suppress(AlreadyExists):
-                created = await self._api.create(
-                    LEASE,
-                    self._namespace,
-                    {"metadata": {"name": self._name}, "spec": lease_spec(self._identity, LASTS_S)},
-                )
-                return str(created["metadata"]["resourceVersion"])
-            lease = await self._api.get(LEASE, self._namespace, self._name)
+            metadata = {"name": self._name, **owned_by(self._owner)}
+            body = {"metadata": metadata, "spec": lease_spec(self._identity, LASTS_S)}
+            return str((await self._api.create(LEASE, self._namespace, body))["metadata"]["resourceVersion"])
         holder = (lease.get("spec") or {}).get("holderIdentity")
         if holder and holder != self._identity and not _is_expired(lease["spec"]):
             raise self._busy(holder)
-        try:
-            return await self._write(lease["metadata"]["resourceVersion"])
-        except Conflict:
-            raise self._busy(await self.holder()) from None
+        version = lease["metadata"]["resourceVersion"]
+        owners = owned_by(self._owner, lease)
+        if owners and owners["ownerReferences"] != lease["metadata"].get("ownerReferences"):
+            with suppress(Forbidden, Refused):  # some clusters require the permission to delete it for this
+                return await self._write(version, **owners)
+        return await self._write(version)
 
     async def _renew(self, version: str) -> None:
         """Keep renewing the Lease. Raises `DriverBusy` if another process has taken it over.
@@ -126,8 +200,8 @@ class DriverLease:
             except BackendError:
                 continue
 
-    async def _write(self, version: str) -> str:
-        body = {"metadata": {"resourceVersion": version}, "spec": lease_spec(self._identity, LASTS_S)}
+    async def _write(self, version: str, **metadata: Any) -> str:
+        body = {"metadata": {"resourceVersion": version, **metadata}, "spec": lease_spec(self._identity, LASTS_S)}
         return str((await self._api.patch(LEASE, self._namespace, self._name, body))["metadata"]["resourceVersion"])
 
     def _busy(self, holder: str | None) -> DriverBusy:

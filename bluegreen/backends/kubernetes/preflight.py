@@ -83,11 +83,7 @@ _ROUTE_CHECKS: Final[Mapping[str, Callable[[RouterContext, _Named], list[Problem
 
 def check(rollout: Rollout) -> tuple[list[Problem], list[Problem]]:
     """Return the errors that prevent running the rollout in a cluster, and warnings about known risks there."""
-    problems = problems_of(rollout)
-    if len(rollout.name) > LABEL_MAX:
-        message = f"the name has {len(rollout.name)} characters, and the limit on Kubernetes is {LABEL_MAX}"
-        remedy = "use a shorter name: it becomes a label value on the rollout's objects"
-        problems.append(Problem(("metadata", "name"), message, remedy))
+    problems = errors_of(rollout)
     for index, hook in enumerate(rollout.policy.hooks):
         if hook.kind == "command":
             message = (
@@ -96,12 +92,21 @@ def check(rollout: Rollout) -> tuple[list[Problem], list[Problem]]:
             )
             remedy = "replace `command` with `job: {spec: ...}`, which runs in the cluster, or with `webhook`"
             problems.append(Problem(("spec", "policy", "hooks", index), message, remedy))
-    problems += _missing_images(rollout.template.get("spec") or {})
     warnings = [finding.problem for finding in warnings_of(Surroundings(rollout))]
     if rollout.restart_at is not None:
         message = "the CLI ignores this field: only the bluegreen controller can restart pods"
         warnings.append(Problem(("spec", "restartAt"), message, rule="ignored"))
     return problems, warnings
+
+
+def errors_of(rollout: Rollout) -> list[Problem]:
+    """Return the errors that prevent running the rollout in a cluster, whichever hook runner the backend has."""
+    problems = problems_of(rollout)
+    if len(rollout.name) > LABEL_MAX:
+        message = f"the name has {len(rollout.name)} characters, and the limit on Kubernetes is {LABEL_MAX}"
+        remedy = "use a shorter name: it becomes a label value on the rollout's objects"
+        problems.append(Problem(("metadata", "name"), message, remedy))
+    return problems + _missing_images(rollout.template.get("spec") or {})
 
 
 def check_around(rollout: Rollout, objects: Sequence[JSON]) -> tuple[list[Finding], list[Finding]]:

@@ -24,9 +24,11 @@ import asyncio
 import json
 import shutil
 from collections.abc import AsyncGenerator, Mapping, Sequence
-from contextlib import ExitStack, asynccontextmanager
+from contextlib import AsyncExitStack, ExitStack, asynccontextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
+
+from attrs import evolve
 
 from bluegreen import deprecated_names
 from bluegreen.backends.local.proxy import executable
@@ -45,7 +47,7 @@ from bluegreen.backends.local.workloads import LocalWorkloads
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.core.spec import revision_name as revision_of
 from bluegreen.errors import DriverBusy, Problem, SpecError
-from bluegreen.ports import Backend, Hooks, MetricProvider, Secrets
+from bluegreen.ports import Backend, Hooks, Secrets
 
 __all__ = [
     "HOOKS",
@@ -75,6 +77,7 @@ __all__ = [
 ]
 
 if TYPE_CHECKING:
+    from bluegreen.backends.local.preflight import LocalPlan
     from bluegreen.lint import Finding
 
 HOOKS = "hooks"
@@ -117,7 +120,7 @@ async def connect(
     *,
     state_dir: Path | str | None = None,
     drive: bool = True,
-    metrics: Mapping[str, MetricProvider] | None = None,
+    metrics: Mapping[str, Any] | None = None,
     hooks: Hooks | None = None,
     secrets: Secrets | None = None,
 ) -> AsyncGenerator[Backend]:
@@ -125,7 +128,10 @@ async def connect(
 
     If `drive` is True, this process becomes the rollout's only supervisor. It starts the proxy and supervises the
     replicas until the block exits, and then leaves them all running. If `drive` is False, the backend only observes the
-    rollout and reads and writes its record. `metrics`, `hooks` and `secrets` are passed to the `Backend` unchanged.
+    rollout and reads and writes its record.
+
+    A supervisor's backend has every installed metric provider, and `metrics` adds or replaces providers by name. Unless
+    you pass `hooks`, it runs command hooks and webhooks. To read secrets, pass `secrets=DirectorySecrets(directory)`.
 
     These errors are raised before anything is started:
 
@@ -140,28 +146,63 @@ async def connect(
             workloads, records, proxy = _open_state(location, rollout, cleanup)
             router = _make_router(rollout, workloads.store, proxy, drives=False)
             try:
-                yield Backend(workloads, (router,), records, metrics or {}, hooks, secrets)
+                providers = {} if metrics is None else metrics
+                yield Backend(workloads, (router,), records, providers, hooks, secrets, prepare=_refuse_unrunnable)
             finally:
                 await proxy.close()
             return
-        from bluegreen.backends.local import preflight, supervision
-
-        local_plan, findings = preflight.plan(rollout)
-        if local_plan is None or _replica_limit_problems(rollout):
-            raise SpecError([*findings.problems, *_replica_limit_problems(rollout)])
+        local_plan = _plan(rollout)
         await asyncio.to_thread(executable.choose, location.folder)  # fail before anything is created
         location.create()
         cleanup.enter_context(DriverLock(location))
         workloads, records, proxy = _open_state(location, rollout, cleanup)
         try:
-            listen = supervision.listen_addresses(rollout, local_plan)
-            trusted = rollout.policy.local.trusted_proxies
-            async with supervision.supervised(location, workloads.store, proxy, listen, trusted):
-                router = _make_router(rollout, workloads.store, proxy, drives=True)
-                probed = supervision.probed(router, rollout, local_plan)
-                yield Backend(workloads, (probed,), records, metrics or {}, hooks, secrets)
+            parts = Backend(workloads, (), records, {} if metrics is None else metrics, hooks, secrets)
+            async with _supervised(rollout, local_plan, location, workloads.store, proxy, parts) as backend:
+                yield backend
         finally:
             await proxy.close()
+
+
+@asynccontextmanager
+async def _supervised(
+    rollout: Rollout, local_plan: LocalPlan, location: Place, store: StateStore, proxy: Proxy, parts: Backend
+) -> AsyncGenerator[Backend]:
+    """Supervise the proxy and the replicas, and yield `parts` with the router, the metric providers and the hooks."""
+    from bluegreen import hooks, metrics
+    from bluegreen.backends.local import supervision
+
+    listen = supervision.listen_addresses(rollout, local_plan)
+    trusted = rollout.policy.local.trusted_proxies
+    async with AsyncExitStack() as stack:
+        await stack.enter_async_context(supervision.supervised(location, store, proxy, listen, trusted))
+        providers = await stack.enter_async_context(metrics.connect(rollout, parts.workloads, own=parts.metrics))
+        runner = parts.hooks or await stack.enter_async_context(hooks.connect(location.folder / HOOKS))
+        router = _make_router(rollout, store, proxy, drives=True)
+
+        async def prepare(applied: Rollout) -> None:
+            await supervision.move_preview(
+                proxy, listen, supervision.listen_addresses(applied, _plan(applied)), trusted
+            )
+            router.has_preview = bool(applied.strategy.preview_service)
+            providers.follow(applied, metrics.services_of(applied))
+
+        routers = (supervision.probed(router, rollout, local_plan),)
+        yield evolve(parts, routers=routers, metrics=providers, hooks=runner, prepare=prepare)
+
+
+def _plan(rollout: Rollout, lowest_port: int | None = None) -> LocalPlan:
+    """Return the settings for running the rollout on this machine. Raises `SpecError` if it cannot run here."""
+    from bluegreen.backends.local import preflight
+
+    local_plan, findings = preflight.plan(rollout, lowest_port=lowest_port)
+    if local_plan is None or _replica_limit_problems(rollout):
+        raise SpecError([*findings.problems, *_replica_limit_problems(rollout)])
+    return local_plan
+
+
+async def _refuse_unrunnable(rollout: Rollout) -> None:
+    _plan(rollout, lowest_port=1)  # the supervisor may have privileges that this process lacks
 
 
 async def delete(

@@ -38,7 +38,7 @@ class LocalRouter:
         self.name = name
         self._proxy = proxy
         self._revisions = revisions
-        self._has_preview = has_preview
+        self.has_preview = has_preview
         self._drives = drives
         self._seen = LastObserved[RouterState | None](None)
 
@@ -85,8 +85,8 @@ class LocalRouter:
         return RouterState(
             active=_shown(active),
             version=version,
-            preview=_shown(preview) if self._has_preview else None,
-            preview_version=preview_version if self._has_preview else None,
+            preview=_shown(preview) if self.has_preview else None,
+            preview_version=preview_version if self.has_preview else None,
             drained=not in_flight,
             in_flight=in_flight,
             note=active.what if isinstance(active, Foreign) else "",

@@ -11,7 +11,7 @@ import socket
 from collections.abc import AsyncGenerator, Mapping, Sequence
 from contextlib import asynccontextmanager
 
-from bluegreen.backends.local.preflight import LocalPlan, split_address
+from bluegreen.backends.local.preflight import LISTEN, LocalPlan, split_address
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.proxy.routes import MARKER_HEADER
 from bluegreen.backends.local.replicas.replicas import Supervisor
@@ -22,7 +22,7 @@ from bluegreen.backends.local.state.store import StateStore
 from bluegreen.backends.probed import Probed
 from bluegreen.core.snapshot import Slot
 from bluegreen.core.spec import Rollout
-from bluegreen.errors import PermanentBackendError
+from bluegreen.errors import PermanentBackendError, Problem, SpecError
 
 log = logging.getLogger("bluegreen")
 
@@ -48,6 +48,23 @@ async def supervised(
     finally:
         supervising.cancel()
         await asyncio.wait([supervising])
+
+
+async def move_preview(
+    proxy: Proxy, listen: dict[Slot, str], wanted: Mapping[Slot, str], trusted_proxies: Sequence[str]
+) -> None:
+    """Add, move or remove the running proxy's preview address, and update `listen`, which `supervised` was given.
+
+    Raises `SpecError` if the active address differs, and `PermanentBackendError` if the new address is in use.
+    """
+    if wanted[Slot.ACTIVE] != listen[Slot.ACTIVE]:
+        message = f"this backend was opened with the active Service on {listen[Slot.ACTIVE]}, not {wanted[Slot.ACTIVE]}"
+        raise SpecError([Problem(LISTEN, message, "open a new backend with this rollout, and apply it there")])
+    if wanted != listen:
+        _check_free({slot: address for slot, address in wanted.items() if address not in listen.values()})
+        await proxy.start(wanted, trusted_proxies)
+        listen.clear()
+        listen.update(wanted)
 
 
 def _log_failure(task: asyncio.Task[None]) -> None:

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Mapping
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from bluegreen import deprecated_names
 from bluegreen.backends.memory.objects import NEVER, revision_of
 from bluegreen.backends.memory.ports import MemoryRecords, MemoryRouter, MemoryWorkloads
 from bluegreen.backends.memory.world import World
 from bluegreen.core.spec import Rollout
-from bluegreen.ports import Backend, Hooks, MetricProvider, Secrets
+from bluegreen.ports import Backend, Hooks, Secrets
 
 __all__ = ["NEVER", "MemoryRecords", "MemoryRouter", "MemoryWorkloads", "World", "connect", "revision_of"]
 
@@ -21,7 +21,7 @@ async def connect(
     rollout: Rollout,
     *,
     world: World | None = None,
-    metrics: Mapping[str, MetricProvider] | None = None,
+    metrics: Mapping[str, Any] | None = None,
     hooks: Hooks | None = None,
     secrets: Secrets | None = None,
 ) -> AsyncGenerator[Backend]:
@@ -29,6 +29,9 @@ async def connect(
 
     `world` holds the simulated revisions, routers and record. Pass your own to inject faults or to share it between
     engines. By default a new one is created.
+
+    The backend simulates each of the rollout's routers. It sends no requests and runs no programs, so it has only the
+    metric providers in `metrics`, and runs hooks only through `hooks`.
     """
     yield backend_for(world or World(rollout), metrics=metrics, hooks=hooks, secrets=secrets)
 
@@ -36,7 +39,7 @@ async def connect(
 def backend_for(
     world: World,
     *,
-    metrics: Mapping[str, MetricProvider] | None = None,
+    metrics: Mapping[str, Any] | None = None,
     hooks: Hooks | None = None,
     secrets: Secrets | None = None,
 ) -> Backend:
@@ -45,7 +48,8 @@ def backend_for(
     It holds no resources, so it needs no `async with` block.
     """
     routers = tuple(MemoryRouter(world, name) for name in world.layers)
-    return Backend(MemoryWorkloads(world), routers, MemoryRecords(world), metrics or {}, hooks, secrets)
+    providers = {} if metrics is None else metrics
+    return Backend(MemoryWorkloads(world), routers, MemoryRecords(world), providers, hooks, secrets)
 
 
 if not TYPE_CHECKING:

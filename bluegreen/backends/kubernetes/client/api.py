@@ -34,6 +34,7 @@ from bluegreen.backends.kubernetes.client.responses import (
     read_object,
     read_text,
 )
+from bluegreen.backends.kubernetes.client.shared_client import shared
 from bluegreen.backends.kubernetes.client.transport import CONNECT_S, TIMEOUT_S, Transport
 from bluegreen.errors import BackendError
 
@@ -98,6 +99,11 @@ class Api:
         self._flow = FlowControl()
         self._limit = limit
         self._interceptor = interceptor or RequestInterceptor()
+
+    @property
+    def server(self) -> str:
+        """The API server's URL."""
+        return self._transport.server
 
     async def get(self, kind: Kind, namespace: str, name: str, part: str = "") -> Object:
         """Read one object from the API server. `part` names a subresource, such as `status`."""
@@ -295,6 +301,7 @@ async def connect(
     *,
     context: str | None = None,
     kubeconfig: str | None = None,
+    client: ApiClient | None = None,
     namespace: str | None = None,
     qps: float = QPS,
     burst: int = BURST,
@@ -304,12 +311,18 @@ async def connect(
 
     `namespace` overrides the context's namespace. `qps` limits the requests per second (0: no client-side limit), and
     `burst` is how many may be sent at once (0: twice `qps`). `interceptor` sees each request and may reject it.
+    `client` is used instead of a kubeconfig, and is left open.
 
     Raises `PermanentBackendError` if there is no usable kubeconfig, and `BackendError` if authentication fails.
     """
+    limit = RateLimiter(qps, burst or math.ceil(2 * qps)) if qps else None
+    if client is not None:
+        if context is not None or kubeconfig is not None:
+            raise TypeError("a client already names its cluster: pass either client, or context and kubeconfig")
+        yield Api(shared(client), namespace or "default", limit=limit, interceptor=interceptor)
+        return
     login = Credentials(context, kubeconfig)
     transport = await login.transport()
-    limit = RateLimiter(qps, burst or math.ceil(2 * qps)) if qps else None
     try:
         yield Api(transport, namespace or login.namespace, login=login, limit=limit, interceptor=interceptor)
     finally:

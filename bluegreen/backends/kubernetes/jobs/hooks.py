@@ -18,6 +18,7 @@ from bluegreen.backends.kubernetes.client.errors import AlreadyExists, NotFound,
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, JOB, ROLLOUT_LABEL, Object
 from bluegreen.backends.kubernetes.jobs.completion import JobWatcher, log_tail
 from bluegreen.backends.kubernetes.jobs.manifest import check_job, job_object, name_part
+from bluegreen.backends.kubernetes.owners import controller_of, discard, is_left_over, owned_by
 from bluegreen.core.placeholders import unfilled
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, Rollout
@@ -34,14 +35,24 @@ class Jobs:
     """Runs one rollout's hooks of the kind `job` as Kubernetes Jobs. Implements the `Hooks` interface.
 
     A Job's name is derived from the hook run's idempotency key, so the Job can be found after a crash. Finished Jobs
-    get deleted, so `journal` (by default a `JobJournal`) remembers which ones were started.
+    get deleted, so `journal` (by default a `JobJournal`) remembers which ones were started. `owner`, if given, owns
+    the Jobs and the default journal.
     """
 
-    def __init__(self, api: Api, caches: Informers, rollout: Rollout, journal: Journal | None = None) -> None:
+    def __init__(
+        self,
+        api: Api,
+        caches: Informers,
+        rollout: Rollout,
+        journal: Journal | None = None,
+        *,
+        owner: Object | None = None,
+    ) -> None:
+        self._owner = owner
         self._api = api
         self._rollout = rollout
         self._watcher = JobWatcher(api, caches, rollout.namespace)
-        self._journal = journal or JobJournal(api, rollout.namespace, rollout.name)
+        self._journal = journal or JobJournal(api, rollout.namespace, rollout.name, owner)
 
     async def start(self, key: Key, hook: Mapping[str, JSON]) -> None:
         """Create the Job for this hook run, unless one was already created for the idempotency key `key`.
@@ -89,8 +100,8 @@ class Jobs:
             known = await self._journal.read()
             if name in known:
                 return True
-            with suppress(AlreadyExists):
-                await self._api.create(JOB, self._rollout.namespace, job)
+            if not await self._create_once(job):
+                return False
         except (PermanentBackendError, NotFound, OverQuota):
             raise
         except BackendError:
@@ -100,6 +111,22 @@ class Jobs:
         except BackendError as error:
             return error.permanent  # if the journal may not be written, the Job itself is the only record
         return True
+
+    async def _create_once(self, job: Object) -> bool:
+        """Create the Job unless it exists. Return False while a Job of the owner's predecessor has its name."""
+        namespace = self._rollout.namespace
+        metadata = {**job["metadata"], **owned_by(self._owner)}
+        with suppress(AlreadyExists):
+            await self._api.create(JOB, namespace, {**job, "metadata": metadata})
+            return True
+        if self._owner is None:
+            return True
+        with suppress(NotFound):
+            existing = await self._api.get(JOB, namespace, metadata["name"])
+            if not is_left_over(existing, self._owner):
+                return True
+            await discard(self._api, JOB, existing)
+        return False
 
     async def _outcome_without_job(self, key: Key) -> Outcome | None:
         name = self._name(key)
@@ -167,7 +194,8 @@ class JobJournal:
     It outlives the Jobs, which are deleted after their TTL or by an operator.
     """
 
-    def __init__(self, api: Api, namespace: str, rollout: str) -> None:
+    def __init__(self, api: Api, namespace: str, rollout: str, owner: Object | None = None) -> None:
+        self._owner = owner
         self._api = api
         self._namespace = namespace
         self._name = f"bluegreen.jobs-{rollout}"
@@ -179,12 +207,20 @@ class JobJournal:
         This creates the ConfigMap if necessary, so that a missing permission is reported before any Job starts.
         """
         try:
-            return dict((await self._api.get(CONFIG_MAP, self._namespace, self._name)).get("data") or {})
+            journal = await self._api.get(CONFIG_MAP, self._namespace, self._name)
         except NotFound:
-            body = {"metadata": {"name": self._name, "labels": self._labels}}
+            body = {"metadata": {"name": self._name, "labels": self._labels, **owned_by(self._owner)}}
             with suppress(AlreadyExists):
                 await self._api.create(CONFIG_MAP, self._namespace, body)
             return {}
+        if is_left_over(journal, self._owner):
+            await discard(self._api, CONFIG_MAP, journal)
+            raise BackendError(f"ConfigMap {self._namespace}/{self._name} is being deleted, and will be recreated")
+        if self._owner is not None and controller_of(journal) is None:
+            with suppress(BackendError):
+                adoption = {"metadata": owned_by(self._owner, journal)}
+                await self._api.patch(CONFIG_MAP, self._namespace, self._name, adoption)
+        return dict(journal.get("data") or {})
 
     async def add(self, name: str, known: Mapping[str, str]) -> None:
         """Record that the Job `name` has started. `known` holds the journal's current entries, as returned by `read`.

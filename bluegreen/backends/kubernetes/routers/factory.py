@@ -33,15 +33,24 @@ _OPTIONS: Final[Mapping[str, Callable[[RouterContext], object]]] = {
 }
 
 
-def routers_of(rollout: Rollout, api: Api, caches: Informers, secrets: Secrets | None = None) -> tuple[Router, ...]:
+def routers_of(
+    rollout: Rollout,
+    api: Api,
+    caches: Informers,
+    secrets: Secrets | None = None,
+    services: list[ServiceRouter] | None = None,
+) -> tuple[Router, ...]:
     """Create the routers that the rollout's policy lists, in the order in which a promotion switches them.
 
-    Raises one `SpecError` that lists every problem in the routers' options.
+    The `service` routers are also added to `services`, without their probes. Raises one `SpecError` that lists every
+    problem in the routers' options.
     """
     built_in = {kind: lambda context, maker=maker: maker(api, caches, context) for kind, maker in _BUILT_IN.items()}
     routers, problems = _make_all(rollout, built_in, secrets)
     if problems:
         raise SpecError(problems)
+    if services is not None:
+        services += [router for router in routers if isinstance(router, ServiceRouter)]
     probes = [spec.probe for spec in rollout.policy.routers]
     return tuple(Probed.of(router, probe) if probe else router for router, probe in zip(routers, probes, strict=True))
 

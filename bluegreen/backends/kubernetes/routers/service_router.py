@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Collection, Mapping
+from contextlib import suppress
 from typing import Final
 
 from bluegreen.backends.kubernetes.cache.informer import Informers, first_of
@@ -30,7 +31,7 @@ from bluegreen.backends.kubernetes.routers.service_selector import (
 from bluegreen.backends.last_observed import LastObserved
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import NOTHING, Foreign, Nothing, RouterState, Shown, Slot, Target
-from bluegreen.core.spec import RevisionId
+from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.errors import BackendError, Conflict, Problem, SpecError
 
 NO_VERSION: Final = ""
@@ -53,14 +54,27 @@ class ServiceRouter:
         self._api = api
         self._caches = caches
         self._rollout = layer.rollout
-        self._services = services_of(layer)
+        self._options = layer.options
+        self._services = self._declared = services_of(layer)
         self._versions = dict.fromkeys(self._services.values(), "0")
         """Each Service's resourceVersion, or for a missing Service the version at which it did not exist."""
         self._slices = ""
         """The version of the EndpointSlices if they lag behind the selector, and otherwise empty."""
         self._seen = LastObserved((self._versions, self._slices))
 
+    def follow(self, rollout: Rollout) -> None:
+        """Use the Services and selectors of a rollout that was applied after this router was created."""
+        if rollout is self._rollout:
+            return
+        with suppress(SpecError):
+            services = services_of(RouterContext(self.name, rollout, self._options))
+            self._rollout = rollout
+            self._declared = services
+
     async def observe(self) -> RouterState:
+        if self._services != self._declared:
+            self._services = self._declared
+            self._versions = dict.fromkeys(self._services.values(), "0")
         try:
             return await self._read_state()
         finally:

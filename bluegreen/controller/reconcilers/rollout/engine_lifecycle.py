@@ -13,15 +13,18 @@ from typing import Generic, TypeVar
 from bluegreen import hooks, metrics
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes import Connection, JobMetric, Jobs
+from bluegreen.backends.kubernetes.adapters import open_routers
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUTS, Object
 from bluegreen.backends.kubernetes.jobs import FindRun
+from bluegreen.backends.kubernetes.secrets import KubernetesSecrets
+from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.controller.reconcilers.rollout.job_annotations import JobAnnotations
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.engine import Engine
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import Observer
 from bluegreen.errors import PermanentBackendError
-from bluegreen.ports import MetricProvider, Records
+from bluegreen.ports import Backend, MetricProvider, Records
 
 T = TypeVar("T")
 
@@ -92,14 +95,18 @@ async def open_engine(
     strategy = rollout.strategy
     has_analysis = strategy.pre_promotion_analysis or strategy.post_promotion_analysis
     services = await kubernetes.addresses(connection, rollout) if has_analysis else {}
+    api = connection.api
+    caches = connection.caches
+    secrets = KubernetesSecrets(api, rollout.namespace)
+    workloads = ReplicaSets(api, caches, rollout, owner=owner)
+    read_only = ReplicaSets(api, caches, rollout, owner=owner, drives=False, addressed=True)
     async with (
         hooks.with_webhooks("job", jobs) as hook_runners,
-        kubernetes.backend_for(rollout, connection, owner=owner, drive=False) as read_only,
-        metrics.connect(rollout, read_only.workloads, services=services, own=restricted) as providers,
-        kubernetes.backend_for(
-            rollout, connection, metrics=providers, hooks=hook_runners, records=records, owner=owner
-        ) as backend,
+        metrics.connect(rollout, read_only, services=services, own=restricted) as providers,
+        open_routers(rollout, api, caches, secrets) as routers,
     ):
+        # Unlike `kubernetes.backend_for`, this backend creates no Services and takes no Lease.
+        backend = Backend(workloads, routers, records, providers, hook_runners, secrets)
         engine = Engine(rollout, backend, observers=observers, clock=clock)
         async with engine.tasks:
             yield engine

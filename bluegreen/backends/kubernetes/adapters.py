@@ -1,0 +1,100 @@
+"""Assembles the adapters of one rollout, and keeps them in step with the rollouts that are applied later."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator, Awaitable, Callable
+from contextlib import asynccontextmanager, suppress
+from typing import TYPE_CHECKING
+
+from attrs import evolve
+
+from bluegreen.backends.kubernetes.cache.informer import Informers
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import Object
+from bluegreen.backends.kubernetes.preflight import errors_of
+from bluegreen.backends.kubernetes.routers.factory import routers_of
+from bluegreen.backends.kubernetes.routers.service_router import ServiceRouter
+from bluegreen.backends.kubernetes.services import cluster_urls, create_missing, reachable_urls, service_names
+from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
+from bluegreen.core.snapshot import WorkloadsState
+from bluegreen.core.spec import Rollout
+from bluegreen.errors import BackendError, Problem, SpecError
+from bluegreen.ports import Records, Router, Secrets
+
+if TYPE_CHECKING:
+    from bluegreen.metrics import Providers
+
+
+@asynccontextmanager
+async def open_routers(
+    rollout: Rollout, api: Api, caches: Informers, secrets: Secrets, services: list[ServiceRouter] | None = None
+) -> AsyncGenerator[tuple[Router, ...]]:
+    """Yield the rollout's routers, and close them on exit. The `service` routers are also added to `services`."""
+    routers = routers_of(rollout, api, caches, secrets, services)
+    try:
+        yield routers
+    finally:
+        for router in routers:
+            if close := getattr(router, "close", None):
+                with suppress(Exception):
+                    await close()
+
+
+class FollowedReplicaSets(ReplicaSets):
+    """ReplicaSets that pass each rollout that they observe to `follow`, whichever process applied it."""
+
+    follow: Callable[[Rollout], Awaitable[None]]
+
+    async def observe(self, rollout: Rollout) -> WorkloadsState:
+        await self.follow(rollout)
+        return await super().observe(rollout)
+
+
+class Declarations:
+    """Prepares the cluster for each rollout that is applied, and updates the adapters that depend on it."""
+
+    def __init__(self, api: Api, rollout: Rollout, records: Records, owner: Object | None, *, drives: bool) -> None:
+        self.service_routers: list[ServiceRouter] = []
+        self.providers: Providers | None = None
+        self._api = api
+        self._first = rollout
+        self._records = records
+        self._owner = owner
+        self._drives = drives
+        self._urls: dict[str, str | None] = {}
+
+    async def prepare(self, rollout: Rollout) -> None:
+        """Create the rollout's missing Services. Raises `SpecError` if this backend cannot run the rollout."""
+        if problems := [*errors_of(rollout), *self._fixed_settings(rollout)]:
+            raise SpecError(problems)
+        await create_missing(self._api, rollout, self._records, self._owner)
+        self._urls = {}  # a recreated Service has another address
+
+    async def follow(self, rollout: Rollout) -> None:
+        """Give the rollout's Services to the routers, and their addresses to the metric providers."""
+        for router in self.service_routers:
+            router.follow(rollout)
+        if self.providers is not None and rollout.strategy.metrics:
+            unknown = [name for name in service_names(rollout) if name not in self._urls]
+            with suppress(BackendError):  # a rollback must not wait for this, and the next observation tries again
+                self._urls |= await cluster_urls(self._api, rollout.namespace, unknown)
+            self.providers.follow(rollout, reachable_urls(rollout, self._urls))
+
+    def _fixed_settings(self, rollout: Rollout) -> list[Problem]:
+        """Return a problem for each changed setting that the backend reads only when it is opened."""
+        first = self._first
+        remedy = "open a new backend with this rollout, and apply it there"
+        if rollout.namespace != first.namespace:
+            message = f"this backend was opened for namespace {first.namespace}, not {rollout.namespace}"
+            return [Problem(("metadata", "namespace"), message, remedy)]
+        if self._drives and _routing(rollout) != _routing(first):
+            message = "the routers differ from those that this backend was opened with"
+            return [Problem(("spec", "policy", "routers"), message, remedy)]
+        return []
+
+
+def _routing(rollout: Rollout) -> object:
+    """Return the settings that the routers are created from. Only a `service` router follows later Services."""
+    routers = [evolve(router, probe=None) for router in rollout.policy.routers]
+    follows = all(router.kind == "service" for router in routers)
+    return routers, follows or bool(rollout.strategy.preview_service)

@@ -1,0 +1,99 @@
+"""Creates a rollout's missing Services, and looks up their addresses."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import Any
+
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, SERVICE, Object, labels_of
+from bluegreen.backends.kubernetes.owners import discard, is_left_over, owned_by
+from bluegreen.core.spec import Rollout, Service
+from bluegreen.errors import BackendError
+from bluegreen.ports import Records
+
+log = logging.getLogger("bluegreen")
+
+
+async def create_missing(api: Api, rollout: Rollout, records: Records, owner: Object | None) -> None:
+    """Create the Services in `rollout.services` that do not exist. Existing Services are not changed.
+
+    Without permission, this logs a warning. The router reports the missing Service, and continues once it exists.
+    """
+    namespace = rollout.namespace
+    for service in rollout.services:
+        try:
+            if await _is_missing(api, namespace, service.name, owner):
+                await _create(api, rollout, service, records, owner)
+        except Forbidden as error:
+            log.warning("cannot make sure that Service %s/%s exists: %s", namespace, service.name, error)
+
+
+async def _is_missing(api: Api, namespace: str, name: str, owner: Object | None) -> bool:
+    try:
+        existing = await api.get(SERVICE, namespace, name)
+        if not is_left_over(existing, owner):
+            return False
+        await discard(api, SERVICE, existing)
+        if not is_left_over(await api.get(SERVICE, namespace, name), owner):
+            return False
+    except NotFound:
+        return True
+    raise BackendError(f"Service {namespace}/{name} is being deleted, and will be recreated", retry_after_s=1)
+
+
+async def _create(api: Api, rollout: Rollout, service: Service, records: Records, owner: Object | None) -> None:
+    metadata, spec = _declared(service)
+    if not spec.get("ports") and spec.get("clusterIP") != "None":
+        return  # Kubernetes would reject it, so it only describes a Service that somebody else creates
+    selector = dict(service.selector or labels_of(rollout.template))
+    if service.name == rollout.strategy.active_service:
+        record = (await records.load()).record
+        if record is not None and record.stable is not None:  # otherwise an untested preview would get live traffic
+            selector[HASH_LABEL] = record.stable
+    body = {"metadata": {**metadata, **owned_by(owner)}, "spec": {**spec, "selector": selector}}
+    with suppress(AlreadyExists):
+        await api.create(SERVICE, rollout.namespace, body)
+        log.info("created Service %s/%s", rollout.namespace, service.name)
+
+
+def _declared(service: Service) -> tuple[dict[str, Any], dict[str, Any]]:
+    """Return the metadata and the spec of a new Service. Fields that another cluster assigned are left out."""
+    if service.manifest is None:
+        ports = [
+            {"name": port.name, "port": port.port, "targetPort": port.target_port, "protocol": port.protocol}
+            for port in service.ports
+        ]
+        return {"name": service.name}, {"ports": ports}
+    metadata = service.manifest["metadata"]
+    spec = dict(service.manifest.get("spec") or {})
+    if "uid" in metadata and spec.get("clusterIP") != "None":
+        spec = {key: value for key, value in spec.items() if key not in ("clusterIP", "clusterIPs")}
+    return {key: metadata[key] for key in ("name", "labels", "annotations") if key in metadata}, spec
+
+
+def service_names(rollout: Rollout) -> tuple[str, ...]:
+    """Return the names of the active Service and, if there is one, the preview Service."""
+    return tuple(filter(None, (rollout.strategy.active_service, rollout.strategy.preview_service)))
+
+
+async def cluster_urls(api: Api, namespace: str, names: Iterable[str]) -> dict[str, str | None]:
+    """Return the base URL of each of these Services that exists. It is None if the Service has no cluster IP."""
+    urls = dict[str, str | None]()
+    for name in names:
+        with suppress(NotFound):
+            spec = (await api.get(SERVICE, namespace, name))["spec"]
+            host = spec.get("clusterIP", "None")
+            urls[name] = None
+            if host != "None" and spec.get("ports"):
+                urls[name] = f"http://{f'[{host}]' if ':' in host else host}:{spec['ports'][0]['port']}"
+    return urls
+
+
+def reachable_urls(rollout: Rollout, urls: dict[str, str | None]) -> dict[str, str]:
+    """Return the known `urls`, overridden by the addresses in the rollout's `policy.local.listen`."""
+    known = {name: url for name, url in urls.items() if url}
+    return known | {name: f"http://{address}" for name, address in rollout.policy.local.listen.items()}

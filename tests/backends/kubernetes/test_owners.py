@@ -1,0 +1,111 @@
+"""A rollout's objects are deleted with their owner, and a new owner with the same name starts afresh."""
+
+from pathlib import Path
+from types import MappingProxyType
+from typing import Any
+from uuid import uuid4
+
+import pytest
+from attrs import evolve
+from kubernetes_asyncio.client import V1ConfigMap, V1ObjectMeta
+
+from bluegreen import Engine, Healthy, Rollout
+from bluegreen.backends import kubernetes
+from bluegreen.backends.kubernetes import ConfigMapRecords, Connection
+from bluegreen.backends.kubernetes.cache.informer import Informers
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, JOB, LEASE, REPLICA_SET, SERVICE, Object
+from bluegreen.backends.kubernetes.owners import read_owner
+from bluegreen.core.spec import Hook, HookPoint
+from bluegreen.errors import BackendError, PermanentBackendError, SpecError
+from tests.backends.kubernetes.embedding import QUICK, declared, names_of
+from tests.backends.kubernetes.jobs.support import job, marking, times_run
+from tests.backends.kubernetes.shop import eventually
+
+KINDS = (CONFIG_MAP, JOB, LEASE, REPLICA_SET, SERVICE)
+
+
+def uncollected(name: str = "app") -> dict[str, Any]:
+    """Return a new owner of a kind that the cluster lacks, so that the garbage collector leaves its objects alone."""
+    return {"apiVersion": "unknown.example/v1", "kind": "App", "metadata": {"name": name, "uid": str(uuid4())}}
+
+
+def migrating(namespace: str, mark: Path, image: str = "shop:v1") -> Rollout:
+    hook = Hook("migrate", HookPoint.BEFORE_PREVIEW, "job", job(marking(mark)))
+    return declared(namespace, image, policy=evolve(QUICK, hooks=(hook,)))
+
+
+async def released(rollout: Rollout, opened: Connection, owner: Object | None) -> None:
+    async with kubernetes.backend_for(rollout, opened, owner=owner) as backend, Engine(rollout, backend) as engine:
+        await engine.apply(rollout)
+        await engine.wait_for(Healthy, timeout_s=60)
+
+
+def test_an_owner_is_a_mapping_or_a_model_object() -> None:
+    wanted = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "app", "uid": "1"}}
+    model = V1ConfigMap(api_version="v1", kind="ConfigMap", metadata=V1ObjectMeta(name="app", uid="1", namespace="a"))
+    assert read_owner(model, "a") == read_owner(MappingProxyType(wanted), "a") == wanted
+    with pytest.raises(SpecError, match="the owner is in namespace a and the rollout in b"):
+        read_owner(model, "b")
+    with pytest.raises(SpecError, match="the owner has no apiVersion, kind, uid"):
+        read_owner(V1ConfigMap(metadata=V1ObjectMeta(name="app")), "a")
+
+
+@pytest.mark.real
+@pytest.mark.cluster
+async def test_deleting_the_owner_deletes_everything_that_the_rollout_created(
+    api: Api, caches: Informers, namespace: str, tmp_path: Path
+) -> None:
+    owner = await api.create(CONFIG_MAP, namespace, {"metadata": {"name": "app"}})
+    await released(migrating(namespace, tmp_path / "runs"), Connection(api, caches), owner)
+    assert all([await names_of(api, kind, namespace) for kind in KINDS])
+    await api.delete(CONFIG_MAP, namespace, "app")
+
+    async def gone() -> bool:
+        return not any([await names_of(api, kind, namespace) for kind in KINDS])
+
+    await eventually(gone)
+
+
+@pytest.mark.real
+@pytest.mark.cluster
+async def test_a_recreated_owner_uses_nothing_that_its_predecessor_left(
+    api: Api, caches: Informers, namespace: str, tmp_path: Path
+) -> None:
+    opened = Connection(api, caches)
+    rollout = migrating(namespace, tmp_path / "runs")
+    old = uncollected()
+    new = uncollected()
+    await released(rollout, opened, old)
+    stale = ConfigMapRecords(api, caches, "shop", namespace, owner=old)
+    assert (await stale.load()).record is not None
+    async with kubernetes.backend_for(rollout, opened, owner=new) as backend:
+        assert (await backend.records.load()).record is None
+        assert (await backend.workloads.observe(rollout)).revisions == ()
+    for name in await names_of(api, REPLICA_SET, namespace):  # as the garbage collector would
+        await api.delete(REPLICA_SET, namespace, name)
+    await released(rollout, opened, new)
+    assert times_run(tmp_path / "runs") == 2
+    for kind in KINDS:
+        for name in await names_of(api, kind, namespace):
+            references = (await api.get(kind, namespace, name))["metadata"]["ownerReferences"]
+            assert [reference["uid"] for reference in references] == [new["metadata"]["uid"]], name
+    with pytest.raises(PermanentBackendError, match="belongs to a newer App app"):
+        await stale.load()
+    with pytest.raises(BackendError, match="belongs to App app"):
+        await ConfigMapRecords(api, caches, "shop", namespace, owner=uncollected("other")).load()
+
+
+@pytest.mark.real
+@pytest.mark.cluster
+async def test_a_record_without_an_owner_is_kept_and_adopted(api: Api, caches: Informers, namespace: str) -> None:
+    rollout = declared(namespace)
+    records = ConfigMapRecords(api, caches, "shop", namespace)
+    owner = uncollected()
+    await released(rollout, Connection(api, caches), None)
+    before = await api.get(CONFIG_MAP, namespace, "bluegreen-shop")
+    stable = (await records.load()).record.stable
+    await released(rollout, Connection(api, caches), owner)
+    after = await api.get(CONFIG_MAP, namespace, "bluegreen-shop")
+    assert (after["metadata"]["uid"], (await records.load()).record.stable) == (before["metadata"]["uid"], stable)
+    assert after["metadata"]["ownerReferences"][0]["uid"] == owner["metadata"]["uid"]
