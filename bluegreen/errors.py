@@ -16,7 +16,18 @@ from attrs import frozen
 
 
 class BluegreenError(Exception):
-    """The base class of all exceptions that this library raises deliberately."""
+    """The base class of all exceptions that this library raises deliberately. All of them can be pickled."""
+
+    def __reduce__(self) -> tuple[object, ...]:
+        # By default, unpickling calls the constructor with `args`. Those hold the finished message, not its arguments.
+        return _restore, (type(self), self.args), vars(self)
+
+
+def _restore(kind: type[BluegreenError], args: tuple[object, ...]) -> BluegreenError:
+    """Create an exception without calling its constructor. Pickles refer to this function by name."""
+    error = kind.__new__(kind)
+    error.args = args
+    return error
 
 
 @frozen
