@@ -126,13 +126,13 @@ class Trace:
 
     # Queries for testing policies. All times use the world's clock, not the engines' clocks.
 
-    def live(self, revision: RevisionId | None) -> timedelta:
+    def live(self, revision: RevisionId | str | None) -> timedelta:
         """Return the total time for which the revision had live traffic on any router, or zero if `revision` is None.
 
         `revision` may also be a display name such as `v2`. Raises `ValueError` if the trace has no such revision.
         """
         by_name = {name: revision_id for revision_id, name in self.names.items()}
-        target = by_name.get(str(revision), revision)
+        target = None if revision is None else by_name.get(revision, RevisionId(revision))
         recorded = {id for moment in self.moments for id in moment.truth.revisions} if target not in self.names else ()
         if target is not None and target not in self.names and target not in recorded:
             raise ValueError(f"unknown revision {revision}; the trace has: {', '.join(by_name or sorted(recorded))}")
