@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 from collections.abc import Callable, Iterable
+from contextlib import nullcontext, suppress
 from datetime import datetime, timedelta
+from types import TracebackType
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bluegreen.core.actions import Measure, RunHook
 from bluegreen.core.decide import Decision, decide
 from bluegreen.core.record import Healthy, Record
-from bluegreen.core.snapshot import Observed, Outcome
+from bluegreen.core.snapshot import ActionFailure, Observed, Outcome
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.act import Actor
 from bluegreen.engine.clock import Clock
@@ -30,13 +31,13 @@ from bluegreen.engine.events import (
     Transition,
 )
 from bluegreen.engine.observation import LOOK_TIMEOUT_S, Observation, WorldReader
+from bluegreen.engine.observers import EventDispatcher
+from bluegreen.engine.release_log import ReleaseLog
 from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
 from bluegreen.engine.waiting import wait_for_change, watched
 from bluegreen.errors import RecordConflict, RecordError, error_text
 from bluegreen.ports import Backend
-
-log = logging.getLogger("bluegreen")
 
 POLL_BUSY_S = 1.0
 """Polling interval, in seconds, while work is in progress on a backend that cannot be watched."""
@@ -113,6 +114,29 @@ class Step:
         return seen.value.template if isinstance(seen, Observed) else None
 
 
+@frozen
+class LastSeen:
+    """The record that an engine last read or saved, at `at_s` seconds of uptime, and the observation made with it."""
+
+    record: Record | None
+    at_s: float
+    observation: Observation | None
+
+
+class _ObservedTasks(Tasks):
+    """Tasks whose exit also waits for `async def` observers, so that callers of `step` need no second block."""
+
+    dispatcher: EventDispatcher
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        try:
+            await super().__aexit__(kind, error, trace)
+        finally:
+            await self.dispatcher.flush()
+
+
 class Driver:
     """Runs reconcile steps, keeps the latest one, and notifies coroutines that are waiting for a step."""
 
@@ -122,10 +146,12 @@ class Driver:
         self.last: Step | None = None
         self.failure: Exception | None = None
         self.last_error = ""
-        self.tasks = Tasks(backend, clock, self._task_finished)
+        self.last_seen: LastSeen | None = None
+        self.tasks = _ObservedTasks(backend, clock, self._task_finished)
+        self.dispatcher = self.tasks.dispatcher = EventDispatcher(observers)
         self.reader = WorldReader(rollout, backend, clock, self.tasks)
         self._actor = Actor(backend, clock, self.tasks, self.emit)
-        self._observers = tuple(observers)
+        self._log = ReleaseLog(rollout)
         self._unexpected = UnexpectedErrors()
         self.wake = asyncio.Event()
         self.missed_s = POLL_SETTLED_S
@@ -161,6 +187,7 @@ class Driver:
             self.tasks.require_entered()
         for what, error in decision.errors:
             self._unexpected.log(what, error)
+        self.saw(before, observation)
         self.emit(Decided(decision, now))
         saved_at_s = self.clock.uptime_s()
         saves = decision.record is not before or observation.stored.rollout is None or observation.stored.unsaved
@@ -195,12 +222,13 @@ class Driver:
             self.emit(SaveLost(conflict))
             raise
         self._version = version
-        self.saved(observation.stored.record, decision.record, version)
+        self.saved(observation.stored.record, decision.record, version, observation)
 
     async def run(self) -> None:
-        """Run steps until `stop` is called. A failed step is reported to the observers and retried."""
+        """Hold the backend's lease and run steps until `stop` is called. A failed step is reported and retried."""
         try:
-            await self._loop()
+            async with self.backend.lease() if self.backend.lease else nullcontext():
+                await self._loop()
         finally:
             async with self._stepped:
                 self.ended = True
@@ -274,6 +302,12 @@ class Driver:
         if self.failure:
             raise self.failure
 
+    async def stepped_after(self, done: int, timeout_s: float) -> None:
+        """Wait until a step after number `done` has completed, the loop has ended, or `timeout_s` seconds are over."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(timeout_s), self._stepped:
+                await self._stepped.wait_for(lambda: self.done != done or self.ended)
+
     async def included(self, seen: Callable[[Step], bool]) -> None:
         """Wait until a reconcile step that started after this call has completed, and `seen(step)` is true for it.
 
@@ -284,21 +318,29 @@ class Driver:
         while not self.ended and (self.done <= before or self.last is None or not seen(self.last)):
             await self.next()
 
-    # Notifying observers.
+    # Reporting.
 
-    def saved(self, before: Record | None, after: Record, version: str) -> None:
+    def troubles(self) -> tuple[ActionFailure, ...]:
+        """Return the actions that failed on their last try."""
+        return self._actor.troubles()
+
+    def saw(self, record: Record | None, observation: Observation | None = None) -> None:
+        """Remember the record that was just read or saved, for `Engine.stands`."""
+        self.last_seen = LastSeen(record, self.clock.uptime_s(), observation)
+
+    def saved(self, before: Record | None, after: Record, version: str, observation: Observation | None = None) -> None:
         """Tell the observers that the record was saved: emit a `Saved` event, and `Transition` if the phase changed."""
+        self.saw(after, observation)
+        self._log.on_saved(before, after)
         self.emit(Saved(after, version))
         if before is None or type(before.phase) is not type(after.phase):
             self.emit(Transition(before.phase if before else None, after.phase, self.clock.now()))
 
     def emit(self, event: Event) -> None:
-        """Send an event to every observer. An exception from an observer is logged and otherwise ignored."""
-        for observer in self._observers:
-            try:
-                observer(event)
-            except Exception:
-                log.exception("an observer callback raised an exception while handling an engine event; continuing")
+        """Add the rollout's name to an event, and send it to the log and to every observer."""
+        rollout = self.reader.rollout
+        self._log.on_event(event)
+        self.dispatcher.send(evolve(event, rollout_name=rollout.name, namespace=rollout.namespace))
 
     def _task_finished(self, outcome: Outcome) -> None:
         self.emit(Finished(outcome))

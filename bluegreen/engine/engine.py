@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable
+from collections.abc import AsyncGenerator, Callable, Iterable
 from datetime import datetime
 from difflib import get_close_matches
 from types import TracebackType
@@ -21,10 +21,12 @@ from bluegreen.engine.declaration import Declaration, declare, try_save
 from bluegreen.engine.draft import Draft
 from bluegreen.engine.driver import Driver, Step
 from bluegreen.engine.events import Observer
+from bluegreen.engine.status import StatusReader
 from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.validation import validate
 from bluegreen.errors import IllegalCommand, RolloutDegraded, WaitTimedOut
 from bluegreen.ports import Backend, Stored
+from bluegreen.views.rollout import RolloutView
 
 P = TypeVar("P", bound=Phase)
 Q = TypeVar("Q", bound=Phase)
@@ -41,6 +43,7 @@ class Engine:
     """Reconciles one rollout through a backend.
 
     `async with Engine(rollout, backend) as engine:` runs the reconcile loop in the background until the block ends.
+    While the loop runs, the engine holds the backend's lease if it can, so that the CLI does not reconcile too.
 
     If you have your own work queue, call `step()` yourself instead. If gates take measurements or run hooks, make those
     calls inside `async with engine.tasks:`.
@@ -48,7 +51,8 @@ class Engine:
     Commands such as `promote` also work if this engine is not reconciling. They are saved for the process that is.
 
     The `rollout` argument is used only while the backend has no stored rollout. Use `apply` to change the stored one.
-    `observers` receive an event for every observation, decision, save, action and error.
+    `observers` receive an event for every observation, decision, save, action and error. Progress is also logged to
+    the logger `bluegreen.release`, at the level INFO.
     """
 
     def __init__(
@@ -67,16 +71,22 @@ class Engine:
         self._driver = Driver(rollout, backend, observers, with_uptime(self.clock))
         self._driving: asyncio.Task[None] | None = None
         self._revisions: tuple[RevisionState, ...] = ()
-        self._phase: Phase | None = None
-        """The last phase that a `wait` call saw."""
+        self._status = StatusReader(self._driver, lambda: self._is_running)
         self._failed_at: datetime | None = None
         """When the declared revision became Degraded, if it already was at the last `apply`. Otherwise None."""
+
+    def __repr__(self) -> str:
+        seen = self._driver.last_seen
+        state = "running" if self._is_running else "not running"
+        phase = f", last seen {self._status.phase_of(seen)[0]}" if seen and seen.record else ""
+        return f"<{type(self).__name__} {self.rollout.namespace}/{self.rollout.name}: {state}{phase}>"
 
     @property
     def tasks(self) -> Tasks:
         """The manager of the background tasks that run measurements and hooks.
 
-        If you call `step` yourself instead of running the loop, do so inside `async with engine.tasks:`.
+        If you call `step` yourself instead of running the loop, do so inside `async with engine.tasks:`. The end of
+        that block also waits for `async def` observers.
         """
         return self._driver.tasks
 
@@ -122,7 +132,10 @@ class Engine:
         Raises `RecordConflict` if another process saved the record first, in which case no action ran. Errors from
         loading the record propagate.
         """
-        return await self._driver.step(draft)
+        step = await self._driver.step(draft)
+        if self._driver.dispatcher.busy:
+            await asyncio.sleep(0)  # a step may never suspend, so a loop of steps could starve the observers
+        return step
 
     # Commands.
 
@@ -266,7 +279,7 @@ class Engine:
             async with limit:
                 while True:
                     record, template = await self._read_state()
-                    last = self._phase = record.phase if record else None
+                    last = record.phase if record else None
                     if record is not None and template is not None and record.request is None:
                         result = reached(record) if record.current == template else None
                         failed = last if fails and isinstance(last, Degraded) and last.revision == template else None
@@ -293,17 +306,33 @@ class Engine:
         """
         return self._is_running and self._driver.done <= steps_before and isinstance(phase, Healthy | Degraded | Paused)
 
+    # Status.
+
+    async def status(self) -> RolloutView:
+        """Observe the rollout now, and return its status. Its `data()` is the output of `bluegreen get -o json`.
+
+        The engine need not be running. A router or the workloads that cannot be read are reported in the result.
+        Errors from loading the record propagate.
+        """
+        return await self._status.read()
+
+    def watch(self) -> AsyncGenerator[RolloutView]:
+        """Yield the rollout's status at once, and then whenever it changes, until you leave the `async for` loop.
+
+        A running engine checks after each reconcile step. Any other engine polls every second. Nothing is queued, so
+        a slow consumer gets the latest status and may miss a short phase. Use an observer to see every transition.
+
+        While the record cannot be loaded, the phase is `Unknown`. Raises `RecordError` or `PermanentBackendError` if
+        an operator must act.
+        """
+        return self._status.watch()
+
     def stands(self, phase: Phase | None = None) -> str:
-        """Describe the rollout's status in a sentence, using the last phase seen unless `phase` is given."""
-        phase = phase or self._phase
-        if phase is None and not self._is_running:
-            return (
-                "the rollout has no record yet, and no engine seems to be running: start one with `async with engine:`"
-            )
-        name = type(phase).__name__ if phase else "not started yet (it has no record)"
-        message = phase.message if phase else ""
-        error = f"; the last reconcile step failed: {self.last_error}" if self.last_error else ""
-        return f"the rollout is {name}" + (f": {message}" if message else "") + error
+        """Describe `phase` in a sentence, or else the status that this engine last read or saved.
+
+        This reads nothing, and the sentence gives its age if it may be out of date. Use `status` for the current state.
+        """
+        return self._status.sentence(phase)
 
     @property
     def last_error(self) -> str:
@@ -321,6 +350,7 @@ class Engine:
             self._revisions = seen.value.revisions if isinstance(seen, Observed) else self._revisions
             return (last.decision.record, last.template) if last else (None, None)
         stored = await self.backend.records.load()
+        self._driver.saw(stored.record)
         state = await self.backend.workloads.observe(stored.rollout or self.rollout)
         self._revisions = state.revisions
         return stored.record, state.template

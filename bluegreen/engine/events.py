@@ -6,7 +6,7 @@ from collections.abc import Callable
 from datetime import datetime
 from typing import TYPE_CHECKING, TypeAlias
 
-from attrs import frozen
+from attrs import field, frozen
 
 from bluegreen import deprecated_names
 from bluegreen.core.actions import Action
@@ -17,7 +17,17 @@ from bluegreen.core.spec import Rollout
 
 
 @frozen
-class SnapshotTaken:
+class _RolloutEvent:
+    """The fields that every event has. They are keyword-only, and are ignored when events are compared."""
+
+    rollout_name: str = field(default="", kw_only=True, eq=False)
+    """The name of the rollout whose engine sent the event."""
+    namespace: str = field(default="", kw_only=True, eq=False)
+    """The namespace of that rollout."""
+
+
+@frozen
+class SnapshotTaken(_RolloutEvent):
     """An event: the engine has loaded the record and observed the workloads and routers.
 
     `rollout` is the configuration that this reconcile step uses.
@@ -30,7 +40,7 @@ class SnapshotTaken:
 
 
 @frozen
-class Decided:
+class Decided(_RolloutEvent):
     """The engine made a decision from the latest snapshot. Nothing has been saved or executed yet."""
 
     decision: Decision
@@ -38,7 +48,7 @@ class Decided:
 
 
 @frozen
-class Saved:
+class Saved(_RolloutEvent):
     """An event: the engine saved the record, and starts the decision's actions next.
 
     It is also sent when a user's command, such as promote, is saved in the record.
@@ -49,28 +59,28 @@ class Saved:
 
 
 @frozen
-class SaveLost:
+class SaveLost(_RolloutEvent):
     """Another process saved the record first. The engine discards its decision and observes again."""
 
     error: Exception
 
 
 @frozen
-class Acting:
+class Acting(_RolloutEvent):
     """An event: the engine is starting an action, such as a traffic switch or a scale-up."""
 
     action: Action
 
 
 @frozen
-class Acted:
+class Acted(_RolloutEvent):
     """An event: the backend accepted an action, such as a traffic switch or a scale-up."""
 
     action: Action
 
 
 @frozen
-class Dropped:
+class Dropped(_RolloutEvent):
     """An action was skipped, either because it is in backoff after a failure, or because its decision is stale.
 
     `age_s` is the age of the decision, in seconds.
@@ -82,7 +92,7 @@ class Dropped:
 
 
 @frozen
-class Failed:
+class Failed(_RolloutEvent):
     """An event: something that the engine tried has failed, and will be retried in `retry_in_s` seconds.
 
     `what` describes the failed operation. `action` is the action that failed, such as a traffic switch. It is None if
@@ -96,14 +106,14 @@ class Failed:
 
 
 @frozen
-class Finished:
+class Finished(_RolloutEvent):
     """A measurement or hook finished. The engine keeps its result in memory until it has been saved in the record."""
 
     outcome: Outcome
 
 
 @frozen
-class Transition:
+class Transition(_RolloutEvent):
     """The rollout entered another phase, and the change was saved."""
 
     before: Phase | None
@@ -112,7 +122,7 @@ class Transition:
 
 
 @frozen
-class Resting:
+class Resting(_RolloutEvent):
     """The engine is idle until `until`, unless something changes earlier."""
 
     until: datetime
@@ -121,10 +131,13 @@ class Resting:
 Event: TypeAlias = (
     SnapshotTaken | Decided | Saved | SaveLost | Acting | Acted | Dropped | Failed | Finished | Transition | Resting
 )
-"""Any event that an engine sends to its observers."""
+"""Any event that an engine sends to its observers. Each has the fields `rollout_name` and `namespace`."""
 
-Observer: TypeAlias = Callable[[Event], None]
-"""A callback that is called synchronously with each event, in order. Its exceptions are logged and ignored."""
+Observer: TypeAlias = Callable[[Event], object]
+"""A callback that receives each event, in order. Its exceptions are logged and ignored.
+
+A plain function is called synchronously, and must return quickly. An `async def` function is awaited in the background.
+"""
 
 
 if not TYPE_CHECKING:

@@ -94,8 +94,13 @@ class RevisionView:
 
 @frozen
 class RolloutView:
-    """The state of one rollout at one point in time, for display.
+    """The state of one rollout at one point in time, as `bluegreen get` and `Engine.status` report it.
 
+    - `name` and `namespace` identify the rollout, and `at` is the time of the observation.
+    - `phase` is `Progressing`, `Paused`, `Promoting`, `Healthy`, `Degraded` or `Unknown`. It is not Healthy while
+      replicas are missing or a router cannot be read. `reason` and `message` explain it, and `since` is when it began.
+    - `stable` is the revision that was last promoted, and `previous` is the one that an abort would return to.
+    - `wanted` is the desired number of replicas. `troubles` lists the actions that this process is retrying.
     - `until` is the latest time at which the phase ends automatically, if known.
     - `gate` is the gate that the release is waiting for. `gates` are all gates evaluated so far in this attempt.
     - `declared` is the revision in the manifest. It becomes the `current` revision when its release starts.

@@ -19,6 +19,7 @@ from bluegreen.controller.status.parser import format_time
 from bluegreen.core import stored_text
 from bluegreen.core.json_values import printable
 from bluegreen.core.record import Degraded, Phase, Record
+from bluegreen.engine import release_log
 from bluegreen.engine.events import Event, Failed, Saved
 from bluegreen.errors import BluegreenError
 from bluegreen.views.attempts import pause_of
@@ -51,6 +52,7 @@ def start_logging(form: str = "text", stream: TextIO | None = None) -> None:
     root.handlers[:] = [handler]
     root.setLevel(logging.WARNING)
     log.setLevel(logging.INFO)
+    release_log.log.setLevel(logging.WARNING)  # `RolloutLogger` reports the same changes
 
 
 class RolloutLogger:

@@ -39,6 +39,7 @@ def log() -> Iterator[io.StringIO]:
     root.handlers[:] = before[0]
     root.setLevel(before[1])
     ours.setLevel(before[2])
+    logging.getLogger("bluegreen.release").setLevel(logging.NOTSET)
 
 
 def lines(log: io.StringIO) -> list[str]:
@@ -81,6 +82,11 @@ def test_a_release_is_the_lines_that_the_page_shows(log: io.StringIO) -> None:
 def test_what_a_person_has_to_know_is_a_line_that_says_why(scene: str, says: str, log: io.StringIO) -> None:
     asyncio.run(written(story(scene)))
     assert any(f"default/shop: {says}" in line for line in lines(log))
+
+
+def test_the_engine_does_not_repeat_the_lines_of_the_controller(log: io.StringIO) -> None:
+    story("somebody promotes")
+    assert lines(log) == []
 
 
 def test_as_json_it_is_an_object_a_line(log: io.StringIO) -> None:

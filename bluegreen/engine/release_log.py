@@ -1,0 +1,136 @@
+"""Logs the progress of a release to the logger `bluegreen.release`.
+
+Every line has the level INFO. Python prints warnings even if logging is not configured, so a higher level would repeat
+what the CLI and other callers already report.
+"""
+
+from __future__ import annotations
+
+import logging
+from contextlib import suppress
+from typing import Final
+
+from bluegreen.core.actions import Action, Point, Retire
+from bluegreen.core.gates import PROMOTION
+from bluegreen.core.json_values import printable
+from bluegreen.core.record import Degraded, Record
+from bluegreen.core.snapshot import Nothing, Observed, Slot, Snapshot
+from bluegreen.core.spec import Rollout
+from bluegreen.engine.act import action_text
+from bluegreen.engine.events import Acted, Event, Failed, SnapshotTaken
+from bluegreen.errors import BluegreenError, Conflict
+from bluegreen.views.analysis import gates_in
+from bluegreen.views.text import plural
+
+log = logging.getLogger("bluegreen.release")
+
+_BLANK_FIELDS: Final = dict.fromkeys(("revision", "phase", "previous_phase", "reason", "gate", "result", "router"), "")
+"""Every record has every field, so that a format string can use any of them."""
+
+
+class ReleaseLog:
+    """Logs one engine's phase changes, gate results, traffic switches, scale-downs and failed actions."""
+
+    def __init__(self, rollout: Rollout) -> None:
+        self._names = {"rollout": rollout.name, "namespace": rollout.namespace}
+        self._record: Record | None = None
+        self._snapshot: Snapshot | None = None
+        self._failing: set[str] = set()
+        """The failed actions that were logged in this phase and have not succeeded since."""
+
+    def on_saved(self, before: Record | None, after: Record) -> None:
+        """Log the gates that have a result in the saved record `after` and had none in `before`, and the new phase."""
+        self._record = after
+        if not log.isEnabledFor(logging.INFO):
+            return
+        with suppress(Exception):  # a logging filter or record factory can raise, and must not stop a release
+            self._log_gates(before, after)
+            if before is None or _stage(before) != _stage(after):
+                self._failing.clear()
+                self._log_phase(before, after)
+
+    def on_event(self, event: Event) -> None:
+        """Log the event if it is a traffic switch, a scale-down, or the first failure of an action."""
+        if isinstance(event, SnapshotTaken):
+            self._record = event.record
+            self._snapshot = event.snapshot
+        elif isinstance(event, Acted | Failed) and log.isEnabledFor(logging.INFO):
+            with suppress(Exception):
+                if isinstance(event, Acted):
+                    self._log_action(event.action)
+                else:
+                    self._log_failure(event)
+
+    def _log_phase(self, before: Record | None, after: Record) -> None:
+        phase = after.phase
+        old_name = type(before.phase).__name__ if before else ""
+        new_name = type(phase).__name__
+        reason = str(getattr(phase, "reason", None) or "")
+        why = phase.why if isinstance(phase, Degraded) else phase.message
+        text = new_name if old_name in ("", new_name) else f"{old_name} -> {new_name}"
+        text += f" ({reason})" if isinstance(phase, Degraded) else ""
+        text += f", revision {phase.revision}" if phase.revision and phase.revision not in why else ""
+        text += f": {why}" if why else ""
+        self._log("transition", text, previous_phase=old_name, reason=reason, gate=getattr(phase, "gate", ""))
+
+    def _log_gates(self, before: Record | None, after: Record) -> None:
+        same_attempt = before is not None and (before.current, before.attempt) == (after.current, after.attempt)
+        known = {gate.name: gate.answer for gate in gates_in(before if same_attempt else None)}
+        for gate in gates_in(after):
+            automatic = gate.name == PROMOTION and gate.answer == "yes" and not after.approved(PROMOTION)
+            if gate.answer and gate.answer != known.get(gate.name) and not automatic:
+                self._log(
+                    "gate", gate.result_line(), gate=gate.name, result="passed" if gate.answer == "yes" else "failed"
+                )
+
+    def _log_action(self, action: Action) -> None:
+        self._failing.discard(action_text(action))
+        if isinstance(action, Point) and not self._is_rewrite(action):
+            revision = "" if isinstance(action.revision, Nothing) else action.revision
+            kind = "traffic" if action.slot is Slot.ACTIVE else "preview"
+            self._log(kind, f"Switched {_switch_text(action)}", revision=revision, router=action.layer)
+        elif isinstance(action, Retire) and not self._is_rewrite(action):
+            text = f"Scaled revision {action.revision} down to {plural(action.replicas, 'replica')}"
+            self._log("scale_down", text, revision=action.revision)
+
+    def _is_rewrite(self, action: Point | Retire) -> bool:
+        """Return True if the action wrote the value that was already there, which is how late writes are fenced off."""
+        if self._snapshot is None:
+            return False
+        if isinstance(action, Retire):
+            workloads = self._snapshot.workloads
+            revisions = workloads.value.revisions if isinstance(workloads, Observed) else ()
+            return any(state.id == action.revision and state.replicas <= action.replicas for state in revisions)
+        seen = next((layer.seen for layer in self._snapshot.layers if layer.name == action.layer), None)
+        if not isinstance(seen, Observed):
+            return False
+        return (seen.value.active if action.slot is Slot.ACTIVE else seen.value.preview) == action.revision
+
+    def _log_failure(self, event: Failed) -> None:
+        error = event.error
+        if event.action is None or isinstance(error, Conflict) or event.what in self._failing:
+            return
+        self._failing.add(event.what)
+        # Only the library's own errors promise to hold no secrets.
+        why = str(error) if isinstance(error, BluegreenError) else type(error).__name__
+        what = f"switch {_switch_text(event.action)}" if isinstance(event.action, Point) else event.what
+        self._log("failure", f"Could not {what}; retrying: {why}", router=getattr(event.action, "layer", ""))
+
+    def _log(self, kind: str, text: str, **fields: str) -> None:
+        record = self._record
+        state = {"revision": record.phase.revision or "", "phase": type(record.phase).__name__} if record else {}
+        extra = {**_BLANK_FIELDS, **self._names, **state, "attempt": record.attempt if record else 0, "kind": kind}
+        line = printable(f"{self._names['namespace']}/{self._names['rollout']}: {text}")
+        log.info("%s", line, extra={**extra, **fields})
+
+
+def _switch_text(action: Point) -> str:
+    traffic = "live" if action.slot is Slot.ACTIVE else "preview"
+    target = "no revision" if isinstance(action.revision, Nothing) else f"revision {action.revision}"
+    return f"{traffic} traffic on router {action.layer} to {target}"
+
+
+def _stage(record: Record) -> tuple[object, ...]:
+    """Return what must change for a save to count as a transition. A new message alone does not count."""
+    phase = record.phase
+    return type(phase), phase.revision, record.attempt, getattr(phase, "reason", None), getattr(phase, "gate", "")

@@ -1,0 +1,123 @@
+"""Reads a rollout's status for `Engine.status`, `Engine.watch` and `Engine.stands`."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import AsyncGenerator, Callable
+from contextlib import suppress
+from typing import Final
+
+from attrs import evolve
+
+from bluegreen.core.record import Phase
+from bluegreen.core.snapshot import LayerSeen, Snapshot, Unobserved
+from bluegreen.engine.driver import POLL_BUSY_S, POLL_SETTLED_S, Driver, LastSeen
+from bluegreen.engine.observation import LOOK_TIMEOUT_S, WorldReader
+from bluegreen.engine.unexpected_errors import UnexpectedErrors
+from bluegreen.errors import RecordError, error_text, is_permanent
+from bluegreen.views.rollout import RolloutView, view_of
+from bluegreen.views.text import format_duration
+
+CURRENT_FOR_S: Final = 1.0
+"""Seconds for which a read counts as the present state, if no loop is running to keep it up to date."""
+
+
+class StatusReader:
+    """Observes one engine's rollout without deciding anything. `is_running` says whether the engine's loop runs."""
+
+    def __init__(self, driver: Driver, is_running: Callable[[], bool]) -> None:
+        self._driver = driver
+        self._is_running = is_running
+        # The loop's reader times how long a router has been unreadable, so it must see only the loop's reads.
+        self._reader = WorldReader(driver.reader.rollout, driver.backend, driver.clock, driver.tasks)
+        self._unexpected = UnexpectedErrors()
+
+    async def read(self) -> RolloutView:
+        """Load the record, observe the workloads and routers, and return the view. Errors from loading propagate."""
+        driver = self._driver
+        self._reader.rollout = driver.reader.rollout
+        observation = await self._reader.observe(driver.troubles() if self._is_running() else ())
+        record = observation.stored.record
+        if not self._is_running():
+            driver.saw(record, observation)
+        supervisor = await self._supervisor()
+        return view_of(observation.rollout, record, observation.snapshot, driver.clock.now(), supervisor)
+
+    async def watch(self) -> AsyncGenerator[RolloutView]:
+        """Yield the view now, and then whenever it differs from the previous one in more than its time."""
+        previous: RolloutView | None = None
+        while True:
+            done = self._driver.done
+            failed = False
+            try:
+                view = await self.read()
+            except Exception as error:
+                if isinstance(error, RecordError) or is_permanent(error):
+                    raise
+                self._unexpected.log("reading the status", error)
+                view = self._unknown(error)
+                failed = True
+            if previous is None or evolve(view, at=previous.at) != previous:
+                previous = view
+                yield view
+            if self._is_running() and not failed:
+                await self._driver.stepped_after(done, POLL_SETTLED_S)
+            else:
+                # `Watched.changed` serves one waiter, which may be another engine on the same backend.
+                await asyncio.sleep(POLL_BUSY_S)
+
+    def _unknown(self, error: Exception) -> RolloutView:
+        """Return the view of a rollout whose record could not be loaded."""
+        driver = self._driver
+        now = driver.clock.now()
+        message = f"cannot load the record: {error_text(error, LOOK_TIMEOUT_S)}"
+        unread = Unobserved(now, message)
+        layers = tuple(LayerSeen(router.name, unread) for router in driver.backend.routers)
+        snapshot = Snapshot(unread, layers, driver.clock.started_at)
+        return evolve(view_of(driver.reader.rollout, None, snapshot, now, self._own_id()), message=message)
+
+    async def _supervisor(self) -> int | str | None:
+        """Return the process that reconciles the rollout. The built-in record stores know about other processes."""
+        found: int | str | None = None
+        if find := getattr(self._driver.backend.records, "find_supervisor", None):
+            with suppress(Exception):  # for example, the account may not read Leases
+                async with asyncio.timeout(LOOK_TIMEOUT_S):
+                    found = await find()
+        return found or self._own_id()
+
+    def _own_id(self) -> int | None:
+        return os.getpid() if self._is_running() else None
+
+    def sentence(self, phase: Phase | None) -> str:
+        """Describe `phase`, or else what the engine last read or saved. This does no I/O."""
+        seen = self._driver.last_seen
+        last_error = self._driver.last_error
+        error = f"; the last reconcile step failed: {last_error}" if last_error else ""
+        if phase is not None:
+            return f"the rollout is {type(phase).__name__}{_after_colon(phase.message)}{error}"
+        if seen is None:
+            return f"this engine has not read the rollout's status yet{error or ': call `await engine.status()`'}"
+        age_s = self._driver.clock.uptime_s() - seen.at_s
+        is_current = age_s <= CURRENT_FOR_S or (self._is_running() and not last_error)
+        when = f"when this engine last read it, {format_duration(int(age_s))} ago"
+        if seen.record is None and not is_current:
+            return f"the rollout had no record {when}{error}"
+        if seen.record is None:
+            advice = ", and no engine seems to be running: start one with `async with engine:`"
+            return f"the rollout has no record yet{error if self._is_running() else advice}"
+        name, message = self.phase_of(seen)
+        return f"the rollout {f'is {name}' if is_current else f'was {name} {when}'}{_after_colon(message)}{error}"
+
+    def phase_of(self, seen: LastSeen) -> tuple[str, str]:
+        """Return the name and message of the phase, as `read` would have shown them at that time."""
+        if seen.observation is not None:
+            view = view_of(
+                seen.observation.rollout, seen.record, seen.observation.snapshot, self._driver.clock.now(), None
+            )
+            return view.phase, view.message
+        return (type(seen.record.phase).__name__, seen.record.phase.message) if seen.record else ("Unknown", "")
+
+
+def _after_colon(message: str) -> str:
+    return f": {message}" if message else ""
