@@ -19,10 +19,11 @@ from attrs import evolve, has, resolve_types
 
 from bluegreen.core.check_gate import check_gate_named
 from bluegreen.core.gates import Gate
+from bluegreen.core.python_gates import GatesByName, MissingGate
 from bluegreen.core.record import SCHEMA, Healthy, Paused, Phase, Promoting, Record
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import RecordDamaged, RecordFromTheFuture, SpecError
-from bluegreen.plugins import gates_of_policy
+from bluegreen.plugins import make_gate
 
 _DEPTH_MAX: Final = 150
 """Maximum nesting depth of stored JSON. Manifests and measurements have lower limits of their own."""
@@ -64,26 +65,23 @@ def dump_rollout(rollout: Rollout) -> str:
 def load_rollout(text: str, gates: Sequence[Gate] = ()) -> Rollout:
     """Parse a rollout written by `dump_rollout`, looking up its custom gates by name in `gates`.
 
-    Raises `RecordDamaged` if a gate is missing, because an unknown gate must never be skipped.
+    A gate that is not found becomes a placeholder that never passes. An engine replaces it with its own gate of that
+    name, so a store need not pass `gates`. Raises `RecordDamaged` if the text is invalid.
     """
     data = _parse(text, "rollout configuration")
     names = data.pop("gates", [])
     if not isinstance(names, list) or not all(isinstance(name, str) for name in names):
         raise RecordDamaged("the stored rollout configuration is invalid: expected a list of gate names in `gates`")
     rollout: Rollout = _structure(data, Rollout, "rollout configuration")
+    holds = filter(None, map(check_gate_named, names))
+    known: dict[str, Gate] = {gate.name: gate for gate in (*holds, *gates)}
+    for spec in rollout.policy.declared_gates:
+        with suppress(SpecError):  # this process may lack the plugin
+            known[spec.name] = make_gate(spec)
     try:
-        holds = filter(None, map(check_gate_named, names))
-        known: dict[str, Gate] = {gate.name: gate for gate in (*holds, *gates_of_policy(rollout.policy), *gates)}
+        return evolve(rollout, gates=GatesByName(known.get(name, MissingGate(name)) for name in names))
     except SpecError as error:
-        raise RecordDamaged(f"cannot create a gate that the stored rollout configuration uses: {error}") from error
-    missing = [name for name in names if name not in known]
-    if missing:
-        raise RecordDamaged(
-            f"the stored rollout configuration has custom gates that this program does not define: "
-            f"{', '.join(missing)}; run the rollout with the program that defines these gates, or apply the rollout "
-            "again without them"
-        )
-    return evolve(rollout, gates=tuple(known[name] for name in names))
+        raise RecordDamaged(f"the stored rollout configuration is invalid: {error}") from error
 
 
 def _contradiction(record: Record) -> str:

@@ -12,6 +12,7 @@ from bluegreen.codec import dump_record, dump_rollout, load_record, load_rollout
 from bluegreen.core import commands
 from bluegreen.core.gates import Stage, Yes
 from bluegreen.core.json_values import encoded
+from bluegreen.core.python_gates import MissingGate
 from bluegreen.core.record import Phase, Request, Waiver, Write
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import (
@@ -200,11 +201,15 @@ def test_gates_of_ones_own_are_kept_by_name_and_found_again() -> None:
 
 
 def test_a_gate_that_this_program_does_not_have_is_never_skipped() -> None:
-    with pytest.raises(RecordDamaged, match="check"):
-        load_rollout(dump_rollout(rollout(gates=(Says("check"), Says("verify")))), (Says("verify"),))
+    stored = dump_rollout(rollout(gates=(Says("check"), Says("verify"))))
+    loaded = load_rollout(stored, (Says("verify"),))
+    assert loaded.gates == (MissingGate("check"), Says("verify"))
+    assert dump_rollout(loaded) == stored
 
 
-@pytest.mark.parametrize("change", [{"replicas": -1}, {"unknown": 1}, {"strategy": {}}, {"gates": "check"}])
+@pytest.mark.parametrize(
+    "change", [{"replicas": -1}, {"unknown": 1}, {"strategy": {}}, {"gates": "check"}, {"gates": ["a", "a"]}]
+)
 def test_a_damaged_rollout_is_reported_as_that(change: dict[str, object]) -> None:
     with pytest.raises(RecordDamaged):
         load_rollout(json.dumps({**json.loads(dump_rollout(rollout())), **change}))

@@ -5,11 +5,11 @@ from importlib.metadata import EntryPoint
 from pathlib import Path
 
 import pytest
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bluegreen import codec
 from bluegreen.core.gates import CannotSay, OnDeadline, Stage, Yes
-from bluegreen.errors import RecordDamaged
+from bluegreen.core.python_gates import MissingGate, with_code_of
 from bluegreen.manifests import ManifestError, read_text
 from bluegreen.plugins import GATES
 
@@ -59,9 +59,10 @@ def test_a_gate_of_a_plugin_is_asked_and_outlives_the_process(installed):
     assert rollout.gates[0].answer(None, datetime(2030, 1, 1, 23, tzinfo=UTC)) == CannotSay("it is closed")
     stored = codec.dump_rollout(rollout)
     assert codec.load_rollout(stored) == rollout
+    earlier = evolve(rollout, gates=(OfficeHours("office", 0, 24),))
+    assert with_code_of(earlier, codec.load_rollout(stored, earlier.gates)) == rollout  # the stored options count
     installed.clear()
-    with pytest.raises(RecordDamaged, match="no gate plugin named officeHours"):
-        codec.load_rollout(stored)
+    assert codec.load_rollout(stored).gates == (MissingGate("office"),)
 
 
 @pytest.mark.parametrize(

@@ -9,13 +9,14 @@ observed. The action is rejected if the object has changed since then.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Final, TypeAlias
 
 from attrs import field, frozen
 
 from bluegreen.core.snapshot import Key, Nothing, Slot, Target
 from bluegreen.core.spec import JSON, RevisionId, SecretKeyRef
+from bluegreen.core.spec.values import keys_only
 
 
 @frozen
@@ -86,9 +87,17 @@ class Measure:
 
     key: Key
     provider: str
-    query: Mapping[str, JSON] = field(factory=dict[str, JSON])
+    query: Mapping[str, JSON] = field(factory=dict[str, JSON], repr=keys_only)
     timeout_s: float = 30.0
     secrets: Mapping[str, SecretKeyRef] = field(factory=dict[str, SecretKeyRef])
+
+
+@frozen
+class CallGate(Measure):
+    """A measurement that calls a gate's `function` with `argument`, instead of a provider. Its result is a bool."""
+
+    function: Callable[..., object] = field(kw_only=True, eq=False, repr=False)
+    argument: object = field(kw_only=True, eq=False, repr=False)
 
 
 @frozen
@@ -106,7 +115,7 @@ class RunHook:
     """
 
     key: Key
-    hook: Mapping[str, JSON] = field(factory=dict[str, JSON])
+    hook: Mapping[str, JSON] = field(factory=dict[str, JSON], repr=keys_only)
     timeout_s: float = 600.0
     secrets: Mapping[str, SecretKeyRef] = field(factory=dict[str, SecretKeyRef])
 
@@ -130,6 +139,11 @@ PREPARE_LABEL: Final = "prepare layer"
 def revision_label(revision: RevisionId | Nothing) -> str:
     """Return `revision ID`, the phrase that names a revision in the description of a failed action."""
     return f"revision {revision}"
+
+
+def task_label(key: Key) -> str:
+    """Return the phrase that names a measurement or hook in the description of a failed action."""
+    return f"{key.run} {key.metric} {key.number} of attempt {key.attempt}"
 
 
 def router_label(name: str) -> str:

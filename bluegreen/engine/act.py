@@ -11,6 +11,7 @@ from attrs import frozen
 from bluegreen.core.actions import (
     PREPARE_LABEL,
     Action,
+    CallGate,
     Cancel,
     Ensure,
     Forget,
@@ -21,11 +22,13 @@ from bluegreen.core.actions import (
     RunHook,
     revision_label,
     router_label,
+    task_label,
 )
 from bluegreen.core.snapshot import NOTHING, ActionFailure
 from bluegreen.core.spec import Rollout
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import Acted, Acting, Dropped, Failed, Observer
+from bluegreen.engine.providers import ProviderMissing, find_provider
 from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
 from bluegreen.errors import BackendError, Conflict, error_text, is_permanent, is_unexpected
@@ -147,11 +150,24 @@ class Actor:
             case Point(layer, slot, revision, if_version):
                 await self._router(layer).point(slot, revision, if_version=if_version)
             case Measure() | RunHook():
+                self._require_provider(action)
                 self._tasks.start(action)
             case Cancel():
                 await self._tasks.cancel(action)
             case _:
                 assert_never(action)
+
+    def _require_provider(self, task: Measure | RunHook) -> None:
+        """Raise `BackendError` if this process lacks the provider of a measurement.
+
+        The measurement is then left to a process that has the provider. A failed one would count against the revision.
+        """
+        if isinstance(task, RunHook | CallGate):
+            return
+        try:
+            find_provider(self._backend.metrics, task.provider, task.query)
+        except ProviderMissing as error:
+            raise BackendError(f"this process cannot measure, so it waits for one that can: {error}") from None
 
     def _router(self, name: str) -> Router:
         return next(router for router in self._backend.routers if router.name == name)
@@ -191,6 +207,6 @@ def action_text(action: Action) -> str:
             target = revision_label(revision) if revision != NOTHING else "nothing"
             return f"point {slot} of {router_label(layer)} at {target}"
         case Measure(key) | RunHook(key) | Cancel(key):
-            return f"{type(action).__name__.lower()} {key.run} {key.metric} {key.number} of attempt {key.attempt}"
+            return f"{type(action).__name__.lower()} {task_label(key)}"
         case _:
             assert_never(action)

@@ -7,8 +7,9 @@ from collections.abc import Awaitable, Callable
 from datetime import datetime
 from typing import TypeVar
 
-from attrs import frozen
+from attrs import evolve, frozen
 
+from bluegreen.core.python_gates import with_code_of
 from bluegreen.core.snapshot import (
     ActionFailure,
     LayerSeen,
@@ -46,11 +47,29 @@ class WorldReader:
 
     def __init__(self, rollout: Rollout, backend: Backend, clock: Clock, tasks: Tasks) -> None:
         self.rollout = rollout
+        """The rollout in effect while none is stored. It also supplies the code of the stored rollout's gates."""
+        self._applying: Rollout | None = None
         self._backend = backend
         self._clock = clock
         self._tasks = tasks
         self._unobserved: dict[str, Unobserved] = {}
         self._unexpected = UnexpectedErrors()
+
+    def with_gates(self, stored: Stored) -> Stored:
+        """Return `stored`, with this engine's code for the gates that are stored by name."""
+        applying = self._applying
+        if applying is not None and _with_code_of(applying, stored).rollout == applying:
+            self.rollout = applying
+            self._applying = None
+        return _with_code_of(self.rollout, stored)
+
+    def expect(self, rollout: Rollout, stored: Stored) -> Stored:
+        """Note that `rollout` is about to replace `stored`, and return `stored` with its gates, for comparison.
+
+        A running loop may load the new rollout before the save returns, and must not evaluate the old gates for it.
+        """
+        self._applying = rollout if rollout.gates else None
+        return _with_code_of(rollout, stored)
 
     async def observe(self, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
         """Load the record, and then read the workloads and routers.
@@ -65,6 +84,7 @@ class WorldReader:
 
     async def observe_with(self, stored: Stored, troubles: tuple[ActionFailure, ...] = ()) -> Observation:
         """Read the workloads and routers, and return them together with `stored`, the record that the caller loaded."""
+        stored = self.with_gates(stored)
         rollout = stored.rollout or self.rollout
         outcomes = self._tasks.outcomes()
         running = self._tasks.running()
@@ -99,3 +119,9 @@ class WorldReader:
             return self._unobserved[what]
         self._unobserved.pop(what, None)
         return Observed(value, started_at)
+
+
+def _with_code_of(own: Rollout, stored: Stored) -> Stored:
+    if stored.rollout is None or not stored.rollout.gates:
+        return stored
+    return evolve(stored, rollout=with_code_of(own, stored.rollout))

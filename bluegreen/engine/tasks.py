@@ -10,17 +10,19 @@ from typing import Any, Self
 
 from attrs import evolve
 
-from bluegreen.core.actions import Cancel, Measure, RunHook
+from bluegreen.core.actions import CallGate, Cancel, Measure, RunHook
 from bluegreen.core.json_values import encoded
 from bluegreen.core.placeholders import filled, secret_refs, unfilled
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON
 from bluegreen.engine.clock import Clock
+from bluegreen.engine.providers import find_provider
 from bluegreen.engine.secrets import in_result, redacted, secrets_of
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
 from bluegreen.errors import BackendError, PermanentBackendError, error_text, is_permanent
 from bluegreen.plugins import secret_refs_of
 from bluegreen.ports import Backend, MetricProvider, NoData, Reading
+from bluegreen.ports.functions import call_function
 from bluegreen.ports.metric_secrets import allow_secrets
 
 POLL_S = 0.5
@@ -86,6 +88,11 @@ class Tasks:
             return
         self._running[task.key] = group.create_task(self._work(task))
 
+    @property
+    def is_entered(self) -> bool:
+        """Whether measurements and hooks can be started, which shows that this process reconciles the rollout."""
+        return self._group is not None
+
     def require_entered(self) -> None:
         """Raise `RuntimeError` if tasks cannot be started because this context manager has not been entered."""
         self._task_group()
@@ -150,14 +157,13 @@ class Tasks:
 
     async def _measure(self, task: Measure, secrets: dict[str, str]) -> Outcome:
         started_at = self._clock.now()
-        if task.provider not in self._backend.metrics:
-            known = ", ".join(self._backend.metrics) or "none"
-            raise LookupError(f"no metric provider named {task.provider!r}; available providers: {known}")
+        if isinstance(task, CallGate):
+            return Outcome(task.key, started_at, value=await _call_gate(task), finished_at=self._clock.now())
+        provider = find_provider(self._backend.metrics, task.provider, filled(task.query, secrets))
         query = filled(task.query, secrets)
         if missing := unfilled(query):
             remedy = "this analysis argument takes its value from a field or a secret: check that the source exists"
             raise PermanentBackendError(f"the query was not sent: {{{{{missing}}}}} has no value", remedy=remedy)
-        provider = self._backend.metrics[task.provider]
         read = self._secrets_read_by.setdefault(task.provider, {})
         named = {*task.secrets.values(), *secret_refs(task.query), *secret_refs_of(provider, task.query)}
         allow_secrets(self._backend.secrets, named, read)
@@ -182,6 +188,15 @@ class Tasks:
         while (ended := await hooks.poll(task.key)) is None:  # noqa: ASYNC110 (polls another process)
             await asyncio.sleep(POLL_S)
         return evolve(ended, value=encoded(ended.value))
+
+
+async def _call_gate(task: CallGate) -> bool:
+    """Call a gate's function. Raises `PermanentBackendError` unless it returns a bool: exit code 1 must not pass."""
+    result = await call_function(task.key.run, task.function, task.argument)
+    if not isinstance(result, bool):
+        message = f"the function {task.key.run} returned a value of type {type(result).__name__}"
+        raise PermanentBackendError(message, remedy="return True or False")
+    return result
 
 
 async def answer_of(provider: MetricProvider, query: Mapping[str, JSON], timeout_s: float) -> JSON | NoData | Reading:

@@ -11,18 +11,15 @@ A metric selects a function with `name`, and its other fields become the functio
 
 from __future__ import annotations
 
-import asyncio
-import inspect
-import traceback
 from collections.abc import Callable, Mapping, Sequence
 from difflib import get_close_matches
-from pathlib import Path
 
 from bluegreen.core.json_values import encoded
 from bluegreen.core.spec import JSON
-from bluegreen.errors import BackendError, PermanentBackendError, Problem
+from bluegreen.errors import PermanentBackendError, Problem
 from bluegreen.metrics.fields import Fields, refuse
 from bluegreen.ports import NoData, Reading
+from bluegreen.ports.functions import call_function
 
 Measuring = Callable[[Mapping[str, JSON]], object]
 """A function or coroutine function that takes the query without `name`, and returns JSON, `NoData` or a `Reading`."""
@@ -47,7 +44,8 @@ class Function:
         if name not in self._functions:
             remedy = f"available: {', '.join(sorted(self._functions)) or 'none'}"
             raise PermanentBackendError("unknown function: no Python function has this name", remedy=remedy)
-        result = await self._call(name, {key: value for key, value in query.items() if key != "name"})
+        argument = {key: value for key, value in query.items() if key != "name"}
+        result = await call_function(name, self._functions[name], argument)
         parts = (result.result, result.labels) if isinstance(result, Reading) else (result,)
         if isinstance(result, NoData):
             parts = (result.result,)
@@ -69,21 +67,3 @@ class Function:
             near = get_close_matches(name, self._functions, n=1) or sorted(self._functions)
             fields.wrong("unknown function", f"available: {', '.join(near) or 'none'}", "name")
         return fields.problems
-
-    async def _call(self, name: str, query: Mapping[str, JSON]) -> object:
-        function = self._functions[name]
-        try:
-            if inspect.iscoroutinefunction(function):
-                return await function(query)
-            result = await asyncio.to_thread(function, query)
-            return await result if inspect.isawaitable(result) else result
-        except BackendError:
-            raise
-        except Exception as error:
-            raise BackendError(f"the function {name} raised {type(error).__name__}{_location(error)}") from None
-
-
-def _location(error: Exception) -> str:
-    """Return the file and line at which an exception was raised, or an empty string if that is unknown."""
-    frames = traceback.extract_tb(error.__traceback__)
-    return f" in {Path(frames[-1].filename).name}, line {frames[-1].lineno}" if frames else ""

@@ -41,6 +41,7 @@ from bluegreen.errors import (
     RecordDamaged,
     RecordFromTheFuture,
 )
+from bluegreen.ports.functions import as_providers
 
 __all__ = [
     "EVERYTHING",
@@ -275,7 +276,8 @@ class Backend:
     workloads: Workloads
     routers: tuple[Router, ...]
     records: Records
-    metrics: Mapping[str, MetricProvider] = field(factory=dict[str, MetricProvider])
+    metrics: Mapping[str, MetricProvider] = field(factory=dict[str, MetricProvider], converter=as_providers, repr=False)
+    """The metric providers by name. A function that takes the query and returns the measurement is a provider too."""
     hooks: Hooks | None = None
     secrets: Secrets | None = None
     prepare: Callable[[Rollout], Awaitable[None]] | None = field(default=None, kw_only=True, repr=False)

@@ -204,7 +204,6 @@ async def test_a_hook_that_takes_too_long_is_an_error() -> None:
 @pytest.mark.parametrize(
     ("declared", "words"),
     [
-        (CHECKED, "no metric provider named 'numbers'; available providers: none"),
         (MIGRATED, "this backend does not support hooks"),
     ],
 )

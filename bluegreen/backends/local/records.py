@@ -21,7 +21,7 @@ class LocalRecords:
 
     Any number of processes may use it at once, without holding the rollout's lock.
 
-    `gates` are the gates defined in Python code, which the stored Rollout refers to by name.
+    `gates` are gates defined in Python, which the stored Rollout refers to by name. An engine's own gates replace them.
     """
 
     def __init__(self, place: Place, gates: Sequence[Gate] = ()) -> None:

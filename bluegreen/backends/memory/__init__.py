@@ -11,7 +11,8 @@ from bluegreen.backends.memory.objects import NEVER, revision_of
 from bluegreen.backends.memory.ports import MemoryRecords, MemoryRouter, MemoryWorkloads
 from bluegreen.backends.memory.world import World
 from bluegreen.core.spec import Rollout
-from bluegreen.ports import Backend, Hooks, MetricProvider, Secrets
+from bluegreen.ports import Backend, Hooks, Secrets
+from bluegreen.ports.functions import MetricSource
 
 __all__ = ["NEVER", "MemoryRecords", "MemoryRouter", "MemoryWorkloads", "World", "connect", "revision_of"]
 
@@ -21,7 +22,7 @@ async def connect(
     rollout: Rollout,
     *,
     world: World | None = None,
-    metrics: Mapping[str, MetricProvider] | None = None,
+    metrics: Mapping[str, MetricSource] | None = None,
     hooks: Hooks | None = None,
     secrets: Secrets | None = None,
 ) -> AsyncGenerator[Backend]:
@@ -36,7 +37,7 @@ async def connect(
 def backend_for(
     world: World,
     *,
-    metrics: Mapping[str, MetricProvider] | None = None,
+    metrics: Mapping[str, MetricSource] | None = None,
     hooks: Hooks | None = None,
     secrets: Secrets | None = None,
 ) -> Backend:

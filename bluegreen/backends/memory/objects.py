@@ -7,7 +7,7 @@ import json
 from collections.abc import Mapping
 
 import attrs
-from attrs import define
+from attrs import define, field
 
 from bluegreen.core.snapshot import NOTHING, Shown, Target
 from bluegreen.core.spec import JSON, RevisionId
@@ -59,7 +59,7 @@ class MemoryRevision:
 
     id: RevisionId
     ordinal: int
-    template: Mapping[str, JSON]
+    template: Mapping[str, JSON] = field(repr=False)
     version: str
     ready_after_s: float
     dies_after_s: float = NEVER

@@ -7,7 +7,7 @@ import json
 from collections.abc import Iterable, Mapping
 from datetime import datetime, timedelta
 
-from attrs import asdict, evolve, frozen
+from attrs import asdict, evolve, field, frozen
 
 from bluegreen.core.actions import Measure
 from bluegreen.core.analysis.measurement import join_outcomes
@@ -29,7 +29,7 @@ class RunContext:
 
     revision: RevisionId
     stable: RevisionId | None = None
-    template: Mapping[str, JSON] | None = None
+    template: Mapping[str, JSON] | None = field(default=None, repr=False)
 
 
 @frozen

@@ -8,7 +8,7 @@ from typing import assert_never
 from attrs import evolve
 
 from bluegreen.core import stored_text
-from bluegreen.core.actions import Cancel, Task
+from bluegreen.core.actions import Cancel, Task, task_label
 from bluegreen.core.check_gate import CheckGate
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.moments import clamped
@@ -27,6 +27,7 @@ from bluegreen.core.gates import (
     WaitUntil,
     Yes,
 )
+from bluegreen.core.python_gates import MUST_HOLD_SUFFIX, MissingGate
 from bluegreen.core.record import RECOVERING, Degraded, GateMemory, Healthy, Reason, Waiver
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.snapshot import Key
@@ -34,15 +35,22 @@ from bluegreen.core.spec import Analysis, Rollout
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 
 
-def gates_of(rollout: Rollout, stage: Stage) -> tuple[Gate, ...]:
+def gates_of(rollout: Rollout, stage: Stage, *, with_missing: bool = False) -> tuple[Gate, ...]:
     """Return the gates that run at one point of a release (`stage`), such as before promotion, in evaluation order.
 
     Before promotion, the order is custom gates, analysis, the caller's check, pause, hooks. As in Argo, the pause
     follows the checks that can fail (autoPromotionSeconds counts from then). The hooks run last, when traffic is about
     to move.
     After promotion, the order is hooks, custom gates, analysis.
+
+    A gate whose code is missing is listed before promotion. Its real stage is unknown, so `with_missing` lists it at
+    any stage.
     """
-    custom = tuple(gate for gate in rollout.gates if gate.stage == stage and not isinstance(gate, CheckGate))
+    custom = tuple(
+        gate
+        for gate in rollout.gates
+        if (gate.stage == stage and not isinstance(gate, CheckGate)) or (with_missing and isinstance(gate, MissingGate))
+    )
     hooks = tuple(gate for gate in map(HookGate, rollout.policy.hooks) if gate.stage is stage)
     strategy = rollout.strategy
     if stage is Stage.PRE_PROMOTION:
@@ -110,7 +118,7 @@ def _is_awaited(plan: Plan, key: Key) -> bool:
     stages = _open_stages(plan)
     for stage in Stage:
         for gate in gates_of(plan.rollout, stage):
-            if _belongs_to(key, gate):
+            if _belongs_to(key, gate) and not isinstance(gate, MissingGate):
                 return stage in stages and _is_undecided(plan, gate) and key in plan.awaited.get(gate.name, (key,))
     return bool(stages - {Stage.ON_ABORT})  # a custom gate may give its tasks any name
 
@@ -169,7 +177,11 @@ def ask(plan: Plan, stage: Stage) -> tuple[Gate, No | WaitUntil | CannotSay] | N
     """
     if _waiver_for(plan, stage):
         return None
-    for gate in gates_of(plan.rollout, stage):
+    for gate in gates_of(plan.rollout, stage, with_missing=True):
+        if isinstance(gate, MissingGate) and _is_unresolved(plan, gate, stage):
+            if stage is Stage.PRE_PREVIEW and _has_preview(plan):
+                continue
+            return gate, gate.answer(None, plan.now)  # nothing is stored, or the real gate's deadline would start
         memory = _ensure_memory(plan, gate)
         if memory.answer == "yes" and not (stage is Stage.PRE_PROMOTION and getattr(gate, "must_hold", False)):
             continue
@@ -181,6 +193,24 @@ def ask(plan: Plan, stage: Stage) -> tuple[Gate, No | WaitUntil | CannotSay] | N
         if memory.answer == "yes" or getattr(gate, "must_hold", False):
             plan.wake(answer.until or plan.now + timedelta(minutes=1))
     return None
+
+
+def _is_unresolved(plan: Plan, gate: MissingGate, stage: Stage) -> bool:
+    """Return True if the record has no approval or result that still counts for a gate whose code is missing."""
+    if plan.record.approved(gate.name):
+        return False
+    memory = _find_memory(plan, gate)
+    return not (memory and memory.answer) or (stage is Stage.PRE_PROMOTION and memory.why.endswith(MUST_HOLD_SUFFIX))
+
+
+def _has_preview(plan: Plan) -> bool:
+    """Return True if the current revision has replicas, so that a missing gate need only block its promotion.
+
+    A repeated first deployment does not count: its replicas may be from an earlier attempt, and no later gate runs.
+    """
+    record = plan.record
+    state = plan.revisions.get(record.current) if record.current else None
+    return bool(state and state.replicas) and (record.attempt == 1 or not record.waived())
 
 
 def failure_message(gate: Gate, reason: str) -> str:
@@ -231,7 +261,8 @@ def _evaluate(plan: Plan, gate: Gate, memory: GateMemory) -> Answer:
     tasks: tuple[Task, ...] = ()
     match answer:
         case Yes(reason) if memory.answer != "yes":
-            _store_memory(plan, evolve(memory, answer="yes", why=reason))
+            suffix = MUST_HOLD_SUFFIX if gate.stage == Stage.PRE_PROMOTION and getattr(gate, "must_hold", False) else ""
+            _store_memory(plan, evolve(memory, answer="yes", why=reason + suffix))
             plan.note(stored_text.GATE_PREFIX + gate.name + stored_text.GATE_PASSED_SUFFIX, why=reason)
         case Yes():  # it passed before, and still does
             pass
@@ -245,7 +276,9 @@ def _evaluate(plan: Plan, gate: Gate, memory: GateMemory) -> Answer:
         case _:
             assert_never(answer)
     plan.awaited[gate.name] = tuple(task.key for task in tasks)
-    return answer
+    labels = tuple(f" {task_label(task.key)}" for task in tasks)
+    errors = [failure.error for failure in plan.snapshot.troubles if failure.what.endswith(labels)]
+    return evolve(answer, reason=f"{answer.reason}; {errors[0]}") if errors else answer
 
 
 def _store_run(plan: Plan, gate: Gate, memory: GateMemory, run: AnalysisRun) -> None:
@@ -313,7 +346,9 @@ def _answer(plan: Plan, gate: Gate, memory: GateMemory) -> Answer:
         run=memory.run,
     )
     try:
-        answer = gate.answer(release, plan.now)
+        answer: object = gate.answer(release, plan.now)
+        if not isinstance(answer, Answer):
+            raise TypeError(f"answer must return Yes, No, WaitUntil or CannotSay, not {type(answer).__name__}")
     except Exception as error:  # third-party code: a bug in it must not block aborts and scale-downs
         plan.errors.append((f"gate {gate.name}", error))
         return CannotSay(f"the gate raised an exception: {type(error).__name__}: {error}", run=memory.run)

@@ -8,7 +8,7 @@ from enum import StrEnum
 
 from attrs import field, frozen
 
-from bluegreen.core.spec.values import JSON
+from bluegreen.core.spec.values import JSON, keys_only, without_models
 
 
 class OnNoData(StrEnum):
@@ -98,7 +98,7 @@ class Metric:
 
     name: str
     provider: str
-    query: Mapping[str, JSON] = field(factory=dict[str, JSON])
+    query: Mapping[str, JSON] = field(factory=dict[str, JSON], converter=without_models, repr=keys_only)
     success_condition: str = ""
     failure_condition: str = ""
     count: int | None = None
@@ -154,4 +154,4 @@ class Analysis:
     metrics: tuple[Metric, ...]
     args: tuple[Arg, ...] = ()
     templates: tuple[str, ...] = ()
-    values: Mapping[str, str] = field(factory=dict[str, str])
+    values: Mapping[str, str] = field(factory=dict[str, str], repr=keys_only)

@@ -8,7 +8,7 @@ from enum import StrEnum
 from attrs import field, frozen
 
 from bluegreen.core.spec.analysis import SecretKeyRef
-from bluegreen.core.spec.values import JSON
+from bluegreen.core.spec.values import JSON, keys_only, without_models
 
 
 @frozen
@@ -17,7 +17,7 @@ class GateSpec:
 
     kind: str
     name: str
-    options: Mapping[str, JSON] = field(factory=dict[str, JSON])
+    options: Mapping[str, JSON] = field(factory=dict[str, JSON], repr=keys_only)
 
 
 class OnFailure(StrEnum):
@@ -43,10 +43,10 @@ class ProbeSpec:
     checks the preview if `preview_url` or `preview_headers` is set. `preview_url` defaults to `url`.
     """
 
-    url: str
+    url: str = field(repr=False)
     header: str = "X-Revision"
-    preview_url: str = ""
-    preview_headers: Mapping[str, str] = field(factory=dict[str, str])
+    preview_url: str = field(default="", repr=False)
+    preview_headers: Mapping[str, str] = field(factory=dict[str, str], repr=keys_only)
 
 
 @frozen
@@ -58,7 +58,7 @@ class RouterSpec:
 
     kind: str = "service"
     name: str = "service"
-    options: Mapping[str, JSON] = field(factory=dict[str, JSON])
+    options: Mapping[str, JSON] = field(factory=dict[str, JSON], repr=keys_only)
     probe: ProbeSpec | None = None
 
 
@@ -99,7 +99,7 @@ class Hook:
     name: str
     point: HookPoint
     kind: str
-    options: Mapping[str, JSON] = field(factory=dict[str, JSON])
+    options: Mapping[str, JSON] = field(factory=dict[str, JSON], converter=without_models, repr=keys_only)
     secrets: Mapping[str, SecretKeyRef] = field(factory=dict[str, SecretKeyRef])
     deadline_seconds: int = 600
     on_deadline: OnDeadline = OnDeadline.ABORT
@@ -119,7 +119,7 @@ class LocalSpec:
       process that runs the rollout is used.
     """
 
-    command: tuple[str, ...] = ()
+    command: tuple[str, ...] = field(default=(), repr=False)
     listen: Mapping[str, str] = field(factory=dict[str, str])
     hosts: Mapping[str, str] = field(factory=dict[str, str])
     trusted_proxies: tuple[str, ...] = ()

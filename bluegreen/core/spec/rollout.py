@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from datetime import datetime
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any
@@ -13,11 +13,12 @@ from attrs import evolve, field, frozen
 
 from bluegreen.core.spec.analysis import Analysis, Metric
 from bluegreen.core.spec.policy import RolloutPolicy
-from bluegreen.core.spec.values import JSON, RevisionId
+from bluegreen.core.spec.values import JSON, RevisionId, keys_only, without_models
 from bluegreen.errors import Problem, SpecError
 
 if TYPE_CHECKING:
     from bluegreen.core.gates import Gate
+    from bluegreen.core.python_gates import GateFunction
 
 
 @frozen
@@ -102,20 +103,30 @@ class Service:
     selector: Mapping[str, str] = field(factory=dict[str, str])
 
 
+def _as_gates(given: Iterable[Gate | GateFunction]) -> tuple[Gate, ...]:
+    if given == ():
+        return ()
+    from bluegreen.core.python_gates import as_gates  # imported here because gates refer to Rollout
+
+    return as_gates(given)
+
+
 @frozen
 class Rollout:
     """A complete, validated rollout configuration.
 
-    The constructor raises `SpecError` with all problems if the configuration is invalid. `template` is the pod template
-    as written in the manifest.
+    The constructor raises `SpecError` with all problems if the configuration is invalid. `Engine.apply` also validates
+    the pod template, the gates and the metrics. `template` is the pod template as written in the manifest, or a
+    `V1PodTemplateSpec`. `repr` omits values that may be secrets, such as those of the template.
 
-    `gates` are custom gates, which are evaluated before the analysis and the pause. They are Python objects, so only
-    their names are stored. A process that does not have these gates cannot load the stored rollout.
+    `gates` are custom gates, which are evaluated before the analysis and the pause. A function can be a gate: it
+    returns True to pass the release, and False to abort it. Only the names of gates are stored. In a process that lacks
+    a gate's code, the gate stays pending.
     """
 
     name: str
     strategy: BlueGreen
-    template: Mapping[str, JSON] = field(factory=dict[str, JSON])
+    template: Mapping[str, JSON] = field(factory=dict[str, JSON], converter=without_models, repr=keys_only)
     workload_ref: WorkloadRef | None = None
     """The workload that provides the pod template, if `template` does not."""
     namespace: str = "default"
@@ -140,7 +151,7 @@ class Rollout:
     """Pods created before this time must be replaced. The controller restarts them."""
     policy: RolloutPolicy = field(factory=RolloutPolicy)
     services: tuple[Service, ...] = ()
-    gates: tuple[Gate, ...] = ()
+    gates: tuple[Gate, ...] = field(default=(), converter=_as_gates)
 
     def __attrs_post_init__(self) -> None:
         from bluegreen.core.spec.check import problems  # imported here because `check` refers to Rollout

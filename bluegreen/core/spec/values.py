@@ -1,7 +1,9 @@
-"""Basic type aliases that the rest of the package uses."""
+"""Basic type aliases, and the conversion and display of JSON values in a rollout."""
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from datetime import date
 from typing import Any, NewType, TypeAlias
 
 RevisionId = NewType("RevisionId", str)
@@ -9,3 +11,32 @@ RevisionId = NewType("RevisionId", str)
 
 JSON: TypeAlias = Any
 """A JSON value. Values inside a frozen object are never changed in place."""
+
+
+def without_models(value: JSON) -> JSON:
+    """Return the value with each model object of a Kubernetes client, such as `V1Container`, converted to JSON.
+
+    A value that contains no model object is returned itself.
+    """
+    if isinstance(value, str):
+        return value
+    if isinstance(value, dict):
+        entries = {key: without_models(item) for key, item in value.items()}
+        return value if all(entries[key] is item for key, item in value.items()) else entries
+    if isinstance(value, list | tuple):
+        items = [without_models(item) for item in value]
+        return value if all(new is old for new, old in zip(items, value, strict=True)) else items
+    keys = getattr(value, "attribute_map", None)  # generated clients map attribute names to JSON keys here
+    if not isinstance(keys, dict):
+        return value
+    fields = {key: getattr(value, attribute) for attribute, key in keys.items()}
+    return {
+        key: item.isoformat() if isinstance(item, date) else without_models(item)
+        for key, item in fields.items()
+        if item is not None
+    }
+
+
+def keys_only(value: object) -> str:
+    """Return the `repr` of a mapping without its values, which may be secrets. Any other value is hidden entirely."""
+    return "{" + ", ".join(f"{key!r}: ..." for key in value) + "}" if isinstance(value, Mapping) else "..."

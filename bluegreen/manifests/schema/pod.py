@@ -2,21 +2,28 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
+from contextlib import suppress
 
-from attrs import frozen
+from attrs import field, frozen
 
 from bluegreen.core.spec import JSON
+from bluegreen.errors import Problem
 from bluegreen.manifests.schema.fields import Field, Unreadable, fields
 from bluegreen.manifests.schema.pod_rules import rows
 from bluegreen.manifests.schema.pod_types import check_type
+from bluegreen.manifests.syntax.nodes import MapNode
+from bluegreen.manifests.syntax.problems import Path, ProblemList
+from bluegreen.manifests.syntax.source import Mark, Source
+from bluegreen.manifests.syntax.values import Document
 
 
 @frozen
 class PodTemplate:
     """A pod template from a manifest, with its labels and port names extracted to validate selectors and Services."""
 
-    template: Mapping[str, JSON]
+    template: Mapping[str, JSON] = field(repr=False)
     labels: Mapping[str, str]
     ports: frozenset[str]
     """The names of the containers' ports."""
@@ -41,6 +48,22 @@ def pod(at: Field) -> PodTemplate:
     labels = {key: value for key, value in given if isinstance(value, str)}
     names = [port.child("name").value for container in rows(spec, "containers") for port in rows(container, "ports")]
     return PodTemplate(at.value, labels, frozenset(name for name in names if isinstance(name, str)))
+
+
+def template_problems(template: Mapping[str, JSON], path: Path) -> list[Problem]:
+    """Return the errors of a pod template that was built in Python. `path` is its place in the rollout.
+
+    Missing fields are not errors here, because only some backends need them.
+    """
+    problems = ProblemList()
+    document = Document(Source("", ""), MapNode(Mark(0, 0), None, []), {}, set())
+    with suppress(Unreadable):
+        pod(Field(document, path, json.loads(json.dumps(template, default=dict)), problems))
+    return [
+        Problem(problem.path, problem.message.partition(", found ")[0], problem.remedy)  # the value may be a secret
+        for problem in problems.errors()
+        if not problem.message.startswith("missing: ")
+    ]
 
 
 def job(at: Field) -> dict[str, JSON]:

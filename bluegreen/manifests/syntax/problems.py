@@ -155,6 +155,10 @@ class ProblemList:
             self._lines[source.name, line] = masked_line(source.lines[line])
         return self._lines[source.name, line]
 
+    def errors(self) -> tuple[ManifestProblem, ...]:
+        """Return the errors, sorted by position."""
+        return self._sorted(self._problems)
+
     def warnings(self) -> tuple[ManifestProblem, ...]:
         """Return the warnings, sorted by position."""
         return self._sorted(self._warnings)
