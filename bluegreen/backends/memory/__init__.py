@@ -12,6 +12,7 @@ from bluegreen.backends.memory.ports import MemoryRecords, MemoryRouter, MemoryW
 from bluegreen.backends.memory.world import World
 from bluegreen.core.spec import Rollout
 from bluegreen.ports import Backend, Hooks, Secrets
+from bluegreen.ports.functions import MetricSource
 
 __all__ = ["NEVER", "MemoryRecords", "MemoryRouter", "MemoryWorkloads", "World", "connect", "revision_of"]
 
@@ -21,7 +22,7 @@ async def connect(
     rollout: Rollout,
     *,
     world: World | None = None,
-    metrics: Mapping[str, Any] | None = None,
+    metrics: Mapping[str, MetricSource] | None = None,
     hooks: Hooks | None = None,
     secrets: Secrets | None = None,
 ) -> AsyncGenerator[Backend]:
@@ -39,7 +40,7 @@ async def connect(
 def backend_for(
     world: World,
     *,
-    metrics: Mapping[str, Any] | None = None,
+    metrics: Mapping[str, MetricSource] | None = None,
     hooks: Hooks | None = None,
     secrets: Secrets | None = None,
 ) -> Backend:
