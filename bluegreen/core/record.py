@@ -210,6 +210,8 @@ class LayerMemory:
     `on` is the revision that the route was last confirmed to reach, and `converged_at` is when that was confirmed.
     `off_since` is when the route stopped matching the desired revision. `heals` counts how many times in a row another
     process has changed the route, and sets the backoff for reverting such changes.
+
+    Entries whose names start with `unserved/` or `time/` are not routes, but internal notes of the state machine.
     """
 
     name: str

@@ -136,10 +136,14 @@ class WorkloadsState:
     """The observed state of all revisions of a rollout.
 
     `template` is the revision ID of the rollout's current pod template. That revision may not have been created yet.
+
+    `clock_s` is optional. It is the time of the read, in seconds from any fixed origin, on a clock that all engines
+    share and that does not jump forward. With it, an engine that has just started can scale old revisions down at once.
     """
 
     template: RevisionId
     revisions: tuple[RevisionState, ...] = ()
+    clock_s: float | None = field(default=None, eq=False)
 
 
 @frozen
@@ -236,7 +240,7 @@ class Snapshot:
     """One observation of the workloads and all routers of a rollout.
 
     - `layers`: the routers, in promotion order.
-    - `running_since`: when this engine started. Time before that does not count towards deadlines.
+    - `running_since`: when this engine started. Earlier time counts towards deadlines only if an engine saved it.
     - `outcomes`: the results of finished measurements and hooks that have not been saved in the record yet.
     - `running`: the keys of the measurements and hooks that are still running.
     - `troubles`: the actions that failed on their last try.
@@ -259,7 +263,7 @@ _TYPES: Final[Mapping[type, Mapping[str, tuple[type, ...]]]] = {
         "prepared": (frozenset, type(None)),
     },
     RevisionState: {"id": (str,), "ordinal": (int,), "replicas": (int,), "available": (int,), "version": (str,)},
-    WorkloadsState: {"template": (str,), "revisions": (tuple,)},
+    WorkloadsState: {"template": (str,), "revisions": (tuple,), "clock_s": (float, int, type(None))},
 }
 """The field types that `decide` relies on. A wrong type, like a numeric version, would make the record unreadable."""
 

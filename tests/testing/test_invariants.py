@@ -342,7 +342,7 @@ PLANTED: list[tuple[int, Callable[[], Awaitable[Trace]], Bug, str]] = [
     (6, a_layer_that_does_not_follow, rule("traffic.followed", always), "Healthy, but router mesh routes to"),
     (7, a_crash_between_save_and_act, rule("traffic.settle_writes", writes_never_end), "stuck in a busy loop"),
     (7, a_crash_between_save_and_act, rule("traffic.end_pending", nothing), "writes are still pending: layer:edge"),
-    (7, a_layer_that_does_not_follow, method(Plan, "in_time", always), "the rollout is still Promoting"),
+    (7, a_layer_that_does_not_follow, rule("timekeeping.in_time", always), "the rollout is still Promoting"),
     (8, a_good_release, method(Plan, "passed", time_wakes_nobody), "s later it decides differently"),
     (8, a_good_release, method(Plan, "note", the_record_counts), "decides differently on the same inputs: history"),
 ]

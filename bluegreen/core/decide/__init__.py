@@ -35,6 +35,8 @@ Fencing a stalled engine
       to the revision, unless the maximum drain time has expired too.
     - That delay is the declared one. For a revision that had live traffic, it is at least the time that router changes
       need to propagate plus the minimum drain time.
+    - An engine that has just started does not trust its own clock with that delay. It waits up to 30 s, unless the
+      backend's clock confirms that the whole delay has expired.
     - A cached observation never moves traffic and never scales anything down.
 
 Phase transitions (one decision may make several)
@@ -61,6 +63,7 @@ Modules
     traffic                     which revision each router routes to
     replicas                    which revisions run, and when they are scaled down
     connection_draining         how long clients need a revision after traffic has left it
+    timekeeping                 how elapsed time is carried from one engine to the next
     decision                    `Decision`, and `Plan`, which builds one
 """
 
@@ -75,6 +78,7 @@ from bluegreen.core.decide.moments import clamped
 from bluegreen.core.decide.phases import report_fast_track, report_mistakes, report_outage, run_phase
 from bluegreen.core.decide.release_lifecycle import adopt, follow_template
 from bluegreen.core.decide.replicas import ensure_replicas, forget_oldest, prepare_layers, retire_expired
+from bluegreen.core.decide.timekeeping import update_time_notes
 from bluegreen.core.decide.traffic import point_preview, settle_writes
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Observed, Snapshot
@@ -89,6 +93,13 @@ def decide(rollout: Rollout, record: Record | None, snapshot: Snapshot, now: dat
     Pass None as `record` if none has been saved yet. `now` must have a time zone. This function never raises, and the
     same arguments always give the same decision.
     """
+    return _decide(rollout, record, snapshot, now, keeps_time=True)
+
+
+def _decide(
+    rollout: Rollout, record: Record | None, snapshot: Snapshot, now: datetime, *, keeps_time: bool
+) -> Decision:
+    """Decide. The model checker turns `keeps_time` off, because each update of a time note would be another state."""
     before = record if record is not None else Record.new(now)
     plan = Plan.of(rollout, clamped(before, now), snapshot, now)
     settle_writes(plan)
@@ -107,6 +118,8 @@ def decide(rollout: Rollout, record: Record | None, snapshot: Snapshot, now: dat
         prepare_layers(plan)
         forget_oldest(plan)
     report_mistakes(plan)
+    if keeps_time and _all_live(snapshot):
+        update_time_notes(plan, saving=plan.record is not before and plan.record != before)
     return _decision(plan, before, record)
 
 

@@ -59,6 +59,8 @@ class Plan:
     errors: list[tuple[str, Exception]] = attrs.field(factory=list[tuple[str, Exception]])
     expired: frozenset[RevisionId] = frozenset()
     """Revisions whose scale-down delay has expired. They are scaled down as soon as that is safe."""
+    deadline_since: datetime | None = None
+    """The start of the progress or router deadline that this decision found running, if any."""
 
     @staticmethod
     def of(rollout: Rollout, record: Record, snapshot: Snapshot, now: datetime) -> Plan:
@@ -117,14 +119,6 @@ class Plan:
             return True
         self.wake(due)
         return False
-
-    def in_time(self, since: datetime, seconds: float) -> bool:
-        """Return True if a deadline of `seconds`, counted from `since`, has not expired yet.
-
-        If the engine was started after `since`, count from that start instead. A release therefore does not time out
-        just because no engine was running.
-        """
-        return not self.passed(max(since, self.snapshot.running_since), seconds)
 
     # Changes.
 

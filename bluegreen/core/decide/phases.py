@@ -10,6 +10,7 @@ from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import ask, ask_after_abort, failure_message, gates_of, reason_of, waiting_message
 from bluegreen.core.decide.progressing_phase import DEAD_AFTER_S, progressing
 from bluegreen.core.decide.release_lifecycle import complete, fail
+from bluegreen.core.decide.timekeeping import in_time
 from bluegreen.core.decide.traffic import (
     bring_back,
     end_pending,
@@ -71,7 +72,7 @@ def promoting(plan: Plan) -> None:
             continue
         off_since = plan.record.layer(name).off_since or plan.now
         refused = _permanent_failure(plan, name)
-        if refused or not plan.in_time(off_since, plan.rollout.policy.layer_deadline_seconds):
+        if refused or not in_time(plan, off_since, plan.rollout.policy.layer_deadline_seconds):
             fail(plan, Reason.LAYER_DEADLINE, refused or _router_timeout_message(plan, name))
             return
         message = f"switching router {name} to revision {current}" if state else f"cannot observe router {name}"

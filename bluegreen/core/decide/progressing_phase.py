@@ -11,6 +11,7 @@ from bluegreen.core.decide.connection_draining import unserved
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import ask, checks_due, failure_message, gates_asked, gates_of, reason_of
 from bluegreen.core.decide.release_lifecycle import fail
+from bluegreen.core.decide.timekeeping import in_time, time_notes
 from bluegreen.core.decide.traffic import all_followed, bring_back, preview_behind, router_names, stranded, track
 from bluegreen.core.gates import PROMOTION, CannotSay, No, Stage, WaitUntil
 from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, PauseReason, Progressing, Promoting, Reason
@@ -154,7 +155,7 @@ def _wait_for_rollback(plan: Plan, current: RevisionId, stable: RevisionId | Non
     off = [name for name, state in plan.layers if state is not None and state.active != stable]
     since = min((plan.record.layer(name).off_since or plan.now for name in off), default=plan.now)
     dead = plan.workloads is not None and not plan.available(stable)
-    if dead and not plan.in_time(since, plan.rollout.progress_deadline_seconds):
+    if dead and not in_time(plan, since, plan.rollout.progress_deadline_seconds):
         why = f"cannot roll {router_names(off)} back to revision {stable}, which {stored_text.NOTHING_AVAILABLE}"
         why += f"; use promote --full to send traffic to revision {current}"
         _degrade(plan, Reason.PROGRESS_DEADLINE, why, advice="")  # the default says that live traffic is not affected
@@ -212,7 +213,7 @@ def _keep_progressing(plan: Plan, message: str, *, working: bool = True) -> None
     if (
         deadline_applies
         and progressed_at is not None
-        and not plan.in_time(progressed_at, plan.rollout.progress_deadline_seconds)
+        and not in_time(plan, progressed_at, plan.rollout.progress_deadline_seconds)
     ):
         _progress_deadline_passed(plan)
 
@@ -262,7 +263,10 @@ def _promote_if_ready(plan: Plan, current: RevisionId, stable: RevisionId | None
 
 def _start_promoting(plan: Plan, current: RevisionId, stable: RevisionId | None) -> None:
     plan.enter(Promoting(current, plan.now))
+    notes = time_notes(plan)
     plan.remember(layers=tuple(mark for mark in unserved(plan) if mark.on != current))
+    for note in notes:
+        plan.memorize(note)
     plan.note(stored_text.PROMOTING, why=f"moving traffic from revision {stable}" if stable else "")
 
 
@@ -284,7 +288,7 @@ def _return_to_stable(plan: Plan, stable: RevisionId) -> None:
             return
         plan.enter(Healthy(stable, plan.now))
         plan.note(stored_text.COMPLETED, why="the declared template is the stable revision")
-    elif plan.in_time(phase.since, plan.rollout.progress_deadline_seconds) and not isinstance(phase, Degraded):
+    elif in_time(plan, phase.since, plan.rollout.progress_deadline_seconds) and not isinstance(phase, Degraded):
         why = stranded(plan, stable)
         plan.set_message(f"rolling traffic back to revision {stable}" + (f"; {why}" if why else ""))
     else:

@@ -9,6 +9,7 @@ from attrs import evolve
 from bluegreen.core.actions import Ensure, Forget, Prepare, Retire
 from bluegreen.core.decide.connection_draining import drain_seconds, is_unserved, left_at
 from bluegreen.core.decide.decision import Plan
+from bluegreen.core.decide.timekeeping import backend_confirms
 from bluegreen.core.decide.traffic import all_followed, in_use
 from bluegreen.core.history import without_forgotten
 from bluegreen.core.record import Degraded, Healthy, Promoting, Reason, Retained
@@ -16,7 +17,10 @@ from bluegreen.core.snapshot import Everything, Target
 from bluegreen.core.spec import RevisionId
 
 RESTART_GRACE_S = 30
-"""Seconds after a process starts during which it scales no old revision down. A shorter delay shortens this too."""
+"""Seconds after a process starts during which it scales no old revision down. A shorter delay shortens this too.
+
+This guards against a wrong clock, so it does not apply if the backend's own clock confirms that the delay has expired.
+"""
 
 
 def retire_expired(plan: Plan) -> None:
@@ -138,6 +142,8 @@ def _expired(plan: Plan, entries: list[Retained]) -> set[RevisionId]:
         due = plan.passed(entry.since, delay) and plan.passed(left_at(plan, entry.since), drain)
         keep_s = max(delay, drain)
         grace_over = plan.passed(plan.snapshot.running_since, min(keep_s, RESTART_GRACE_S))
+        if due and not grace_over:
+            grace_over = backend_confirms(plan, entry, keep_s)
         if due and grace_over and (not in_use(plan, entry.revision) or _max_drain_expired(plan, entry.since, keep_s)):
             expired.add(entry.revision)
     return expired

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from attrs import evolve
 
 from bluegreen.core.actions import Action, Cancel, Ensure, Forget, Measure, Point, Prepare, Retire, RunHook
-from bluegreen.core.decide import Decision, decide
+from bluegreen.core.decide import Decision, _decide, decide
 from bluegreen.core.record import Record, Write
 from bluegreen.core.snapshot import (
     EVERYTHING,
@@ -146,9 +146,10 @@ class DecisionCache:
 
     def _decide(self, inputs: DecisionInput) -> DecisionResult:
         record, snapshot = self.look(inputs)
-        decision = decide(self._scope.rollout, record, snapshot, NOW)
+        decision = _decide(self._scope.rollout, record, snapshot, NOW, keeps_time=False)
         wake_s = None if decision.wake_at is None else (decision.wake_at - NOW).total_seconds()
-        turn = Turn(0, 0.0, "an engine", SnapshotTaken(record, snapshot, NOW, self._scope.rollout), decision)
+        with_notes = decide(self._scope.rollout, record, snapshot, NOW)
+        turn = Turn(0, 0.0, "an engine", SnapshotTaken(record, snapshot, NOW, self._scope.rollout), with_notes)
         after = decision.record if record is not None or decision.record.saved_at else None
         return DecisionResult(
             self._records.intern(after),

@@ -17,6 +17,7 @@ from bluegreen.core.gates import No, OnDeadline, Stage, WaitUntil
 from bluegreen.core.history import noted
 from bluegreen.core.record import Reason, Record
 from bluegreen.core.spec import Hook, HookPoint
+from tests.support.backend_clock import shift_backend_clock
 from tests.support.worlds import START, V1, V2, Play, Says, healthy, released
 
 
@@ -158,6 +159,7 @@ def test_a_clock_that_jumps_ahead_retires_nothing_at_once() -> None:
     play = released(scale_down_delay_seconds=100)
     play.go(10)
     jump(play, 86_400)
+    shift_backend_clock(play, -86_400)
     play.go(29)
     assert play.wanted() == {V1: 2, V2: 2}
 

@@ -6,6 +6,7 @@ from bluegreen import Healthy, Paused, Promoting
 from bluegreen.core import commands
 from bluegreen.core.gates import Stage
 from bluegreen.core.snapshot import EVERYTHING
+from tests.support.backend_clock import shift_backend_clock
 from tests.support.worlds import V1, V2, V3, V4, Play, Says, healthy
 
 BY_HAND = {"auto_promotion_enabled": False}
@@ -190,6 +191,7 @@ def test_a_new_process_gives_the_shortest_drain_again() -> None:
     play.apply("v2")
     play.go(1)
     play.seconds += 1000
+    shift_backend_clock(play, None)
     play.restart()
     play.go(4.9)
     assert set(play.wanted()) == {V1, V2}

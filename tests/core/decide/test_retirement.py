@@ -9,6 +9,7 @@ from bluegreen import Healthy, Snapshot
 from bluegreen.core import commands
 from bluegreen.core.actions import Forget, Retire
 from bluegreen.core.snapshot import LayerSeen, Observed
+from tests.support.backend_clock import shift_backend_clock
 from tests.support.worlds import V1, V2, V3, V4, Play, healthy, released, rev
 
 
@@ -191,6 +192,7 @@ def test_a_new_process_retires_nothing_before_it_has_lived_for_a_while() -> None
     play = released(scale_down_delay_seconds=300)
     play.go(299)
     play.seconds += 1000
+    shift_backend_clock(play, None)
     play.restart()
     play.go(29)
     assert play.wanted() == {V1: 2, V2: 2}
@@ -202,6 +204,7 @@ def test_a_new_process_waits_no_longer_than_the_delay_itself() -> None:
     play = released(scale_down_delay_seconds=10)
     play.go(8)
     play.seconds += 1000
+    shift_backend_clock(play, None)
     play.restart()
     play.go(9)
     assert play.wanted() == {V1: 2, V2: 2}

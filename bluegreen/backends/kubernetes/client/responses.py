@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Callable, Iterator, Mapping
+from email.utils import mktime_tz, parsedate_tz
 from http.client import responses
 from time import monotonic
 from typing import Any, Final, TypeVar
@@ -51,6 +52,15 @@ class Response:
             return Response(response.status, await response.read(), response.headers.get("Retry-After", ""))
         finally:
             response.close()
+
+
+def parse_date(header: str) -> float | None:
+    """Return the time in an HTTP Date header as seconds since 1970, or None if the header is empty or invalid."""
+    try:
+        parts = parsedate_tz(header)
+        return mktime_tz(parts) if parts else None
+    except (ValueError, OverflowError):
+        return None
 
 
 async def read_object(body: bytes) -> Any:

@@ -35,6 +35,8 @@ class Transport:
     def __init__(self, client: ApiClient) -> None:
         self._client = client
         self._headers: Mapping[str, str] = {}
+        self.date = ""
+        """The Date header of the latest response, or empty."""
 
     @property
     def server(self) -> str:
@@ -86,6 +88,7 @@ class Transport:
             # Versions 34 to 37 return every status of an unread response. Do not depend on that: it is a known bug.
             headers: Mapping[str, str] = error.headers or {}
             return Response(int(error.status or 500), str(error.body or "").encode(), headers.get("Retry-After", ""))
+        self.date = response.headers.get("Date", "")
         return response
 
 

@@ -104,6 +104,7 @@ class ReplicaSets:
         listing = await self._read(rollout)
         if self._sync is not None and await self._sync.sync(rollout, listing.replica_sets, listing.declared):
             listing = await self._read(rollout)
+        clock_s = self._api.server_time_s()
         self._seen.observe(listing.version)
         self._observed = listing
         self._unavailable = any(
@@ -118,7 +119,7 @@ class ReplicaSets:
             states = tuple(
                 evolve(state, reasons=(*state.reasons, error)) if state.replicas else state for state in states
             )
-        return WorkloadsState(listing.declared, states)
+        return WorkloadsState(listing.declared, states, clock_s)
 
     def is_up_to_date(self) -> bool:
         """Return True if the ReplicaSets that were last read need no adoption and no update to match the spec."""

@@ -1,0 +1,35 @@
+"""Jobs that each open the local backend with a new engine."""
+
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pytest
+
+from bluegreen import Engine, Healthy, Rollout
+from bluegreen.backends import local
+from bluegreen.engine.clock import Clock
+from tests.backends.local.support import MakeRollout, eventually
+
+pytestmark = pytest.mark.real
+
+
+async def test_the_machine_clock_lets_an_engine_without_uptime_scale_down(
+    state_dir: Path, make_rollout: MakeRollout
+) -> None:
+    async def running_after_a_step(rollout: Rollout, ahead_s: float) -> int:
+        clock = Clock(monotonic=lambda: 0.0, wall=lambda: datetime.now(UTC) + timedelta(seconds=ahead_s))
+        async with local.connect(rollout, state_dir=state_dir) as backend:
+            await Engine(rollout, backend, clock=clock).step()
+            return sum(bool(state.replicas) for state in (await backend.workloads.observe(rollout)).revisions)
+
+    for version, delay_s in (("v1", 600), ("v2", 600), ("v3", 1)):
+        rollout = make_rollout(version, strategy={"scale_down_delay_seconds": delay_s})
+        async with local.connect(rollout, state_dir=state_dir) as backend, Engine(rollout, backend) as engine:
+            await engine.apply(rollout)
+            await engine.wait_for(Healthy, timeout_s=60)
+
+    async def only_v2_is_gone() -> bool:
+        return await running_after_a_step(rollout, 0) == 2
+
+    await eventually(only_v2_is_gone)
+    assert await running_after_a_step(rollout, 3600) == 2
