@@ -31,6 +31,9 @@ if TYPE_CHECKING:
     from bluegreen.manifests import load_all
     from bluegreen.manifests import load_path as load
     from bluegreen.ports import Backend, Records, Router, Workloads
+    from bluegreen.views.rollout import RolloutView
+
+    __version__: str
 
 __all__ = [
     "Backend",
@@ -48,6 +51,7 @@ __all__ = [
     "ReleaseReport",
     "RevisionId",
     "Rollout",
+    "RolloutView",
     "Router",
     "RouterState",
     "Slot",
@@ -72,6 +76,7 @@ _MODULES = {
     "core.record": ("Degraded", "Healthy", "Paused", "Phase", "Progressing", "Promoting", "Record"),
     "core.snapshot": ("RouterState", "Slot", "Snapshot", "Target"),
     "core.spec": ("RevisionId", "Rollout"),
+    "views.rollout": ("RolloutView",),
 }
 _MODULE_OF = {name: module for module, names in _MODULES.items() for name in names}
 _ALIASES = {"load": "load_path"}
@@ -80,7 +85,18 @@ deprecated_names.install()
 _deprecated = deprecated_names.attributes(__name__)
 
 
+def _installed_version() -> str:
+    from importlib import metadata  # slow to import
+
+    try:
+        return metadata.version("bluegreen")
+    except metadata.PackageNotFoundError:  # for example, a copy of the source inside another project
+        return "0+unknown"
+
+
 def __getattr__(name: str) -> Any:
+    if name == "__version__":
+        return _installed_version()
     if name not in _MODULE_OF:
         return _deprecated(name)
     value = getattr(import_module(f"bluegreen.{_MODULE_OF[name]}"), _ALIASES.get(name, name))

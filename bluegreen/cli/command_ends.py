@@ -59,6 +59,7 @@ COMMAND_ENDS: Final[Mapping[str, CommandEnd]] = {
     "logs": _PRINTED,
     "history": _PRINTED,
     "lint": CommandEnd("there are no errors (with --strict, no warnings either)"),
+    "schema": _PRINTED,
     "rbac": _PRINTED,
     "install": _PRINTED,
     "controller": CommandEnd(""),

@@ -121,6 +121,11 @@ def manifest_option(function: Callable[..., None]) -> Callable[..., None]:
 def _expand_paths(ctx: click.Context, option: click.Parameter, given: tuple[str, ...]) -> tuple[str, ...]:
     if not given:
         raise click.MissingParameter(ctx=ctx, param=option)
+    return expand_paths(given)
+
+
+def expand_paths(given: tuple[str, ...]) -> tuple[str, ...]:
+    """Split comma-separated paths and expand glob patterns. The name of an existing file is left unchanged."""
     parts = [part for value in given for part in ([value] if os.path.exists(value) else value.split(","))]
     # Expand glob patterns here, because Windows shells do not, and no shell expands a quoted pattern.
     return tuple(path for part in parts for path in ([part] if os.path.exists(part) else sorted(glob(part)) or [part]))

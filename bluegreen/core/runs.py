@@ -75,7 +75,7 @@ class MetricResult:
     """
 
     name: str
-    query: Mapping[str, JSON] = field(factory=dict[str, JSON])
+    query: Mapping[str, JSON] = field(factory=dict[str, JSON], repr=False)
     phase: AnalysisPhase = AnalysisPhase.PENDING
     message: str = ""
     dry_run: bool = False

@@ -126,7 +126,7 @@ class RevisionState:
     version: str
     ready: int = 0
     addresses: tuple[str, ...] = ()
-    template: Mapping[str, JSON] | None = None
+    template: Mapping[str, JSON] | None = field(default=None, repr=False)
     reasons: tuple[str, ...] = ()
     cannot_start: str = ""
 

@@ -34,7 +34,7 @@ async def declare(
     """
     backend = driver.backend
     while True:
-        stored = await backend.records.load()
+        stored = driver.reader.with_gates(await backend.records.load())
         rollout = change(stored.rollout)
         if rollout.name != name:
             message = f"this engine manages {name!r}, not {rollout.name!r}"
@@ -44,6 +44,7 @@ async def declare(
         is_stable = record is not None and record.stable == revision
         held = not is_stable and (hold or has_hold(stored.rollout, revision))
         rollout = with_hold(rollout, revision) if held else without_hold(rollout)
+        stored = driver.reader.expect(rollout, stored)
         previous = without_hold(stored.rollout) if stored.rollout else None
         if by and without_hold(rollout) != previous:
             record = commands.note_declaration(

@@ -157,7 +157,7 @@ class Engine:
         return declaration.revision
 
     async def _apply(self, rollout: Rollout, by: str, *, hold: bool = False) -> Declaration:
-        validate(rollout, self.backend, running=self._is_running)
+        validate(rollout, self.backend, running=self.tasks.is_entered)
         if self.backend.prepare is not None and rollout.name == self.rollout.name:
             await self.backend.prepare(rollout)
         return await self._declare(lambda stored: commands.keep_pause(rollout, stored), by, hold=hold)
@@ -250,8 +250,8 @@ class Engine:
         """Wait until the release has succeeded or failed and all old revisions are scaled down, and return the phase.
 
         Revisions that are retained indefinitely are not waited for. The wait lasts as long as old revisions are kept
-        (`scaleDownDelaySeconds`). After a restart, the engine scales nothing down until it has been running for that
-        delay or for 30 s, whichever is shorter. Raises `WaitTimedOut` after `timeout_s` seconds.
+        (`scaleDownDelaySeconds`). After a restart, it may last up to 30 s longer if the backend's clock cannot
+        confirm that the delay has expired. Raises `WaitTimedOut` after `timeout_s` seconds.
         """
 
         def reached(record: Record) -> Phase | None:

@@ -18,7 +18,7 @@ from contextlib import asynccontextmanager, suppress
 from io import FileIO
 from typing import Final
 
-from attrs import frozen
+from attrs import field, frozen
 
 from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError, Problem
@@ -39,7 +39,7 @@ _PIPE_DRAIN_S: Final = 1.0
 @frozen
 class _CommandQuery:
     argv: tuple[str, ...]
-    env: Mapping[str, str]
+    env: Mapping[str, str] = field(repr=False)
     timeout_s: float
     cwd: str
 

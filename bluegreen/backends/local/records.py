@@ -7,6 +7,7 @@ from collections.abc import Sequence
 
 from bluegreen.backends.last_observed import LastObserved
 from bluegreen.backends.local.state import database
+from bluegreen.backends.local.state.lock import DriverLock
 from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.codec import dump_record, dump_rollout, load_record, load_rollout
 from bluegreen.core.gates import Gate
@@ -35,6 +36,7 @@ class LocalRecords:
             self._connection.close()
             raise
         self._seen = LastObserved("")
+        self._lock = DriverLock(place)
 
     async def load(self) -> Stored:
         self._watch.mark()
@@ -66,6 +68,10 @@ class LocalRecords:
         while self._version() == seen:
             await self._watch.changed()
             self._watch.mark()
+
+    async def find_supervisor(self) -> int | None:
+        """Return the ID of the process that holds the rollout's lock, or None. `Engine.status` reports it."""
+        return self._lock.holder()
 
     def close(self) -> None:
         """Close the database connections."""

@@ -12,7 +12,7 @@ from attrs import evolve
 from bluegreen.backends.local.state import logs
 from bluegreen.backends.local.state.database import DatabaseWatch
 from bluegreen.backends.local.state.state_dir import Place
-from bluegreen.backends.local.state.store import ReplicaRow, RevisionRow, StateStore, age_s
+from bluegreen.backends.local.state.store import ReplicaRow, RevisionRow, StateStore, age_s, now_s
 from bluegreen.core.snapshot import RevisionState, WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.spec import revision_name as revision_of
@@ -55,7 +55,7 @@ class LocalWorkloads:
         states = tuple(
             self._state(row, [replica for replica in replicas if replica.revision == row.id]) for row in revisions
         )
-        return WorkloadsState(revision_of(rollout.template), states)
+        return WorkloadsState(revision_of(rollout.template), states, now_s())
 
     async def ensure(self, rollout: Rollout, revision: RevisionId, replicas: int) -> None:
         from bluegreen.backends.local.preflight import plan  # read-only commands do not need to parse pods

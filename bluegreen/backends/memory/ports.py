@@ -30,7 +30,7 @@ class MemoryWorkloads:
         states = tuple(self._world.state(revision) for revision in self._world.revisions.values())
         if self._cached_revision is None or self._cached_revision[0] is not rollout.template:
             self._cached_revision = rollout.template, revision_of(rollout.template)
-        return WorkloadsState(self._cached_revision[1], states)
+        return WorkloadsState(self._cached_revision[1], states, self._world.time())
 
     async def ensure(self, rollout: Rollout, revision: RevisionId, replicas: int) -> None:
         """Scale the revision up to at least `replicas`, creating it if needed.

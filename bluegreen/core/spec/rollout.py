@@ -101,6 +101,8 @@ class Service:
     name: str
     ports: tuple[ServicePort, ...] = ()
     selector: Mapping[str, str] = field(factory=dict[str, str])
+    manifest: Mapping[str, JSON] | None = field(default=None, init=False, eq=False, repr=False)
+    """The whole object, if it was read from a manifest. It is not stored, and is used only to create the Service."""
 
 
 def _as_gates(given: Iterable[Gate | GateFunction]) -> tuple[Gate, ...]:

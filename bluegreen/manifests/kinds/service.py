@@ -46,7 +46,9 @@ def service(at: Field) -> DeclaredService:
             label = f"port {number}" if protocol == "TCP" else f"{protocol} port {number}"
             at.child("spec").child("ports").error(f"duplicate {label}", "remove the duplicate entry")
     selector = {key: value for key, value in values.get("selector", {}).items() if key != HASH_LABEL}
-    return DeclaredService(at, namespace, Service(name, ports, selector))
+    declared = Service(name, ports, selector)
+    object.__setattr__(declared, "manifest", at.value)  # not an argument, so that the codec leaves it out
+    return DeclaredService(at, namespace, declared)
 
 
 def check_service(declared: DeclaredService, pod: PodTemplate, role: Mapping[str, str]) -> None:

@@ -37,7 +37,7 @@ class RequestKind:
 
     path: str
     method: str = "GET"
-    headers: Mapping[str, str] = field(factory=dict[str, str])
+    headers: Mapping[str, str] = field(factory=dict[str, str], repr=False)
     body: bytes | None = None
     expect: frozenset[int] | None = None
     weight: float = 1

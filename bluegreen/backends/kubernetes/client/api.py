@@ -30,6 +30,7 @@ from bluegreen.backends.kubernetes.client.responses import (
     Response,
     error_for_exception,
     error_for_response,
+    parse_date,
     read_list,
     read_object,
     read_text,
@@ -104,6 +105,11 @@ class Api:
     def server(self) -> str:
         """The API server's URL."""
         return self._transport.server
+
+    def server_time_s(self) -> float | None:
+        """Return the API server's clock at its latest response, in whole seconds since 1970, or None if unknown."""
+        transport = getattr(self, "_transport", None)  # a subclass that sends no requests has none
+        return parse_date(transport.date) if transport else None
 
     async def get(self, kind: Kind, namespace: str, name: str, part: str = "") -> Object:
         """Read one object from the API server. `part` names a subresource, such as `status`."""

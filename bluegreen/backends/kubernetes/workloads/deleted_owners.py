@@ -27,10 +27,19 @@ async def split_by_owner(
         references = body["metadata"].get("ownerReferences") or ()
         for reference in references:
             if reference["uid"] not in deleted:
-                deleted[reference["uid"]] = await _is_deleted_rollout(api, body["metadata"]["namespace"], reference)
+                namespace = body["metadata"]["namespace"]
+                is_gone = _is_replaced(reference, owner) or await _is_deleted_rollout(api, namespace, reference)
+                deleted[reference["uid"]] = is_gone
         is_garbage = references and all(deleted[reference["uid"]] for reference in references)
         (garbage if is_garbage else staying).append(body)
     return staying, garbage
+
+
+def _is_replaced(reference: Object, owner: Object | None) -> bool:
+    """Return True if `owner`, an object of the caller's own kind, has replaced the one that `reference` names."""
+    if owner is None or any((kind.version, kind.name) == (owner["apiVersion"], owner["kind"]) for kind in ROLLOUTS):
+        return False
+    return bool((reference["kind"], reference["name"]) == (owner["kind"], owner["metadata"]["name"]))
 
 
 async def _is_deleted_rollout(api: Api, namespace: str, reference: Object) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TypeAlias
 
-from attrs import frozen
+from attrs import field, frozen
 
 from bluegreen.backends.local.runtime.pod_support import (
     CONTAINER_FIELDS,
@@ -68,7 +68,7 @@ class LocalPod:
     """The settings for starting a replica. `$(NAME)` references in `command` and `env` are not expanded yet."""
 
     command: tuple[str, ...]
-    env: tuple[tuple[str, str], ...] = ()
+    env: tuple[tuple[str, str], ...] = field(default=(), repr=False)
     working_dir: str = ""
     image: str = ""
     readiness: Probe | None = None

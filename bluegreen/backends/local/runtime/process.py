@@ -15,7 +15,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from attrs import frozen
+from attrs import field, frozen
 
 from bluegreen.core.spec import RevisionId
 from bluegreen.io.processes import Process, adopt, alive, base_environment, boot, pids, session, spawn, stat
@@ -37,7 +37,7 @@ class Launch:
     """The command line, the complete environment and the working directory for starting a program."""
 
     argv: tuple[str, ...]
-    env: Mapping[str, str]
+    env: Mapping[str, str] = field(repr=False)
     folder: str
 
 
