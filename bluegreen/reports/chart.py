@@ -60,7 +60,7 @@ def _axis_for(numbers: Sequence[float]) -> _Axis:
     if span <= max(size * 1e-6, 1e-100):  # the values are all but equal
         span = size / 2 if size > 1e-100 else 2.0
     margin = span * 0.2
-    rough = (high - low + 2 * margin) / 5
+    rough = (high - low + 2 * margin) / 6
     power = 10.0 ** math.floor(math.log10(rough))
     step = next(power * factor for factor in (1, 2, 5, 10, 20) if power * factor >= rough)
     return _Axis(low - margin, high + margin, step)
@@ -77,8 +77,7 @@ def draw(parent: Element, metric: MetricSection, data: ChartData) -> None:
     description = f"{metric.name}: {plural(len(measurements), 'measurement')} of {data.label}{limits}"
     figure = add(parent, "figure")
     _legend(figure, measurements, data)
-    svg = add(add(figure, "div", css="plot"), "svg", width="100%", height=bottom + 22, role="img")
-    svg.set("class", "chart")
+    svg = add(add(figure, "div", css="plot"), "svg", css="chart", width="100%", height=bottom + 22, role="img")
     add(svg, "title", description)
     positions = _positions(measurements)
     if axis:
@@ -89,7 +88,7 @@ def draw(parent: Element, metric: MetricSection, data: ChartData) -> None:
             for value in values:
                 add(svg, "circle", css="active", cx=x, cy=axis.y(value), r=3)
     if bottom > lane_top:
-        add(svg, "text", "no value", x=-8, y=lane_top + 18, text_anchor="end")
+        add(svg, "text", "no number", x=-8, y=lane_top + 18, text_anchor="end")
     add(svg, "line", css="axis", x1=0, x2="100%", y1=bottom, y2=bottom)
     add(svg, "text", time_of_day(measurements[0].finished_at), x=0, y=bottom + 17)
     if len(measurements) > 1:
@@ -133,9 +132,11 @@ def _background(svg: Element, axis: _Axis, data: ChartData, *, nonnegative: bool
 def _threshold_labels(svg: Element, axis: _Axis, thresholds: Sequence[Threshold]) -> None:
     """Label each threshold on its bad side, where there are usually no points. Labels never overlap each other."""
     taken = -math.inf
+    both_kinds = len({threshold.kind for threshold in thresholds}) > 1
     for threshold in sorted(thresholds, key=lambda threshold: -threshold.value):
         taken = max(axis.y(threshold.value) + (15 if threshold.bad_side == "below" else -6), taken + 14)
-        add(svg, "text", _threshold_text(threshold), "limit", x=8, y=round(taken, 1))
+        label = f"{threshold.kind} " * both_kinds + f"threshold {threshold.value:.12g}"
+        add(svg, "text", label, "limit", x=8, y=round(taken, 1))
 
 
 def _trend(svg: Element, axis: _Axis, positions: Sequence[str], values: Sequence[tuple[float, ...]], css: str) -> None:

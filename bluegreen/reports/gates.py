@@ -147,6 +147,8 @@ def _evaluated(content: ReportContent, record: Record, view: GateView, gate: Gat
 
 
 def _gate_verdict(content: ReportContent, record: Record, view: GateView) -> tuple[Mark, str]:
+    if check_gate_named(view.name) and content.reason == "check_failed":
+        return Mark.FAILED, content.why  # a failed check aborts the release, and leaves its gate without an answer
     if view.answer == "no":
         return Mark.FAILED, view.why
     if view.answer == "yes":
@@ -154,8 +156,6 @@ def _gate_verdict(content: ReportContent, record: Record, view: GateView) -> tup
         hook_failed = hook is not None and hook.outcome is not None and not hook.succeeded
         ignored = hook_failed or view.why.startswith(stored_text.NO_ANSWER)
         return Mark.IGNORED if ignored else Mark.PASSED, view.why
-    if check_gate_named(view.name) and content.reason == "check_failed":
-        return Mark.FAILED, content.why  # a failed check aborts the release, and leaves its gate without an answer
     if hook_name(view.name) and view.name.startswith(Stage.ON_ABORT):
         return Mark.PENDING, "the hook has not finished"
     if _has_ended(record) or record.waived() or content.reason == "superseded":
@@ -191,8 +191,8 @@ def _metric(run: AnalysisRun, result: MetricResult, declared: Metric | None, gat
         mark = Mark.IGNORED
         why = f"{result.phase}, but {gate.why}: {why}"
     counts = measurement_counts(result)
-    if len(result.measurements) < result.taken:
-        counts += f"; the record keeps the last {len(result.measurements)}"
+    if (kept := len(result.measurements)) < result.taken:
+        counts += f"; values are kept for the last {kept}" if kept else "; their values are not available"
     return MetricSection(
         result.name,
         mark,

@@ -14,6 +14,7 @@ from bluegreen.reports.markup import add, tone_of
 from bluegreen.reports.outline import Grid, Outline, measurement_grid, outline_of
 from bluegreen.reports.series import charts_of
 from bluegreen.reports.style import STYLE
+from bluegreen.reports.text import cleaned, split_conditions
 from bluegreen.views.text import format_duration
 
 _ICONS: Final = {
@@ -22,7 +23,7 @@ _ICONS: Final = {
     Mark.ERROR: "M8 3v6M8 12.5v.1",
     Mark.INCONCLUSIVE: "M5.5 5.5a2.5 2.5 0 1 1 2.5 2.5v1M8 12.5v.1",
     Mark.IGNORED: "M8 3v6M8 12.5v.1",
-    Mark.PENDING: "M7 3v6h5",
+    Mark.PENDING: "M4.5 2.5h7l-7 11h7z",
     Mark.STOPPED: "M5 5h6v6H5z",
     Mark.SKIPPED: "M4 8h8",
 }
@@ -47,7 +48,7 @@ def render(content: ReportContent) -> str:
             _gate(main, gate)
     if outline.history.rows:
         add(main, "h2", "History")
-        _table(add(main, "section", css="card history"), outline.history)
+        _table(add(main, "section", css="card"), outline.history)
     return f"<!DOCTYPE html>\n{tostring(root, encoding='unicode', method='html')}\n"
 
 
@@ -79,9 +80,16 @@ def _message(parent: Element, text: str) -> None:
     """Append a message. Lines after the first are usually a quoted log, so they keep their layout."""
     first, _, log = text.strip().partition("\n")
     if first:
-        add(parent, "p", first, "why")
+        _prose(add(parent, "p", css="why"), first)
     if log:
         add(parent, "pre", log)
+
+
+def _prose(element: Element, text: str) -> None:
+    """Set the text of an element, with the conditions that it quotes as code."""
+    element.text, *parts = split_conditions(cleaned(text))
+    for condition, following in zip(parts[::2], parts[1::2], strict=True):
+        add(element, "code", condition).tail = following
 
 
 def _gate(main: Element, gate: GateSection) -> None:
@@ -102,6 +110,8 @@ def _metric(section: Element, metric: MetricSection) -> None:
         add(add(section, "p", f"{label} ", "condition"), "code", condition)
     for data in charts_of(metric):
         draw(section, metric, data)
+    if metric.counts and not metric.measurements:
+        add(section, "p", metric.counts, "condition")
     if metric.measurements:
         details = add(section, "details")
         add(details, "summary", metric.counts)
@@ -132,4 +142,4 @@ def _table(parent: Element, grid: Grid) -> None:
     for cells in grid.rows:
         row = add(body, "tr")
         for column, cell in zip(grid.columns, cells, strict=True):
-            add(row, "td", cell, data_label=column)
+            _prose(add(row, "td", data_label=column), cell)

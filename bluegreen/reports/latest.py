@@ -64,8 +64,9 @@ def _outcome(record: Record, status: RolloutView) -> tuple[str, str, str]:
     if isinstance(phase, Degraded):
         held = any(gate.name.startswith(CHECK_PREFIX) and not gate.answer for gate in status.gates)
         check_failed = held and phase.reason is Reason.ABORTED and _CHECK_ABORT in phase.why
-        settled = phase.reason is Reason.FROZEN or record.stable is None or _serves(status, record.stable)
-        return "refused" if settled else "late", "check_failed" if check_failed else _REASONS[phase.reason], why
+        if phase.reason is not Reason.FROZEN and record.stable is not None and not _serves(status, record.stable):
+            return "late", "rollback_incomplete", why
+        return "refused", "check_failed" if check_failed else _REASONS[phase.reason], why
     if isinstance(phase, Healthy):
         if status.phase != Healthy.__name__:
             return "late", "unavailable", why

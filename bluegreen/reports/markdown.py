@@ -14,7 +14,7 @@ from attrs import frozen
 from bluegreen.reports.content import ReportContent
 from bluegreen.reports.gates import Mark
 from bluegreen.reports.outline import Grid, Outline, measurement_grid, outline_of
-from bluegreen.reports.text import cleaned
+from bluegreen.reports.text import cleaned, split_conditions
 from bluegreen.views.text import format_duration
 
 SIZE_MAX: Final = 64 * 1024
@@ -115,4 +115,10 @@ def _row(cells: tuple[str, ...]) -> str:
 
 
 def _escaped(text: str, limit: int = CELL_MAX) -> str:
-    return _SYNTAX.sub(lambda match: _ENTITIES.get(match[0], "\\" + match[0]), cleaned(text, limit))
+    """Return the text as inline Markdown that renders as that text, with the conditions that it quotes as code."""
+    parts = (_SYNTAX.sub(_escape, part) for part in split_conditions(cleaned(text, limit)))
+    return "".join(f"<code>{part}</code>" if index % 2 else part for index, part in enumerate(parts))
+
+
+def _escape(match: re.Match[str]) -> str:
+    return _ENTITIES.get(match[0], "\\" + match[0])

@@ -17,8 +17,8 @@ from bluegreen.views.history import history_rows, history_table
 from bluegreen.views.rollout import LayerView, RolloutView
 from bluegreen.views.text import format_duration
 
-IN_PROGRESS: Final = "in_progress"
-"""The reason that `bluegreen report` gives for a release that is still running."""
+IN_PROGRESS: Final = "unfinished"
+"""The reason of a release that is still running."""
 
 
 @frozen
@@ -76,7 +76,8 @@ def _verdict(content: ReportContent, record: Record | None) -> tuple[Mark, str]:
         return Mark.ERROR, "release ended with an error"
     if content.reason in ("superseded", "cancelled"):
         return Mark.FAILED, f"release {content.reason}"
-    if content.result == "refused" or (record and isinstance(record.phase, Degraded)):
+    degraded = record is not None and isinstance(record.phase, Degraded)
+    if degraded or content.result == "refused" or content.reason == "check_failed":
         return Mark.FAILED, "release failed"
     if content.result == "waiting":
         return Mark.PENDING, "release waiting for an operator"

@@ -55,13 +55,13 @@ th, td { padding: 6px 20px 6px 0; vertical-align: top; }
 td { border-top: 1px solid var(--line); white-space: pre-wrap; }
 td:last-child { padding-right: 0; }
 td[data-label^="Time"], td[data-label="Verdict"], td[data-label="No."] { white-space: nowrap; }
-td[data-label="Event"] { width: 32%; }
-td[data-label="By"], td[data-label="Value"] { min-width: 7em; }
+td[data-label="Event"] { width: 36%; }
+td[data-label="By"], td[data-label="Value"] { min-width: 6em; }
 figure { margin: 12px 0 0; }
 figcaption { display: flex; flex-wrap: wrap; align-items: center; gap: 2px 14px; margin-bottom: 8px; font-size: 13px; }
 figcaption code { margin-right: auto; padding: 0; background: none; color: inherit; }
 .key { width: 14px; height: 14px; margin-right: 4px; vertical-align: -2px; fill: var(--tone); }
-.plot { padding-left: 62px; }
+.plot { padding-left: 70px; }
 .chart { display: block; overflow: visible; }
 .chart text { font-size: 12px; fill: var(--muted); }
 .chart .limit { fill: var(--text); font-weight: 600; pointer-events: none; }

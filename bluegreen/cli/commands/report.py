@@ -11,7 +11,9 @@ from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.observe import read_state
 from bluegreen.cli.stores.lookup import find, store_of
-from bluegreen.errors import BluegreenError, CommandError
+from bluegreen.core.record import Record
+from bluegreen.core.spec import Rollout
+from bluegreen.errors import BackendError, BluegreenError, CommandError
 from bluegreen.reports.latest import latest_attempt
 
 
@@ -51,7 +53,11 @@ async def report(
         raise CommandError(f"a report cannot be printed as {screen.output.value}; use --format, or add --to FILE")
     controlled = await store_of(common).controlled(name) if name else None
     state = await read_state(controlled or await find(common, name))
-    content = latest_attempt(state.observation.rollout, state.observation.stored.record, state.view())
+    rollout = state.observation.rollout
+    record = state.observation.stored.record
+    if controlled and record:
+        record = await _with_measurements(common, rollout, record)
+    content = latest_attempt(rollout, record, state.view())
     failures = list[str]()
     for file, file_format in formats.items():
         try:
@@ -68,3 +74,17 @@ async def report(
     if screen.output is not OutputFormat.TEXT:
         screen.data({"ok": content.ok, "result": content.result, "reason": content.reason, "files": list(formats)})
     return Exit.OK
+
+
+async def _with_measurements(common: CommonOptions, rollout: Rollout, record: Record) -> Record:
+    """Return a controller's record with the measurements from its AnalysisRuns, or warn if they cannot be read."""
+    # Imported late, because the local backend works without the Kubernetes client.
+    from bluegreen.backends import kubernetes
+    from bluegreen.controller.analysis_runs.measurements import with_measurements
+
+    try:
+        async with kubernetes.connection(context=common.context) as connection:
+            return await with_measurements(connection.api, rollout.namespace, rollout.name, record)
+    except BackendError as error:
+        click.echo(f"warning: the report lacks measurements, because AnalysisRuns cannot be read: {error}", err=True)
+        return record

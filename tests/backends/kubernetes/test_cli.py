@@ -81,6 +81,7 @@ def test_a_release_waits_for_a_person_and_goes_on_when_they_say_so(
     images = {one["id"]: one["images"] for one in seen["revisions"]}
     assert (seen["phase"], images[seen["layers"][0]["active"]]) == ("Healthy", ["shop:v2"])
     assert run("logs").count("here is shop:v2") == 2
+    assert run("report").startswith("## ✅ shop: released")
     run("delete", "--yes")
     assert "No rollouts in" in run("list")
 

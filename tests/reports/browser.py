@@ -1,0 +1,84 @@
+"""A headless Chromium, driven over the DevTools protocol."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+import subprocess
+from collections.abc import AsyncGenerator
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import Any
+
+import aiohttp
+
+from tests.metrics.servers.running import needed
+
+FLAGS = (
+    "--headless",
+    "--disable-gpu",
+    "--disable-quic",
+    "--no-first-run",
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-sync",
+    "--remote-debugging-port=0",
+)
+
+
+class Tab:
+    """One browser tab. `events` has every notification that the browser has sent."""
+
+    def __init__(self, socket: aiohttp.ClientWebSocketResponse) -> None:
+        self._socket = socket
+        self.events: list[dict[str, Any]] = []
+
+    async def call(self, method: str, **params: Any) -> dict[str, Any]:
+        """Call a method of the protocol and return its result."""
+        await self._socket.send_json({"id": 1, "method": method, "params": params})
+        while "id" not in (message := await self._socket.receive_json()):
+            self.events.append(message)
+        assert "result" in message, message
+        return message["result"]
+
+    async def value(self, expression: str) -> Any:
+        """Evaluate JavaScript in the page. The page's own policy does not apply to the debugger."""
+        reply = await self.call("Runtime.evaluate", expression=expression, returnByValue=True)
+        assert "exceptionDetails" not in reply, reply
+        return reply["result"].get("value")
+
+    async def open(self, path: Path, *, width: int = 1000, scheme: str = "light") -> None:
+        """Load a file in a window of this width and colour scheme."""
+        await self.call("Emulation.setDeviceMetricsOverride", width=width, height=800, deviceScaleFactor=1, mobile=True)
+        await self.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
+        self.events.clear()
+        await self.call("Page.navigate", url=path.as_uri())
+        while not any(event["method"] == "Page.loadEventFired" for event in self.events):
+            self.events.append(await self._socket.receive_json())
+
+
+@asynccontextmanager
+async def chromium(profile: Path) -> AsyncGenerator[Tab]:
+    """Start the browser with a new profile in this directory, and yield its tab."""
+    sandbox = ["--no-sandbox"] if os.geteuid() == 0 else []  # Chromium refuses to start as root otherwise
+    command = [needed("chromium", "chromium"), *FLAGS, *sandbox, f"--user-data-dir={profile}", "about:blank"]
+    quiet = subprocess.DEVNULL
+    process = await asyncio.create_subprocess_exec(*command, stdout=quiet, stderr=quiet, start_new_session=True)
+    try:
+        port_file = profile / "DevToolsActivePort"
+        while not (port_file.exists() and "\n" in port_file.read_text()):
+            assert process.returncode is None, "Chromium has exited"
+            await asyncio.sleep(0.1)
+        async with aiohttp.ClientSession() as session:
+            async with session.put(f"http://127.0.0.1:{port_file.read_text().split()[0]}/json/new") as response:
+                address = (await response.json())["webSocketDebuggerUrl"]
+            async with session.ws_connect(address, max_msg_size=0) as socket:
+                tab = Tab(socket)
+                for domain in ("Page", "Log", "Network"):
+                    await tab.call(f"{domain}.enable")
+                yield tab
+    finally:
+        if process.returncode is None:
+            os.killpg(process.pid, signal.SIGKILL)
+        await process.wait()
