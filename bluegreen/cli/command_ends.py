@@ -59,6 +59,7 @@ COMMAND_ENDS: Final[Mapping[str, CommandEnd]] = {
     "logs": _PRINTED,
     "history": _PRINTED,
     "lint": CommandEnd("there are no errors (with --strict, no warnings either)"),
+    "report": CommandEnd("the report is written, whatever the result of the release"),
     "schema": _PRINTED,
     "rbac": _PRINTED,
     "install": _PRINTED,

@@ -9,7 +9,7 @@ import os
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack, suppress
 from pathlib import Path
-from typing import Any, Literal, TypeAlias
+from typing import Literal, TypeAlias
 
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.deployment.manifest import only_rollout, read_manifest, select_rollouts, show_warnings, with_image
@@ -24,7 +24,8 @@ from bluegreen.engine.job.job import ROLLBACK_TIMEOUT_S, JobOptions, with_retrie
 from bluegreen.engine.job.report import ReleaseReport
 from bluegreen.engine.job.signals import StopSignal, library_signals
 from bluegreen.errors import CommandError, Problem, SpecError
-from bluegreen.ports import Backend, MetricProvider
+from bluegreen.ports import Backend
+from bluegreen.ports.functions import MetricSource
 
 log = logging.getLogger("bluegreen")
 
@@ -49,7 +50,7 @@ def deploy(
     namespace: str | None = None,
     state_dir: _Path | None = None,
     secrets_dir: _Path | None = None,
-    metrics: Mapping[str, MetricProvider | Callable[..., Any]] | None = None,
+    metrics: Mapping[str, MetricSource] | None = None,
 ) -> ReleaseReport:
     """Release a rollout, wait until the old revisions are scaled down, and return a report.
 
@@ -103,7 +104,7 @@ async def deploy_async(
     namespace: str | None = None,
     state_dir: _Path | None = None,
     secrets_dir: _Path | None = None,
-    metrics: Mapping[str, MetricProvider | Callable[..., Any]] | None = None,
+    metrics: Mapping[str, MetricSource] | None = None,
 ) -> ReleaseReport:
     """Do what `deploy` does, in the running event loop.
 

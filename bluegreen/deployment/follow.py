@@ -8,9 +8,10 @@ from collections.abc import Awaitable, Callable
 from datetime import datetime
 from typing import TypeAlias
 
-from attrs import define, evolve
+from attrs import define
 
 from bluegreen.core.decide import Decision
+from bluegreen.core.python_gates import with_code_of
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
 from bluegreen.deployment.observe import RolloutReader
@@ -23,7 +24,6 @@ from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import DriverBusy, RecordDamaged, RecordFromTheFuture, driver_words
-from bluegreen.ports import Backend
 from bluegreen.views.rollout import view_of
 
 FOLLOW_S = 0.5
@@ -140,12 +140,6 @@ def _settings(rollout: Rollout) -> object:
     return (rollout.policy, rollout.services, strategy.active_service, strategy.preview_service)
 
 
-def _with_gate_code(stored: Rollout, given: Rollout) -> Rollout:
-    """Return the stored rollout with this program's gates, of which only the names are stored."""
-    own = {gate.name: gate for gate in given.gates}
-    return evolve(stored, gates=tuple(own.get(gate.name, gate) for gate in stored.gates)) if own else stored
-
-
 async def run_or_follow(
     handle: RolloutHandle,
     rollout: Rollout,
@@ -174,7 +168,7 @@ async def run_or_follow(
         if await handle.is_being_deleted():
             continue
         stored = await handle.stored()
-        rollout = _with_gate_code(stored.rollout or rollout, rollout)
+        rollout = with_code_of(rollout, stored.rollout) if stored.rollout else rollout
         # A command saved after the last observation must be handled before exiting, or nothing would act on it.
         unseen = watch.last is not None and (stored.record, rollout) != watch.last
         if watch.ending.code is not None and not unseen:
@@ -206,7 +200,9 @@ class CommandSession:
                 previous = driver_words(self.followed)
                 self.screen.echo(f"{self.handle.name} is no longer run by {previous}. This command takes over.")
                 self.followed = None
-            watch = await self._begin(rollout, backend)
+            saver = Engine(rollout, backend)
+            async with saver.tasks:  # This process takes the measurements, so `apply` checks that it has the providers.
+                watch = await self._begin(rollout, saver)
             async with Engine(rollout, backend, observers=[watch]) as engine:
                 while not (watch.ended.done() or self.stop.received or await self.handle.is_being_deleted()):
                     await self.stop.or_(watch.ended, FOLLOW_S)
@@ -226,7 +222,7 @@ class CommandSession:
             )
             self.followed = driver
         async with self.handle.connect(rollout) as backend:
-            watch = await self._begin(rollout, backend)
+            watch = await self._begin(rollout, Engine(rollout, backend))
             reader = RolloutReader(self.handle, rollout, backend)
             while not (self.stop.received or await self.handle.is_being_deleted()):
                 state = await reader.read()
@@ -236,9 +232,9 @@ class CommandSession:
                 await self.stop.sleep(FOLLOW_S)
         return watch
 
-    async def _begin(self, rollout: Rollout, backend: Backend) -> ProgressObserver:
+    async def _begin(self, rollout: Rollout, engine: Engine) -> ProgressObserver:
         """Save the user's command, such as promote, unless it is saved already. Return a new progress printer."""
         if self.save is not None:
-            self.goal = await self.save(Engine(rollout, backend))
+            self.goal = await self.save(engine)
             self.save = None
         return ProgressObserver(self.screen, self.goal, rollout)

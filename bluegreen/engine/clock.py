@@ -26,7 +26,9 @@ class Clock:
     ) -> None:
         self._monotonic = monotonic or _loop().time
         self._monotonic_start = self._monotonic()
-        self.started_at = wall() if wall else datetime.now(UTC)
+        if wall is None and monotonic is None:  # in virtual time, a later engine must start at a later time
+            wall = getattr(_loop(), "wall_time", None)
+        self.started_at: datetime = wall() if wall else datetime.now(UTC)
         """The time at which this clock was created."""
 
     def now(self) -> datetime:

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import selectors
-from collections.abc import Coroutine
-from typing import Any, TypeVar
+from collections.abc import Callable, Coroutine
+from datetime import UTC, datetime, timedelta
+from typing import Any, TypeVar, TypeVarTuple
 
+Ts = TypeVarTuple("Ts")
 T = TypeVar("T")
 """The result type of the coroutine that `run` runs."""
 
@@ -40,11 +42,25 @@ class VirtualTimeLoop(asyncio.SelectorEventLoop):
 
     def __init__(self) -> None:
         self._virtual_selector = _JumpingSelector()
+        self._created_at = datetime.now(UTC)
         super().__init__(self._virtual_selector)
 
     def time(self) -> float:
         """Return the virtual seconds since the loop was created."""
         return self._virtual_selector.now
+
+    def wall_time(self) -> datetime:
+        """Return the real time at which the loop was created, plus the virtual time since. `Clock` starts from it."""
+        return self._created_at + timedelta(seconds=self.time())
+
+    def run_in_executor(self, executor: Any, func: Callable[[*Ts], T], *args: *Ts) -> asyncio.Future[T]:
+        """Call the function at once instead of in a thread. Virtual time would run ahead while a thread works."""
+        future: asyncio.Future[T] = self.create_future()
+        try:
+            future.set_result(func(*args))
+        except BaseException as error:  # as a thread's future would carry it
+            future.set_exception(error)
+        return future
 
 
 def run(main: Coroutine[Any, Any, T]) -> T:

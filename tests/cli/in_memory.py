@@ -24,7 +24,7 @@ from bluegreen.core.snapshot import RevisionState
 from bluegreen.core.spec import Rollout
 from bluegreen.deployment.stores import local as local_rollouts
 from bluegreen.deployment.stores.base import RolloutHandle, RolloutStore
-from bluegreen.engine import Engine, clock
+from bluegreen.engine import Engine
 from bluegreen.errors import BluegreenError, DriverBusy
 from bluegreen.ports import Backend, Stored
 from bluegreen.testing import virtual_time
@@ -206,15 +206,8 @@ def play(main: Coroutine[Any, Any, T], machine: Machine) -> T:
 
 @contextmanager
 def _instead_of_the_real(machine: Machine) -> Generator[None]:
-    class MachineTime(datetime):
-        """The machine's clock."""
-
-        @classmethod
-        def now(cls, tz: Any = None) -> datetime:
-            return machine.now().astimezone(tz)
-
     with (
         patch.object(local_rollouts, "LocalRolloutStore", lambda _state_dir, _secrets: machine),
-        patch.object(clock, "datetime", MachineTime),
+        patch.object(virtual_time.VirtualTimeLoop, "wall_time", lambda _loop: machine.now()),
     ):
         yield

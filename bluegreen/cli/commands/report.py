@@ -10,10 +10,9 @@ from bluegreen.cli.lookup import find, store_of
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
-from bluegreen.deployment.observe import read_state
-from bluegreen.cli.lookup import find, store_of
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
+from bluegreen.deployment.observe import read_state
 from bluegreen.errors import BackendError, BluegreenError, CommandError
 from bluegreen.reports.latest import latest_attempt
 

@@ -19,6 +19,7 @@ if TYPE_CHECKING:  # Most commands neither read manifests nor start a release.
     from bluegreen.deployment.hand_over import HandOver
     from bluegreen.engine.job.job import JobOptions
     from bluegreen.manifests import Check, CheckAround
+    from bluegreen.ports.functions import MetricSource
 
 ManifestObject: TypeAlias = Mapping[str, Any]
 """One object of a manifest, exactly as written."""
@@ -120,7 +121,7 @@ class RolloutStore(Protocol):
     hint: str = ""
     check: Check
     check_around: CheckAround
-    metrics: Mapping[str, Any] | None = None
+    metrics: Mapping[str, MetricSource] | None = None
     """The caller's metric providers, which are added to the installed ones."""
 
     async def all(self) -> list[RolloutHandle]:

@@ -14,7 +14,6 @@ from pathlib import Path
 
 from attrs import evolve
 
-from bluegreen import hooks, metrics
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes import Connection
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
@@ -186,7 +185,8 @@ class ClusterRollout(RolloutHandle):
 
     @asynccontextmanager
     async def connect(self, rollout: Rollout) -> AsyncGenerator[Backend]:
-        async with kubernetes.backend_for(rollout, await self._cluster.connection(), drive=False) as backend:
+        opened = await self._cluster.connection()
+        async with kubernetes.backend_for(rollout, opened, metrics=self._cluster.metrics, drive=False) as backend:
             yield backend
 
     @asynccontextmanager
@@ -196,17 +196,12 @@ class ClusterRollout(RolloutHandle):
         This holds the rollout's Kubernetes Lease, so that no other process reconciles it at the same time.
         """
         opened = await self._cluster.connection()
-        jobs = kubernetes.Jobs(opened.api, opened.caches, rollout)
-        job_metric = kubernetes.JobMetric(opened.api, opened.caches, rollout)
-        services = await kubernetes.addresses(opened, rollout)
+        secrets = secrets_in(self._secrets)
         async with (
             kubernetes.DriverLease(opened.api, self.plain, self.namespace).held(),
-            hooks.with_webhooks("job", jobs) as hook_runner,
-            kubernetes.backend_for(rollout, opened, hooks=hook_runner, secrets=secrets_in(self._secrets)) as backend,
-            kubernetes.backend_for(rollout, opened, drive=False) as read_only,
-            metrics.connect(rollout, read_only.workloads, services=services, own={"job": job_metric}) as providers,
+            kubernetes.backend_for(rollout, opened, metrics=self._cluster.metrics, secrets=secrets) as backend,
         ):
-            yield evolve(backend, metrics=providers)
+            yield backend
 
     async def logs(
         self, revisions: Collection[RevisionId] | None, lines: int | None, since: datetime | None, *, follow: bool

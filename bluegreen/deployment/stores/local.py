@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import AsyncGenerator, AsyncIterator, Collection
-from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
+from collections.abc import AsyncIterator, Collection, Mapping
+from contextlib import AbstractAsyncContextManager, suppress
 from datetime import datetime
 from pathlib import Path
-
-from attrs import evolve
 
 from bluegreen.backends import local
 from bluegreen.core.snapshot import Key
@@ -17,6 +15,7 @@ from bluegreen.deployment.stores.base import PrintedLine, RolloutHandle, Rollout
 from bluegreen.deployment.stores.secrets import check_rollout_secrets, secrets_in
 from bluegreen.errors import DriverBusy
 from bluegreen.ports import Backend, Stored
+from bluegreen.ports.functions import MetricSource
 
 SUPERVISOR_STOP_S = 15.0
 """How long, in seconds, a deletion waits for the supervisor to finish its current write and stop."""
@@ -27,7 +26,10 @@ DELETE_S = 120.0
 class LocalRollout(RolloutHandle):
     """One rollout of the local backend. `secrets` is the directory that contains its secrets."""
 
-    def __init__(self, place: local.Place, secrets: Path | None = None) -> None:
+    def __init__(
+        self, place: local.Place, secrets: Path | None = None, metrics: Mapping[str, MetricSource] | None = None
+    ) -> None:
+        self._metrics = metrics
         self.plain = place.name
         self.namespace = place.namespace
         self._place = place
@@ -52,19 +54,11 @@ class LocalRollout(RolloutHandle):
             await check_rollout_secrets(rollout, self._secrets)
 
     def connect(self, rollout: Rollout) -> AbstractAsyncContextManager[Backend]:
-        return local.connect(rollout, state_dir=self._place.state_dir, drive=False)
+        return local.connect(rollout, state_dir=self._place.state_dir, drive=False, metrics=self._metrics)
 
-    @asynccontextmanager
-    async def connect_as_driver(self, rollout: Rollout) -> AsyncGenerator[Backend]:
-        """Acquire the supervisor lock and connect to the backend, with metric providers and hooks."""
-        from bluegreen import hooks, metrics  # Importing their HTTP client takes longer than most commands run.
-
-        async with (
-            local.connect(rollout, state_dir=self._place.state_dir, drive=True) as backend,
-            metrics.connect(rollout, backend.workloads) as providers,
-            hooks.connect(self._place.folder / local.HOOKS) as hook_runner,
-        ):
-            yield evolve(backend, metrics=providers, hooks=hook_runner, secrets=secrets_in(self._secrets))
+    def connect_as_driver(self, rollout: Rollout) -> AbstractAsyncContextManager[Backend]:
+        secrets = secrets_in(self._secrets)
+        return local.connect(rollout, state_dir=self._place.state_dir, metrics=self._metrics, secrets=secrets)
 
     async def exists(self) -> bool:
         return self._place.database.exists() and not local.is_doomed(self._place)
@@ -118,4 +112,4 @@ class LocalRolloutStore(RolloutStore):
         ]
 
     def handle_for(self, rollout: Rollout) -> RolloutHandle:
-        return LocalRollout(local.place(self._state_dir, rollout.name, rollout.namespace), self._secrets)
+        return LocalRollout(local.place(self._state_dir, rollout.name, rollout.namespace), self._secrets, self.metrics)

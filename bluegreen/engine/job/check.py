@@ -7,9 +7,9 @@ import contextvars
 import inspect
 import threading
 from collections.abc import Awaitable, Callable
-from concurrent.futures import Future
+from concurrent.futures import Executor, Future
 from datetime import datetime
-from typing import TypeAlias
+from typing import Any, TypeAlias, TypeVar
 
 from attrs import evolve
 
@@ -18,6 +18,7 @@ from bluegreen.core.check_gate import CheckGate
 from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, Progressing, Record
 from bluegreen.core.spec import RevisionId
 
+T = TypeVar("T")
 Check: TypeAlias = Callable[[RevisionId], bool | Awaitable[bool]]
 
 
@@ -61,18 +62,32 @@ async def call_in_thread(check: Callable[..., bool | Awaitable[bool]], *argument
 
 
 def _in_thread(call: Callable[[], bool | Awaitable[bool]]) -> Awaitable[bool | Awaitable[bool]]:
-    """Run `call` in a daemon thread. With `asyncio.to_thread`, a check that hangs would keep the process alive."""
-    future = Future[bool | Awaitable[bool]]()
+    context = contextvars.copy_context()
 
-    def run() -> None:
-        if future.set_running_or_notify_cancel():
-            try:
-                future.set_result(call())
-            except BaseException as error:  # a future cannot carry StopIteration
-                future.set_exception(RuntimeError("StopIteration") if isinstance(error, StopIteration) else error)
+    def run() -> bool | Awaitable[bool]:
+        try:
+            return context.run(call)
+        except StopIteration as error:  # a future cannot carry it
+            raise RuntimeError("the check raised StopIteration") from error
 
-    threading.Thread(target=contextvars.copy_context().run, args=(run,), name="bluegreen check", daemon=True).start()
-    return asyncio.wrap_future(future)
+    return asyncio.get_running_loop().run_in_executor(_DaemonThreads(), run)
+
+
+class _DaemonThreads(Executor):
+    """Runs each call in a daemon thread. With the default executor, a check that hangs would keep the process alive."""
+
+    def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
+        future = Future[T]()
+
+        def run() -> None:
+            if future.set_running_or_notify_cancel():
+                try:
+                    future.set_result(fn(*args, **kwargs))
+                except BaseException as error:
+                    future.set_exception(error)
+
+        threading.Thread(target=run, name="bluegreen check", daemon=True).start()
+        return future
 
 
 def is_open(record: Record, revision: RevisionId, attempt: int) -> bool:
