@@ -69,6 +69,8 @@ nav:
   - How-to:
       - Release:
           - how-to/release-from-ci.md
+          - how-to/github-and-gitlab.md
+          - how-to/check-manifests.md
           - how-to/systemd.md
           - how-to/kubernetes-without-controller.md
           - how-to/restrict-preview.md
@@ -93,6 +95,7 @@ nav:
       - Command line:
           - reference/cli.md
           - reference/exit-codes.md
+          - reference/reports.md
           - reference/verify.md
       - Python API:
           - reference/api/README.md

@@ -5,7 +5,7 @@ Guarantees
       called the supervisor, reconciles a rollout. It acts on saved commands within a second. If no supervisor is
       running, the command reconciles the rollout itself.
     - A command exits with code 0 only if the requested state was observed, whichever process is the supervisor.
-      `end_condition` implements this rule, and `command_ends` describes it for each command.
+      `engine.job.end_condition` implements this rule, and `command_ends` describes it for each command.
     - Tracebacks are printed only with `--debug`.
     - With `-o json` or `-o yaml`, standard output contains only the data.
     - Of a pod template, only the images are printed, because other fields may contain secrets.
@@ -13,9 +13,7 @@ Guarantees
 The modules that `bluegreen run -f shop.yaml` goes through, in order
     options              parses the common options, and turns errors into messages and exit codes
     commands.run         reads the manifest
-    release.start        finds the rollout in its store (`stores.local` or `stores.cluster`) and declares it
-    release.follow       runs the engine, or follows the supervisor that is already running
-    end_condition        decides when the command is done (`--until`); `signals` handles interrupts and timeouts
+    release.start        releases each rollout with `bluegreen.deployment`, as `deploy()` does, and writes the reports
     output.screen        prints `bluegreen.views` as a live tree (`output.render`) or as lines (`output.progress`)
     release.next_steps   prints what is still running and the command to type next
 

@@ -57,24 +57,23 @@ def deploy(
     A failed release is reported, not raised. Invalid input raises `SpecError` or `CommandError` before anything is
     changed. A backend that cannot be used raises `BackendError` or `RecordError`.
 
-    Args:
-        manifest: A file or directory, a list of them, or a `Rollout`.
-        image: The image to release, instead of the one in the manifest.
-        container: The container that gets `image`, if the pod has several.
-        name: The rollout to release, if the manifest declares several.
-        backend: `local`, `kubernetes`, or a `Backend` that you have opened, such as one in memory.
-        check: Your test of the preview. It receives the revision and the preview Service's base URL, and may be async.
-            The revision is promoted only if it returns True. Any other result or an exception aborts the release. Like
-            every gate, it is skipped in a first deployment, a fast-track rollback and after `promote --full`.
-        timeout_s: The time limit in seconds, not counting the rollback that it causes.
-        abort_on_stop: Whether SIGTERM, Ctrl-C and the timeout abort this call's attempt, if it is not Healthy yet.
-        rollback_timeout_s: The limit of the wait for a rollback, in seconds.
-        by: The author for the history. The default is the user who runs the program.
-        context: The kubeconfig context. The default is the current one.
-        namespace: The Kubernetes namespace. The default is the manifest's, or else the context's.
-        state_dir: The state directory of the local backend.
-        secrets_dir: A directory with one file for each secret value, at `NAME/KEY`.
-        metrics: Metric providers or functions by name, in addition to the installed providers.
+    - `manifest`: a file or directory, a list of them, or a `Rollout`.
+    - `image`: the image to release, instead of the one in the manifest.
+    - `container`: the container that gets `image`, if the pod has several.
+    - `name`: the rollout to release, if the manifest declares several.
+    - `backend`: `local`, `kubernetes`, or a `Backend` that you have opened, such as one in memory.
+    - `check`: your test of the preview. It receives the revision and the preview Service's base URL, and may be async.
+      The revision is promoted only if it returns True. Any other result or an exception aborts the release. Like
+      every gate, it is skipped in a first deployment, a fast-track rollback and after `promote --full`.
+    - `timeout_s`: the time limit in seconds, not counting the rollback that it causes.
+    - `abort_on_stop`: whether SIGTERM, Ctrl-C and the timeout abort this call's attempt, if it is not Healthy yet.
+    - `rollback_timeout_s`: the limit of the wait for a rollback, in seconds.
+    - `by`: the author for the history. The default is the user who runs the program.
+    - `context`: the kubeconfig context. The default is the current one.
+    - `namespace`: the Kubernetes namespace. The default is the manifest's, or else the context's.
+    - `state_dir`: the state directory of the local backend.
+    - `secrets_dir`: a directory with one file for each secret value, at `NAME/KEY`.
+    - `metrics`: metric providers or functions by name, in addition to the installed providers.
     """
     arguments = dict(locals())
     with suppress(RuntimeError):
