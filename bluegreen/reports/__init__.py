@@ -15,6 +15,7 @@ from bluegreen.errors import CommandError
 
 if TYPE_CHECKING:
     from bluegreen.reports.content import ReportContent
+    from bluegreen.reports.outline import Outline
 
 FORMATS: Final = ("junit", "markdown", "html")
 _FORMAT_BY_SUFFIX: Final = {".xml": "junit", ".md": "markdown", ".html": "html", ".htm": "html", "": "markdown"}
@@ -40,13 +41,16 @@ def format_of(path: str | os.PathLike[str], format: str | None = None) -> str:
     return _FORMAT_BY_SUFFIX[suffix]
 
 
-def render(content: ReportContent, format: str) -> str:
+def render(content: ReportContent | Outline, format: str) -> str:
     """Return the report in `format`, one of `FORMATS`. Raises `CommandError` for any other format."""
-    text: str = import_module(f"{__name__}.{_known(format)}").render(content)
+    from bluegreen.reports.outline import Outline, outline_of
+
+    outline = content if isinstance(content, Outline) else outline_of(content)
+    text: str = import_module(f"{__name__}.{_known(format)}").render(outline)
     return text
 
 
-def write(content: ReportContent, path: str | os.PathLike[str], format: str | None = None) -> None:
+def write(content: ReportContent | Outline, path: str | os.PathLike[str], format: str | None = None) -> None:
     """Write the report to `path` in UTF-8, and create missing parent directories.
 
     Markdown is appended to a file without a suffix, such as `$GITHUB_STEP_SUMMARY`. Any other file is replaced.

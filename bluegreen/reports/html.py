@@ -8,10 +8,9 @@ from typing import Final
 from xml.etree.ElementTree import Element, tostring
 
 from bluegreen.reports.chart import draw
-from bluegreen.reports.content import ReportContent
 from bluegreen.reports.gates import GateSection, Mark, MetricSection
 from bluegreen.reports.markup import add, tone_of
-from bluegreen.reports.outline import Grid, Outline, measurement_grid, outline_of
+from bluegreen.reports.outline import Grid, Outline, measurement_grid
 from bluegreen.reports.series import charts_of
 from bluegreen.reports.style import STYLE
 from bluegreen.reports.text import cleaned, split_conditions
@@ -30,9 +29,8 @@ _ICONS: Final = {
 """An SVG path for each verdict. Symbol characters would depend on the fonts of the reader's machine."""
 
 
-def render(content: ReportContent) -> str:
+def render(outline: Outline) -> str:
     """Return the report as an HTML document."""
-    outline = outline_of(content)
     root = Element("html", lang="en")
     _head(add(root, "head"), outline)
     main = add(add(root, "body"), "main")

@@ -10,24 +10,22 @@ from collections.abc import Iterator
 from datetime import UTC
 from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
-from bluegreen.reports.content import ReportContent
 from bluegreen.reports.gates import PROBLEMS, GateSection, Mark
-from bluegreen.reports.outline import Grid, Outline, measurement_grid, outline_of
+from bluegreen.reports.outline import Grid, Outline, measurement_grid
 from bluegreen.reports.text import cleaned
 
 
-def render(content: ReportContent) -> str:
+def render(outline: Outline) -> str:
     """Return the report as an XML document."""
-    outline = outline_of(content)
-    cases = [_release_case(content, outline)]
+    cases = [_release_case(outline)]
     for gate in outline.gates:
         cases += _gate_cases(outline.name, gate)
     totals = {"tests": str(len(cases)), "time": f"{outline.seconds:.3f}"}
     for attribute, tag in (("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
         totals[attribute] = str(sum(case.find(tag) is not None for case in cases))
     root = Element("testsuites", totals, name="bluegreen")
-    started = f"{content.started_at.astimezone(UTC):%Y-%m-%dT%H:%M:%S}"
-    suite = SubElement(root, "testsuite", totals, name=f"{content.namespace}/{content.name}", timestamp=started)
+    started = f"{outline.started_at.astimezone(UTC):%Y-%m-%dT%H:%M:%S}"
+    suite = SubElement(root, "testsuite", totals, name=f"{outline.namespace}/{outline.name}", timestamp=started)
     properties = SubElement(suite, "properties")
     for label, value in outline.facts:
         SubElement(properties, "property", name=label.lower().replace(" ", "_"), value=value)
@@ -40,9 +38,9 @@ def render(content: ReportContent) -> str:
     return f'<?xml version="1.0" encoding="utf-8"?>\n{tostring(root, encoding="unicode")}\n'
 
 
-def _release_case(content: ReportContent, outline: Outline) -> Element:
+def _release_case(outline: Outline) -> Element:
     mark = outline.mark if outline.mark in (Mark.PASSED, Mark.ERROR) else Mark.FAILED
-    message = f"{outline.headline} ({content.reason})" + (f": {outline.why}" if outline.why else "")
+    message = f"{outline.headline} ({outline.reason})" + (f": {outline.why}" if outline.why else "")
     return _case(outline.name, "release", outline.seconds, mark, message, [outline.traffic])
 
 

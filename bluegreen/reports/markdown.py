@@ -11,9 +11,8 @@ from typing import Final
 
 from attrs import frozen
 
-from bluegreen.reports.content import ReportContent
 from bluegreen.reports.gates import Mark
-from bluegreen.reports.outline import Grid, Outline, measurement_grid, outline_of
+from bluegreen.reports.outline import Grid, Outline, measurement_grid
 from bluegreen.reports.text import cleaned, split_conditions
 from bluegreen.views.text import format_duration
 
@@ -48,11 +47,11 @@ class _Block:
     tail: str = "\n"
 
 
-def render(content: ReportContent) -> str:
+def render(outline: Outline) -> str:
     """Return the report in at most `SIZE_MAX` bytes. The least important parts come last, and are cut first."""
     room = SIZE_MAX - len(_CUT) - 2  # appending to a file adds two newlines
     parts = list[str]()
-    for block in _blocks(outline_of(content)):
+    for block in _blocks(outline):
         room -= len((block.head + block.tail).encode())
         if room < 0:
             return "".join((*parts, _CUT))

@@ -34,6 +34,9 @@ class Outline:
     """Everything that a report shows, in order. `mark` is `PASSED` only if the release succeeded."""
 
     name: str
+    namespace: str
+    reason: str
+    started_at: datetime
     mark: Mark
     headline: str
     why: str
@@ -55,6 +58,9 @@ def outline_of(content: ReportContent) -> Outline:
     routers = tuple(_router(status, layer) for layer in status.layers) if status else ()
     return Outline(
         name=content.name,
+        namespace=content.namespace,
+        reason=content.reason,
+        started_at=content.started_at,
         mark=mark,
         headline=headline,
         why=content.why,

@@ -25,7 +25,7 @@ report = bluegreen.deploy(sys.argv[1], image="shop:v2", state_dir=sys.argv[2], c
 print(report.result, report.reason)
 raise SystemExit(report.exit_code)
 """
-SLOW_HOOK = {"name": "verify", "command": {"command": ["sleep", "100"]}}
+SLOW_HOOK = {"name": "verify", "command": ["sleep", "100"]}
 UNVERIFIED = {"hooks": {"afterPromotion": [SLOW_HOOK]}}
 """A policy with which a revision is live for a long time before it is Healthy."""
 

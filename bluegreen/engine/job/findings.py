@@ -25,6 +25,7 @@ from bluegreen.engine.job.outcome import (
 from bluegreen.engine.job.report import ReleaseReport, ReleaseResult
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.reports.content import ReportContent
+from bluegreen.reports.outline import outline_of
 from bluegreen.views.analysis import gates_in
 from bluegreen.views.attempts import adopts
 
@@ -203,7 +204,7 @@ class Findings:
             status=status,
             started_at=self.started_at,
             finished_at=now,
-            content=content,
+            outline=outline_of(content),
         )
 
 

@@ -15,7 +15,7 @@ from bluegreen.views.analysis import GateView
 from bluegreen.views.rollout import RolloutView
 
 if TYPE_CHECKING:
-    from bluegreen.reports.content import ReportContent
+    from bluegreen.reports.outline import Outline
 
 
 class ReleaseResult(StrEnum):
@@ -65,7 +65,8 @@ class ReleaseReport:
     """When the call started."""
     finished_at: datetime | None = field(default=None, kw_only=True, eq=False, repr=False)
     """When the call ended."""
-    _content: ReportContent | None = field(default=None, kw_only=True, eq=False, repr=False)
+    _outline: Outline | None = field(default=None, kw_only=True, eq=False, repr=False)
+    """What `write` renders. Unlike the rollout, it holds no secrets and no code, so a report can be pickled."""
 
     @exit_code.default
     def _exit_code_of_result(self) -> int:
@@ -90,6 +91,6 @@ class ReleaseReport:
         """
         from bluegreen import reports
 
-        if self._content is None:
+        if self._outline is None:
             raise ValueError("only a report that release() or deploy() returned can be written")
-        reports.write(self._content, path, format)
+        reports.write(self._outline, path, format)
