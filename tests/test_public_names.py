@@ -10,6 +10,7 @@ import bluegreen
 
 NAMES = {
     "Rollout",
+    "RolloutView",
     "Engine",
     "Backend",
     "load",
