@@ -15,7 +15,7 @@ from xml.etree.ElementTree import Element
 from attrs import frozen
 
 from bluegreen.core.runs import Measurement
-from bluegreen.reports.gates import Mark, MetricSection, mark_of
+from bluegreen.reports.gates import Grade, MetricSection, grade_of
 from bluegreen.reports.markup import add, tone_of
 from bluegreen.reports.series import ChartData, Threshold
 from bluegreen.reports.text import time_of_day
@@ -27,10 +27,10 @@ _LANE_HEIGHT: Final = 28
 _CROWDED: Final = 60
 """With more measurements than this, the markers of those that passed are drawn smaller."""
 _SHAPES: Final = {
-    Mark.PASSED: "M-4 0a4 4 0 1 0 8 0a4 4 0 1 0-8 0",
-    Mark.FAILED: "M-6-4l2-2 4 4 4-4 2 2-4 4 4 4-2 2-4-4-4 4-2-2 4-4z",
-    Mark.ERROR: "M0-6l6 11h-12z",
-    Mark.INCONCLUSIVE: "M0-6l6 6-6 6-6-6z",
+    Grade.PASSED: "M-4 0a4 4 0 1 0 8 0a4 4 0 1 0-8 0",
+    Grade.FAILED: "M-6-4l2-2 4 4 4-4 2 2-4 4 4 4-2 2-4-4-4 4-2-2 4-4z",
+    Grade.ERROR: "M0-6l6 11h-12z",
+    Grade.INCONCLUSIVE: "M0-6l6 6-6 6-6-6z",
 }
 _SQUARE: Final = "M-4-4h8v8h-8z"
 _SYMBOLS: Final = {"<=": "≤", ">=": "≥", "==": "=", "!=": "≠"}
@@ -94,7 +94,7 @@ def draw(parent: Element, metric: MetricSection, data: ChartData) -> None:
     if len(measurements) > 1:
         add(svg, "text", f"{time_of_day(measurements[-1].finished_at)} UTC", x="100%", y=bottom + 17, text_anchor="end")
     points = zip(positions, measurements, data.values, strict=True)
-    for x, measurement, values in sorted(points, key=lambda point: mark_of(point[1]) is not Mark.PASSED):
+    for x, measurement, values in sorted(points, key=lambda point: grade_of(point[1]) is not Grade.PASSED):
         heights = [axis.y(value) for value in values] if axis else []
         for y in dict.fromkeys(heights or [lane_top + _LANE_HEIGHT / 2]):
             _point(svg, x, y, measurement, crowded=len(measurements) > _CROWDED)
@@ -147,22 +147,22 @@ def _trend(svg: Element, axis: _Axis, positions: Sequence[str], values: Sequence
 
 
 def _point(svg: Element, x: str, y: float, measurement: Measurement, *, crowded: bool) -> None:
-    mark = mark_of(measurement)
-    point = add(svg, "svg", css=f"point {tone_of(mark)}", x=x, y=y, overflow="visible")
-    shape = add(point, "path", d=_SHAPES.get(mark, _SQUARE))
-    if crowded and mark is Mark.PASSED:
+    grade = grade_of(measurement)
+    point = add(svg, "svg", css=f"point {tone_of(grade)}", x=x, y=y, overflow="visible")
+    shape = add(point, "path", d=_SHAPES.get(grade, _SQUARE))
+    if crowded and grade is Grade.PASSED:
         shape.set("transform", "scale(.45)")
-    add(shape, "title", f"{time_of_day(measurement.finished_at)} {mark}: {measurement.why}")
+    add(shape, "title", f"{time_of_day(measurement.finished_at)} {grade}: {measurement.why}")
 
 
 def _legend(figure: Element, measurements: Sequence[Measurement], data: ChartData) -> None:
     legend = add(figure, "figcaption")
     add(legend, "code", data.label)
-    marks = set(map(mark_of, measurements))
-    for mark in (mark for mark in Mark if mark in marks):
-        key = add(add(legend, "span"), "svg", css=f"key {tone_of(mark)}", viewBox="-7 -7 14 14", aria_hidden="true")
-        add(key, "path", d=_SHAPES.get(mark, _SQUARE))
-        key.tail = str(mark)
+    grades = set(map(grade_of, measurements))
+    for grade in (grade for grade in Grade if grade in grades):
+        key = add(add(legend, "span"), "svg", css=f"key {tone_of(grade)}", viewBox="-7 -7 14 14", aria_hidden="true")
+        add(key, "path", d=_SHAPES.get(grade, _SQUARE))
+        key.tail = str(grade)
     if any(data.baseline):
         key = add(add(legend, "span"), "svg", css="key", viewBox="-7 -7 14 14", aria_hidden="true")
         add(key, "circle", css="active", r=3)

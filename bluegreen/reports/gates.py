@@ -22,7 +22,7 @@ from bluegreen.views.analysis import GateView, gates_in, measurement_counts
 from bluegreen.views.hooks import hook_name, hooks_in
 
 
-class Mark(StrEnum):
+class Grade(StrEnum):
     """The verdict on a gate, a metric or a measurement, as a report words it."""
 
     PASSED = "Passed"
@@ -35,12 +35,12 @@ class Mark(StrEnum):
     SKIPPED = "Skipped"
 
 
-PROBLEMS: Final = (Mark.FAILED, Mark.ERROR, Mark.INCONCLUSIVE)
-_MARKS: Final = {
-    AnalysisPhase.SUCCESSFUL: Mark.PASSED,
-    AnalysisPhase.FAILED: Mark.FAILED,
-    AnalysisPhase.ERROR: Mark.ERROR,
-    AnalysisPhase.INCONCLUSIVE: Mark.INCONCLUSIVE,
+PROBLEMS: Final = (Grade.FAILED, Grade.ERROR, Grade.INCONCLUSIVE)
+_GRADES: Final = {
+    AnalysisPhase.SUCCESSFUL: Grade.PASSED,
+    AnalysisPhase.FAILED: Grade.FAILED,
+    AnalysisPhase.ERROR: Grade.ERROR,
+    AnalysisPhase.INCONCLUSIVE: Grade.INCONCLUSIVE,
 }
 _STAGES: Final = {
     Stage.PRE_PREVIEW: "before the preview",
@@ -55,7 +55,7 @@ class MetricSection:
     """One metric of an analysis. The conditions are empty if the metric has none, or if they are no longer known."""
 
     name: str
-    mark: Mark
+    grade: Grade
     why: str
     success_condition: str = ""
     failure_condition: str = ""
@@ -76,15 +76,15 @@ class GateSection:
 
     name: str
     stage: str
-    mark: Mark
+    grade: Grade
     why: str
     seconds: float = 0.0
     metrics: tuple[MetricSection, ...] = ()
 
 
-def mark_of(measurement: Measurement) -> Mark:
+def grade_of(measurement: Measurement) -> Grade:
     """Return the verdict on one measurement."""
-    return Mark.SKIPPED if measurement.skipped else _MARKS.get(measurement.phase, Mark.PENDING)
+    return Grade.SKIPPED if measurement.skipped else _GRADES.get(measurement.phase, Grade.PENDING)
 
 
 def gate_sections(content: ReportContent, record: Record | None) -> tuple[GateSection, ...]:
@@ -127,14 +127,14 @@ def _has_ended(record: Record) -> bool:
 def _never_ran(name: str, gate: Gate | None, why: str) -> GateSection:
     declared = gate.analysis.metrics if isinstance(gate, AnalysisGate) else ()
     metrics = tuple(
-        MetricSection(metric.name, Mark.SKIPPED, why, metric.success_condition, metric.failure_condition)
+        MetricSection(metric.name, Grade.SKIPPED, why, metric.success_condition, metric.failure_condition)
         for metric in declared
     )
-    return GateSection(name, _STAGES[gate.stage] if gate else "", Mark.SKIPPED, why, metrics=metrics)
+    return GateSection(name, _STAGES[gate.stage] if gate else "", Grade.SKIPPED, why, metrics=metrics)
 
 
 def _evaluated(content: ReportContent, record: Record, view: GateView, gate: Gate | None) -> GateSection:
-    mark, why = _gate_verdict(content, record, view)
+    grade, why = _gate_verdict(content, record, view)
     metrics = tuple[MetricSection, ...]()
     if run := view.run:
         # Conditions that were edited after the run did not produce its verdicts, so they are left out.
@@ -143,26 +143,26 @@ def _evaluated(content: ReportContent, record: Record, view: GateView, gate: Gat
         by_name = {metric.name: metric for metric in declared}
         metrics = tuple(_metric(run, result, by_name.get(result.name), view) for result in run.metrics)
     seconds = elapsed(view.asked_at, _ended_at(content, record, view)).total_seconds()
-    return GateSection(view.name, _STAGES[gate.stage] if gate else "", mark, why, seconds, metrics)
+    return GateSection(view.name, _STAGES[gate.stage] if gate else "", grade, why, seconds, metrics)
 
 
-def _gate_verdict(content: ReportContent, record: Record, view: GateView) -> tuple[Mark, str]:
+def _gate_verdict(content: ReportContent, record: Record, view: GateView) -> tuple[Grade, str]:
     if check_gate_named(view.name) and content.reason == "check_failed":
-        return Mark.FAILED, content.why  # a failed check aborts the release, and leaves its gate without an answer
+        return Grade.FAILED, content.why  # a failed check aborts the release, and leaves its gate without an answer
     if view.answer == "no":
-        return Mark.FAILED, view.why
+        return Grade.FAILED, view.why
     if view.answer == "yes":
         hook = hooks_in(record).get(view.name)
         hook_failed = hook is not None and hook.outcome is not None and not hook.succeeded
         ignored = hook_failed or view.why.startswith(stored_text.NO_ANSWER)
-        return Mark.IGNORED if ignored else Mark.PASSED, view.why
+        return Grade.IGNORED if ignored else Grade.PASSED, view.why
     if hook_name(view.name) and view.name.startswith(Stage.ON_ABORT):
-        return Mark.PENDING, "the hook has not finished"
+        return Grade.PENDING, "the hook has not finished"
     if _has_ended(record) or record.waived() or content.reason == "superseded":
-        return Mark.STOPPED, "the release moved on or ended before this gate had a result"
+        return Grade.STOPPED, "the release moved on or ended before this gate had a result"
     waits_here = getattr(record.phase, "gate", "") == view.name
     why = record.phase.message.removeprefix(f"{view.name}: ") if waits_here else "no result yet"
-    return Mark.INCONCLUSIVE if view.run and view.run.phase is AnalysisPhase.INCONCLUSIVE else Mark.PENDING, why
+    return Grade.INCONCLUSIVE if view.run and view.run.phase is AnalysisPhase.INCONCLUSIVE else Grade.PENDING, why
 
 
 def _ended_at(content: ReportContent, record: Record, view: GateView) -> datetime:
@@ -180,22 +180,22 @@ def _ended_at(content: ReportContent, record: Record, view: GateView) -> datetim
 
 
 def _metric(run: AnalysisRun, result: MetricResult, declared: Metric | None, gate: GateView) -> MetricSection:
-    mark = _MARKS.get(result.phase, Mark.PENDING)
+    grade = _GRADES.get(result.phase, Grade.PENDING)
     why = result.message.removeprefix(f"metric {result.name}").lstrip(": ") or "no measurement yet"
     if result.message == MetricResult(result.name).stopped(run.phase).message:
-        mark = Mark.STOPPED
-    elif mark in PROBLEMS and result.dry_run:
-        mark = Mark.IGNORED
+        grade = Grade.STOPPED
+    elif grade in PROBLEMS and result.dry_run:
+        grade = Grade.IGNORED
         why = f"{result.phase} in a dry run: {why}"
-    elif mark in PROBLEMS and gate.answer == "yes":
-        mark = Mark.IGNORED
+    elif grade in PROBLEMS and gate.answer == "yes":
+        grade = Grade.IGNORED
         why = f"{result.phase}, but {gate.why}: {why}"
     counts = measurement_counts(result)
     if (kept := len(result.measurements)) < result.taken:
         counts += f"; values are kept for the last {kept}" if kept else "; their values are not available"
     return MetricSection(
         result.name,
-        mark,
+        grade,
         why,
         declared.success_condition if declared else "",
         declared.failure_condition if declared else "",

@@ -9,7 +9,7 @@ from xml.etree.ElementTree import Element, tostring
 
 from bluegreen.reports.chart import draw
 from bluegreen.reports.content import ReportContent
-from bluegreen.reports.gates import GateSection, Mark, MetricSection
+from bluegreen.reports.gates import GateSection, Grade, MetricSection
 from bluegreen.reports.markup import add, tone_of
 from bluegreen.reports.outline import Grid, Outline, measurement_grid, outline_of
 from bluegreen.reports.series import charts_of
@@ -18,14 +18,14 @@ from bluegreen.reports.text import cleaned, split_conditions
 from bluegreen.views.text import format_duration
 
 _ICONS: Final = {
-    Mark.PASSED: "M3.5 8.5l3 3 6-7",
-    Mark.FAILED: "M4 4l8 8M12 4l-8 8",
-    Mark.ERROR: "M8 3v6M8 12.5v.1",
-    Mark.INCONCLUSIVE: "M5.5 5.5a2.5 2.5 0 1 1 2.5 2.5v1M8 12.5v.1",
-    Mark.IGNORED: "M8 3v6M8 12.5v.1",
-    Mark.PENDING: "M4.5 2.5h7l-7 11h7z",
-    Mark.STOPPED: "M5 5h6v6H5z",
-    Mark.SKIPPED: "M4 8h8",
+    Grade.PASSED: "M3.5 8.5l3 3 6-7",
+    Grade.FAILED: "M4 4l8 8M12 4l-8 8",
+    Grade.ERROR: "M8 3v6M8 12.5v.1",
+    Grade.INCONCLUSIVE: "M5.5 5.5a2.5 2.5 0 1 1 2.5 2.5v1M8 12.5v.1",
+    Grade.IGNORED: "M8 3v6M8 12.5v.1",
+    Grade.PENDING: "M4.5 2.5h7l-7 11h7z",
+    Grade.STOPPED: "M5 5h6v6H5z",
+    Grade.SKIPPED: "M4 8h8",
 }
 """An SVG path for each verdict. Symbol characters would depend on the fonts of the reader's machine."""
 
@@ -63,9 +63,9 @@ def _head(head: Element, outline: Outline) -> None:
 
 
 def _verdict(main: Element, outline: Outline) -> None:
-    header = add(main, "header", css=f"card verdict {tone_of(outline.mark)}")
+    header = add(main, "header", css=f"card verdict {tone_of(outline.grade)}")
     heading = add(header, "h1")
-    _icon(heading, outline.mark)
+    _icon(heading, outline.grade)
     add(heading, "span", f"{outline.name}: {outline.headline}")
     add(header, "p", outline.traffic, "traffic")
     _message(header, outline.why)
@@ -94,17 +94,17 @@ def _prose(element: Element, text: str) -> None:
 
 def _gate(main: Element, gate: GateSection) -> None:
     section = add(main, "section", css="card gate")
-    duration = "" if gate.mark is Mark.SKIPPED else format_duration(round(gate.seconds))
-    _heading(section, "h3", gate.name, gate.mark, " · ".join(filter(None, (gate.stage, duration))))
-    if not (gate.metrics and gate.mark in (Mark.PASSED, Mark.FAILED) and gate.why.startswith("metric ")):
+    duration = "" if gate.grade is Grade.SKIPPED else format_duration(round(gate.seconds))
+    _heading(section, "h3", gate.name, gate.grade, " · ".join(filter(None, (gate.stage, duration))))
+    if not (gate.metrics and gate.grade in (Grade.PASSED, Grade.FAILED) and gate.why.startswith("metric ")):
         _message(section, gate.why)  # otherwise it only repeats the messages of the metrics
     for metric in gate.metrics:
         _metric(add(section, "div", css="metric"), metric)
 
 
 def _metric(section: Element, metric: MetricSection) -> None:
-    _heading(section, "h4", metric.name, metric.mark, "")
-    if metric.mark is not Mark.SKIPPED:
+    _heading(section, "h4", metric.name, metric.grade, "")
+    if metric.grade is not Grade.SKIPPED:
         _message(section, metric.why)
     for label, condition in metric.conditions:
         add(add(section, "p", f"{label} ", "condition"), "code", condition)
@@ -118,17 +118,17 @@ def _metric(section: Element, metric: MetricSection) -> None:
         _table(details, measurement_grid(metric))
 
 
-def _heading(parent: Element, tag: str, name: str, mark: Mark, note: str) -> None:
+def _heading(parent: Element, tag: str, name: str, grade: Grade, note: str) -> None:
     row = add(parent, "div", css="heading")
     add(row, tag, name)
-    _icon(add(row, "span", css=f"badge {tone_of(mark)}"), mark).tail = str(mark)
+    _icon(add(row, "span", css=f"badge {tone_of(grade)}"), grade).tail = str(grade)
     if note:
         add(row, "span", note, "note")
 
 
-def _icon(parent: Element, mark: Mark) -> Element:
+def _icon(parent: Element, grade: Grade) -> Element:
     icon = add(parent, "svg", css="icon", viewBox="0 0 16 16", aria_hidden="true")
-    add(icon, "path", d=_ICONS[mark])
+    add(icon, "path", d=_ICONS[grade])
     return icon
 
 

@@ -11,7 +11,7 @@ from datetime import UTC
 from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
 from bluegreen.reports.content import ReportContent
-from bluegreen.reports.gates import PROBLEMS, GateSection, Mark
+from bluegreen.reports.gates import PROBLEMS, GateSection, Grade
 from bluegreen.reports.outline import Grid, Outline, measurement_grid, outline_of
 from bluegreen.reports.text import cleaned
 
@@ -41,9 +41,9 @@ def render(content: ReportContent) -> str:
 
 
 def _release_case(content: ReportContent, outline: Outline) -> Element:
-    mark = outline.mark if outline.mark in (Mark.PASSED, Mark.ERROR) else Mark.FAILED
+    grade = outline.grade if outline.grade in (Grade.PASSED, Grade.ERROR) else Grade.FAILED
     message = f"{outline.headline} ({content.reason})" + (f": {outline.why}" if outline.why else "")
-    return _case(outline.name, "release", outline.seconds, mark, message, [outline.traffic])
+    return _case(outline.name, "release", outline.seconds, grade, message, [outline.traffic])
 
 
 def _gate_cases(rollout: str, gate: GateSection) -> Iterator[Element]:
@@ -51,22 +51,24 @@ def _gate_cases(rollout: str, gate: GateSection) -> Iterator[Element]:
     for metric in gate.metrics:
         details = [f"{label}: {condition}" for label, condition in metric.conditions]
         details += [metric.counts, *_lines(measurement_grid(metric))]
-        yield _case(f"{rollout}.{gate.name}", metric.name, metric.seconds, metric.mark, metric.why, details)
-    unexplained = gate.mark in PROBLEMS and not any(metric.mark in PROBLEMS for metric in gate.metrics)
+        yield _case(f"{rollout}.{gate.name}", metric.name, metric.seconds, metric.grade, metric.why, details)
+    unexplained = gate.grade in PROBLEMS and not any(metric.grade in PROBLEMS for metric in gate.metrics)
     if unexplained or not gate.metrics:
-        yield _case(rollout, gate.name, gate.seconds, gate.mark, gate.why, [])
+        yield _case(rollout, gate.name, gate.seconds, gate.grade, gate.why, [])
 
 
-def _case(classname: str, name: str, seconds: float, mark: Mark, message: str, details: list[str]) -> Element:
+def _case(classname: str, name: str, seconds: float, grade: Grade, message: str, details: list[str]) -> Element:
     case = Element("testcase", classname=classname, name=name, time=f"{seconds:.3f}")
     text = "\n".join(filter(None, (message, *details)))
     first_line = message.partition("\n")[0]
-    if mark in PROBLEMS:
-        SubElement(case, "error" if mark is Mark.ERROR else "failure", message=first_line, type=str(mark)).text = text
+    if grade in PROBLEMS:
+        SubElement(
+            case, "error" if grade is Grade.ERROR else "failure", message=first_line, type=str(grade)
+        ).text = text
         return case
-    if mark is not Mark.PASSED:
-        SubElement(case, "skipped", message=first_line if mark is Mark.SKIPPED else f"{mark}: {first_line}")
-    if mark is not Mark.SKIPPED:
+    if grade is not Grade.PASSED:
+        SubElement(case, "skipped", message=first_line if grade is Grade.SKIPPED else f"{grade}: {first_line}")
+    if grade is not Grade.SKIPPED:
         SubElement(case, "system-out").text = text
     return case
 

@@ -12,7 +12,7 @@ from typing import Final
 from attrs import frozen
 
 from bluegreen.reports.content import ReportContent
-from bluegreen.reports.gates import Mark
+from bluegreen.reports.gates import Grade
 from bluegreen.reports.outline import Grid, Outline, measurement_grid, outline_of
 from bluegreen.reports.text import cleaned, split_conditions
 from bluegreen.views.text import format_duration
@@ -25,14 +25,14 @@ MEASUREMENTS_MAX: Final = 20
 """Maximum number of measurements listed for one metric. The newest are kept."""
 _CUT: Final = "*This report was cut at 64 KiB. The HTML report is complete.*\n"
 _ICONS: Final = {
-    Mark.PASSED: "✅",
-    Mark.FAILED: "❌",
-    Mark.ERROR: "❌",
-    Mark.INCONCLUSIVE: "❓",
-    Mark.IGNORED: "⚠️",
-    Mark.PENDING: "⏳",
-    Mark.STOPPED: "⏹️",
-    Mark.SKIPPED: "⏭️",
+    Grade.PASSED: "✅",
+    Grade.FAILED: "❌",
+    Grade.ERROR: "❌",
+    Grade.INCONCLUSIVE: "❓",
+    Grade.IGNORED: "⚠️",
+    Grade.PENDING: "⏳",
+    Grade.STOPPED: "⏹️",
+    Grade.SKIPPED: "⏭️",
 }
 _ENTITIES: Final = {"&": "&amp;", "<": "&lt;", ">": "&gt;", "\\": "&#92;", "|": "&#124;", "\n": "<br>"}
 _SYNTAX: Final = re.compile(r"[&<>\\|\n`*\[\]~$#@]|(?<![^\W_])_|_(?![^\W_])|:(?=//|[\w+-]+:(?!\w))|(?<=www)\.")
@@ -67,7 +67,7 @@ def render(content: ReportContent) -> str:
 
 
 def _blocks(outline: Outline) -> Iterator[_Block]:
-    yield _Block(f"## {_ICONS[outline.mark]} {_escaped(outline.name)}: {outline.headline}\n")
+    yield _Block(f"## {_ICONS[outline.grade]} {_escaped(outline.name)}: {outline.headline}\n")
     yield _Block(f"**{_escaped(outline.traffic, 2000)}**\n")
     if why := cleaned(outline.why).strip():
         fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", why))])
@@ -90,11 +90,11 @@ def _blocks(outline: Outline) -> Iterator[_Block]:
 def _gate_grid(outline: Outline) -> Grid:
     rows = list[tuple[str, ...]]()
     for gate in outline.gates:
-        entries = [(gate.name, gate.mark, gate.seconds, gate.why)]
-        entries += [(f"↳ {metric.name}", metric.mark, metric.seconds, metric.why) for metric in gate.metrics]
-        for name, mark, seconds, why in entries:
-            duration = "-" if mark is Mark.SKIPPED else format_duration(round(seconds))
-            rows.append((name, f"{_ICONS[mark]} {mark}", duration, why))
+        entries = [(gate.name, gate.grade, gate.seconds, gate.why)]
+        entries += [(f"↳ {metric.name}", metric.grade, metric.seconds, metric.why) for metric in gate.metrics]
+        for name, grade, seconds, why in entries:
+            duration = "-" if grade is Grade.SKIPPED else format_duration(round(seconds))
+            rows.append((name, f"{_ICONS[grade]} {grade}", duration, why))
     return Grid(("Gate", "Verdict", "Duration", "Detail"), tuple(rows))
 
 

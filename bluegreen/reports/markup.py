@@ -5,16 +5,16 @@ from __future__ import annotations
 from typing import Final
 from xml.etree.ElementTree import Element, SubElement
 
-from bluegreen.reports.gates import Mark
+from bluegreen.reports.gates import Grade
 from bluegreen.reports.text import cleaned
 
 _TONES: Final = {
-    Mark.PASSED: "good",
-    Mark.FAILED: "bad",
-    Mark.ERROR: "bad",
-    Mark.INCONCLUSIVE: "warn",
-    Mark.IGNORED: "warn",
-    Mark.PENDING: "warn",
+    Grade.PASSED: "good",
+    Grade.FAILED: "bad",
+    Grade.ERROR: "bad",
+    Grade.INCONCLUSIVE: "warn",
+    Grade.IGNORED: "warn",
+    Grade.PENDING: "warn",
 }
 
 
@@ -26,6 +26,6 @@ def add(parent: Element, tag: str, text: str = "", css: str = "", **attributes: 
     return child
 
 
-def tone_of(mark: Mark) -> str:
+def tone_of(grade: Grade) -> str:
     """Return the CSS class that gives a verdict its colour."""
-    return _TONES.get(mark, "quiet")
+    return _TONES.get(grade, "quiet")

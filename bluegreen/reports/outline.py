@@ -11,7 +11,7 @@ from bluegreen.core import stored_text
 from bluegreen.core.json_values import brief
 from bluegreen.core.record import Degraded, Entry, Record, elapsed
 from bluegreen.reports.content import ReportContent
-from bluegreen.reports.gates import GateSection, Mark, MetricSection, gate_sections, mark_of
+from bluegreen.reports.gates import GateSection, Grade, MetricSection, gate_sections, grade_of
 from bluegreen.reports.text import time_of_day, timestamp
 from bluegreen.views.history import history_rows, history_table
 from bluegreen.views.rollout import LayerView, RolloutView
@@ -31,10 +31,10 @@ class Grid:
 
 @frozen
 class Outline:
-    """Everything that a report shows, in order. `mark` is `PASSED` only if the release succeeded."""
+    """Everything that a report shows, in order. `grade` is `PASSED` only if the release succeeded."""
 
     name: str
-    mark: Mark
+    grade: Grade
     headline: str
     why: str
     traffic: str
@@ -50,12 +50,12 @@ def outline_of(content: ReportContent) -> Outline:
     """Return the outline of the report. A record of another revision is ignored: its gates prove nothing here."""
     record = content.record if content.record and content.record.current == content.revision else None
     status = content.status
-    mark, headline = _verdict(content, record)
+    grade, headline = _verdict(content, record)
     seconds = elapsed(content.started_at, content.finished_at).total_seconds()
     routers = tuple(_router(status, layer) for layer in status.layers) if status else ()
     return Outline(
         name=content.name,
-        mark=mark,
+        grade=grade,
         headline=headline,
         why=content.why,
         traffic=_traffic(content),
@@ -68,21 +68,21 @@ def outline_of(content: ReportContent) -> Outline:
     )
 
 
-def _verdict(content: ReportContent, record: Record | None) -> tuple[Mark, str]:
+def _verdict(content: ReportContent, record: Record | None) -> tuple[Grade, str]:
     if content.ok:
         headlines = {"already_live": "already live", "gates_waived": "released with gates waived"}
-        return Mark.PASSED, headlines.get(content.reason, "released")
+        return Grade.PASSED, headlines.get(content.reason, "released")
     if content.result == "error":
-        return Mark.ERROR, "release ended with an error"
+        return Grade.ERROR, "release ended with an error"
     if content.reason in ("superseded", "cancelled"):
-        return Mark.FAILED, f"release {content.reason}"
+        return Grade.FAILED, f"release {content.reason}"
     degraded = record is not None and isinstance(record.phase, Degraded)
     if degraded or content.result == "refused" or content.reason == "check_failed":
-        return Mark.FAILED, "release failed"
+        return Grade.FAILED, "release failed"
     if content.result == "waiting":
-        return Mark.PENDING, "release waiting for an operator"
+        return Grade.PENDING, "release waiting for an operator"
     headlines = {IN_PROGRESS: "release in progress", "timed_out": "release timed out"}
-    return Mark.PENDING, headlines.get(content.reason, "release not confirmed")
+    return Grade.PENDING, headlines.get(content.reason, "release not confirmed")
 
 
 def _revision_text(status: RolloutView, target: str) -> str:
@@ -174,7 +174,7 @@ def measurement_grid(metric: MetricSection) -> Grid:
             str(measurement.number + 1),
             time_of_day(measurement.finished_at),
             "-" if measurement.value is None else brief(measurement.value),
-            str(mark_of(measurement)),
+            str(grade_of(measurement)),
             measurement.why,
         )
         for measurement in metric.measurements
