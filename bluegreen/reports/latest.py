@@ -5,13 +5,13 @@ from __future__ import annotations
 from typing import Final
 
 from bluegreen.core.check_gate import CHECK_PREFIX
-from bluegreen.core.record import Degraded, Healthy, Reason, Record
+from bluegreen.core.record import RECOVERING, Degraded, Healthy, Reason, Record
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.reports.content import ReportContent
 from bluegreen.reports.outline import IN_PROGRESS, attempt_entries
 from bluegreen.views.rollout import RolloutView
 
-_REASONS: Final = {
+REASONS: Final = {
     Reason.ABORTED: "aborted",
     Reason.GATE_FAILED: "gate_failed",
     Reason.GATE_DEADLINE: "gate_failed",
@@ -22,8 +22,6 @@ _REASONS: Final = {
     Reason.BACKEND: "stalled",
     Reason.FROZEN: "frozen",
 }
-_CHECK_ABORT: Final = "the preview check "
-"""The start of the reason with which a job aborts a release because its check failed or raised."""
 
 
 def latest_attempt(rollout: Rollout, record: Record | None, status: RolloutView) -> ReportContent:
@@ -62,11 +60,11 @@ def _outcome(record: Record, status: RolloutView) -> tuple[str, str, str]:
     phase = record.phase
     why = status.message_text()
     if isinstance(phase, Degraded):
-        held = any(gate.name.startswith(CHECK_PREFIX) and not gate.answer for gate in status.gates)
-        check_failed = held and phase.reason is Reason.ABORTED and _CHECK_ABORT in phase.why
-        if phase.reason is not Reason.FROZEN and record.stable is not None and not _serves(status, record.stable):
+        if phase.reason is Reason.FROZEN or phase.reason in RECOVERING:
+            return "waiting" if phase.reason is Reason.FROZEN else "late", REASONS[phase.reason], why
+        if record.stable is not None and not _serves(status, record.stable):
             return "late", "rollback_incomplete", why
-        return "refused", "check_failed" if check_failed else _REASONS[phase.reason], why
+        return "refused", failure_reason(record, phase), why
     if isinstance(phase, Healthy):
         if status.phase != Healthy.__name__:
             return "late", "unavailable", why
@@ -76,6 +74,12 @@ def _outcome(record: Record, status: RolloutView) -> tuple[str, str, str]:
     if status.waits_for_operator and not record.asked and not record.approved(status.gate):
         return "waiting", "paused", why
     return "late", IN_PROGRESS, status.numbered(status.activity) or why
+
+
+def failure_reason(record: Record, phase: Degraded) -> str:
+    """Return the report's reason for the record's failed attempt."""
+    check_failed = any(gate.gate.startswith(CHECK_PREFIX) and gate.answer == "no" for gate in record.gates)
+    return "check_failed" if check_failed else REASONS[phase.reason]
 
 
 def _serves(status: RolloutView, revision: RevisionId) -> bool:

@@ -128,8 +128,17 @@ class ClusterRolloutStore(RolloutStore):
             document = {**document, "spec": {**document["spec"], "template": rollout.template}}  # with its new image
 
         async def observe() -> RolloutState:
+            from bluegreen.controller.analysis_runs.measurements import with_measurements  # slow to import
+
             handle = await self.controlled(f"{rollout.namespace}/{rollout.name}")
-            return await read_state(handle or self.handle_for(rollout))
+            state = await read_state(handle or self.handle_for(rollout))
+            stored = state.observation.stored
+            if stored.record is not None:
+                with suppress(Forbidden):
+                    api = (await self.connection()).api
+                    record = await with_measurements(api, rollout.namespace, rollout.name, stored.record)
+                    return evolve(state, observation=evolve(state.observation, stored=evolve(stored, record=record)))
+            return state
 
         return HandOver(client, document, rollout, options, observe)
 

@@ -12,19 +12,12 @@ from bluegreen.core.snapshot import Observed, Snapshot
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.report import ReleaseResult
+from bluegreen.reports.latest import failure_reason
 from bluegreen.views.rollout import waits_for_replicas
 
 SUPERSEDED: Final = "superseded"
 STALLED: Final = "stalled"
 CHECK_FAILED: Final = "check_failed"
-_FAILURES: Final = {
-    Reason.ABORTED: "aborted",
-    Reason.GATE_FAILED: "gate_failed",
-    Reason.GATE_DEADLINE: "gate_failed",
-    Reason.LAYER_DEADLINE: "router_failed",
-    Reason.NOT_AVAILABLE: "unavailable",
-    Reason.DIED: "unavailable",
-}
 
 
 @frozen
@@ -81,7 +74,7 @@ def traffic_text(snapshot: Snapshot) -> str:
 
 def is_rolling_back(revision: RevisionId, record: Record) -> bool:
     """Return True if the attempt to release `revision` has failed in a way that rolls traffic back."""
-    failed = isinstance(record.phase, Degraded) and record.phase.reason in _FAILURES
+    failed = isinstance(record.phase, Degraded) and record.phase.reason not in RECOVERING | {Reason.FROZEN}
     return failed and record.current == revision and record.request is None
 
 
@@ -121,7 +114,7 @@ def _failed(phase: Degraded, record: Record, snapshot: Snapshot) -> JobOutcome |
         return None
     if record.stable is not None and live_revision(snapshot) != record.stable:
         return None
-    return JobOutcome(ReleaseResult.REFUSED, _FAILURES[phase.reason], phase.message, Exit.DEGRADED)
+    return JobOutcome(ReleaseResult.REFUSED, failure_reason(record, phase), phase.message, Exit.DEGRADED)
 
 
 def _waits_for_operator(record: Record) -> bool:
