@@ -10,7 +10,7 @@ from bluegreen import deprecated_names
 from bluegreen.backends.memory import World
 from bluegreen.core.record import Phase
 from bluegreen.core.spec import RevisionId
-from bluegreen.engine.events import Acted, Decided, Observer, SnapshotTaken
+from bluegreen.engine.events import Acted, Decided, Event, SnapshotTaken
 from bluegreen.testing.trace import queries
 from bluegreen.testing.trace.events import Landed, Moment, TraceEvent, TrueLayer, TrueRevision, Truth, Turn
 from bluegreen.testing.trace.queries import Promotion
@@ -69,7 +69,7 @@ class Trace:
         """The trace entries from the start of the first release, which leaves out the initial deployment."""
         return self.moments[self.released :]
 
-    def observer(self, who: str) -> Observer:
+    def observer(self, who: str) -> Callable[[Event], None]:
         """Return an observer that records events under the engine name `who`."""
         return lambda event: self._add(who, event)
 
