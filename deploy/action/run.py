@@ -81,8 +81,8 @@ def call(words: list[str], *, capture: bool) -> tuple[int, bytes]:
         stderr=sys.stdout,
     ) as process:
         started.append(process)
-        for number in early:
-            process.send_signal(number)
+        for received in early:
+            process.send_signal(received)
         output, _ = process.communicate()
     return process.returncode if process.returncode >= 0 else 128 - process.returncode, output or b""
 

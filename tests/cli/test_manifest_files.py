@@ -60,7 +60,8 @@ def test_all_files_are_one_declaration(words: list[str], given: str) -> None:
 def test_a_file_may_have_a_comma_in_its_name() -> None:
     Path("shop,v2.yaml").write_text(MINIMAL)
     assert "shop,v2.yaml: shop: " in typed("lint", "-f", "shop,v2.yaml").stdout
-    assert "Missing option '-f' / '--file'" in typed("lint", code=Exit.BAD_INPUT).output
+    assert "no manifest was given" in typed("lint", code=Exit.BAD_INPUT).output
+    assert "Missing option '-f' / '--file'" in typed("run", code=Exit.BAD_INPUT).output
     said = typed("run", "-f", "rollout.yaml", "active.yaml", "--backend", "kubernetes", code=Exit.BAD_INPUT).output
     assert "active.yaml is a file, not a rollout name: put -f before each file" in said
 
