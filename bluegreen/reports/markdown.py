@@ -11,10 +11,9 @@ from typing import Final
 
 from attrs import frozen
 
-from bluegreen.reports.content import ReportContent
 from bluegreen.reports.gates import Mark
-from bluegreen.reports.outline import Grid, Outline, measurement_grid, outline_of
-from bluegreen.reports.text import cleaned
+from bluegreen.reports.outline import Grid, Outline, measurement_grid
+from bluegreen.reports.text import cleaned, split_conditions
 from bluegreen.views.text import format_duration
 
 SIZE_MAX: Final = 64 * 1024
@@ -48,11 +47,11 @@ class _Block:
     tail: str = "\n"
 
 
-def render(content: ReportContent) -> str:
+def render(outline: Outline) -> str:
     """Return the report in at most `SIZE_MAX` bytes. The least important parts come last, and are cut first."""
     room = SIZE_MAX - len(_CUT) - 2  # appending to a file adds two newlines
     parts = list[str]()
-    for block in _blocks(outline_of(content)):
+    for block in _blocks(outline):
         room -= len((block.head + block.tail).encode())
         if room < 0:
             return "".join((*parts, _CUT))
@@ -115,4 +114,10 @@ def _row(cells: tuple[str, ...]) -> str:
 
 
 def _escaped(text: str, limit: int = CELL_MAX) -> str:
-    return _SYNTAX.sub(lambda match: _ENTITIES.get(match[0], "\\" + match[0]), cleaned(text, limit))
+    """Return the text as inline Markdown that renders as that text, with the conditions that it quotes as code."""
+    parts = (_SYNTAX.sub(_escape, part) for part in split_conditions(cleaned(text, limit)))
+    return "".join(f"<code>{part}</code>" if index % 2 else part for index, part in enumerate(parts))
+
+
+def _escape(match: re.Match[str]) -> str:
+    return _ENTITIES.get(match[0], "\\" + match[0])

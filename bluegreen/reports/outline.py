@@ -17,8 +17,8 @@ from bluegreen.views.history import history_rows, history_table
 from bluegreen.views.rollout import LayerView, RolloutView
 from bluegreen.views.text import format_duration
 
-IN_PROGRESS: Final = "in_progress"
-"""The reason that `bluegreen report` gives for a release that is still running."""
+IN_PROGRESS: Final = "unfinished"
+"""The reason of a release that is still running."""
 
 
 @frozen
@@ -34,6 +34,9 @@ class Outline:
     """Everything that a report shows, in order. `mark` is `PASSED` only if the release succeeded."""
 
     name: str
+    namespace: str
+    reason: str
+    started_at: datetime
     mark: Mark
     headline: str
     why: str
@@ -55,6 +58,9 @@ def outline_of(content: ReportContent) -> Outline:
     routers = tuple(_router(status, layer) for layer in status.layers) if status else ()
     return Outline(
         name=content.name,
+        namespace=content.namespace,
+        reason=content.reason,
+        started_at=content.started_at,
         mark=mark,
         headline=headline,
         why=content.why,
@@ -76,7 +82,8 @@ def _verdict(content: ReportContent, record: Record | None) -> tuple[Mark, str]:
         return Mark.ERROR, "release ended with an error"
     if content.reason in ("superseded", "cancelled"):
         return Mark.FAILED, f"release {content.reason}"
-    if content.result == "refused" or (record and isinstance(record.phase, Degraded)):
+    degraded = record is not None and isinstance(record.phase, Degraded)
+    if degraded or content.result == "refused" or content.reason == "check_failed":
         return Mark.FAILED, "release failed"
     if content.result == "waiting":
         return Mark.PENDING, "release waiting for an operator"
