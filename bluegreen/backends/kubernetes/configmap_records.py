@@ -9,6 +9,7 @@ from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound, Refused
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, MANAGER, Object, new_write
+from bluegreen.backends.kubernetes.lease import DriverLease
 from bluegreen.backends.kubernetes.owners import controller_of, discard, is_left_over, owned_by
 from bluegreen.backends.kubernetes.workloads.revisions import MANAGED_BY
 from bluegreen.backends.last_observed import LastObserved
@@ -103,6 +104,10 @@ class ConfigMapRecords:
         if self._seen.value[0] == if_version:
             self._seen.value = version, version
         return version
+
+    async def find_supervisor(self) -> str | None:
+        """Return the holder of the rollout's Lease, or None. `Engine.status` reports it."""
+        return await DriverLease(self._api, self._rollout, self._namespace).holder()
 
     async def changed(self) -> None:
         """Wait until another process has written the record's ConfigMap."""

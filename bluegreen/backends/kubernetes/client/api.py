@@ -100,11 +100,6 @@ class Api:
         self._limit = limit
         self._interceptor = interceptor or RequestInterceptor()
 
-    @property
-    def server(self) -> str:
-        """The API server's URL."""
-        return self._transport.server
-
     async def get(self, kind: Kind, namespace: str, name: str, part: str = "") -> Object:
         """Read one object from the API server. `part` names a subresource, such as `status`."""
         return await self._object(ApiRequest("get", kind, namespace, name, part))
@@ -209,6 +204,11 @@ class Api:
                     status = event["object"]
                     raise error_for_status(status.get("code", 500), "watch", request.what, status.get("message", ""))
                 yield event["type"], event["object"]
+
+    @property
+    def server(self) -> str:
+        """The API server's URL."""
+        return self._transport.server
 
     async def _object(self, request: ApiRequest) -> Object:
         obj: Object = await self._call(request, read_object)
