@@ -1,0 +1,57 @@
+"""A kopf operator that releases each WebApp. Run it with `kopf run kopf_operator.py --standalone -n NAMESPACE`."""
+
+import asyncio
+from contextlib import AsyncExitStack
+
+import kopf
+from kubernetes_asyncio import client, config
+
+from bluegreen import Engine, Rollout
+from bluegreen.backends import kubernetes
+from bluegreen.core.spec import BlueGreen, Service, ServicePort
+
+closing = AsyncExitStack()
+
+
+def rollout_of(app: kopf.Body) -> Rollout:
+    """Return the desired rollout of a WebApp, with the Service that carries its traffic."""
+    name = app["metadata"]["name"]
+    pod = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [{"name": "app", "image": app.spec["image"]}]}}
+    strategy = BlueGreen(active_service=name, auto_promotion_enabled=app.spec.get("autoPromote", True))
+    services = (Service(name, (ServicePort(80, 8080),), {"app": name}),)
+    return Rollout(name, strategy, pod, namespace=app["metadata"]["namespace"], replicas=2, services=services)
+
+
+@kopf.on.startup()
+async def connect(memo: kopf.Memo, **_: object) -> None:
+    """Open one connection for all WebApps."""
+    await config.load_config()
+    memo.client = await closing.enter_async_context(client.ApiClient())
+    memo.cluster = await closing.enter_async_context(kubernetes.connection(client=memo.client))
+
+
+@kopf.on.cleanup()
+async def disconnect(**_: object) -> None:
+    """Close the connection."""
+    await closing.aclose()
+
+
+async def report(engine: Engine, api: client.CustomObjectsApi) -> None:
+    """Copy each change of the rollout's status to its WebApp."""
+    async for view in engine.watch():
+        body = [{"op": "add", "path": "/status", "value": {"phase": view.phase, "message": view.message}}]
+        await api.patch_namespaced_custom_object_status("example.com", "v1", view.namespace, "webapps", view.name, body)
+
+
+@kopf.daemon("example.com", "v1", "webapps", backoff=5, cancellation_polling=1)
+async def release(body: kopf.Body, memo: kopf.Memo, stopped: kopf.DaemonStopped, **_: object) -> None:
+    """Run one engine for as long as the WebApp exists, and apply each new spec."""
+    opening = kubernetes.backend_for(rollout_of(body), memo.cluster, owner=body)
+    async with opening as backend, Engine(rollout_of(body), backend) as engine, asyncio.TaskGroup() as tasks:
+        reporting = tasks.create_task(report(engine, client.CustomObjectsApi(memo.client)))
+        applied = None
+        while not stopped:
+            if rollout_of(body) != applied:  # kopf keeps `body` up to date
+                await engine.apply(applied := rollout_of(body), by="webapp-operator")
+            await stopped.wait(1)
+        reporting.cancel()

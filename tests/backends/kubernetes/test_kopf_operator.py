@@ -1,0 +1,100 @@
+"""The example operator, run by kopf in its own process."""
+
+import os
+import subprocess
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from pathlib import Path
+
+import pytest
+import yaml
+
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import NotFound
+from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, LEASE, REPLICA_SET, SERVICE, Kind
+from tests.backends.kubernetes.embedding import names_of
+from tests.backends.kubernetes.shop import eventually
+from tests.backends.kubernetes.test_cli import bluegreen
+from tests.backends.kubernetes.test_examples import image_behind
+from tests.cluster.cluster import Cluster
+
+ROOT = Path(__file__).parents[3]
+OPERATOR = ROOT / "examples" / "kopf_operator.py"
+WEB_APP = Kind("example.com/v1", "WebApp", "webapps")
+
+
+def test_the_operator_is_short_and_is_the_one_in_the_manual() -> None:
+    page = (ROOT / "docs" / "how-to" / "kopf-operator.md").read_text()
+    assert len(OPERATOR.read_text().splitlines()) < 60
+    assert OPERATOR.read_text() in page
+    assert OPERATOR.with_suffix(".yaml").read_text() in page
+
+
+@pytest.fixture
+def start(cluster: Cluster, namespace: str) -> Iterator[Callable[[], subprocess.Popen[bytes]]]:
+    """Return a function that starts the operator. Every process is killed after the test."""
+    cluster.define([yaml.safe_load(OPERATOR.with_suffix(".yaml").read_text())])
+    command = [sys.executable, "-m", "kopf", "run", str(OPERATOR), "--standalone", "--namespace", namespace]
+    environment = {**os.environ, "KUBECONFIG": str(cluster.kubeconfig), "PYTHONPATH": str(ROOT)}
+    processes: list[subprocess.Popen[bytes]] = []
+
+    def started() -> subprocess.Popen[bytes]:
+        processes.append(subprocess.Popen(command, env=environment))
+        return processes[-1]
+
+    yield started
+    for process in processes:
+        process.kill()
+        process.wait()
+
+
+@pytest.mark.real
+@pytest.mark.cluster
+@pytest.mark.timeout(400)
+async def test_the_operator_finishes_a_release_after_it_was_killed_and_starts_afresh_for_a_recreated_object(
+    cluster: Cluster, api: Api, namespace: str, start: Callable[[], subprocess.Popen[bytes]]
+) -> None:
+    async def shows(phase: str, image: str) -> bool:
+        with suppress(NotFound):
+            status = (await api.get(WEB_APP, namespace, "shop")).get("status") or {}
+            return (status.get("phase"), await image_behind(api, namespace, "shop")()) == (phase, image)
+        return False
+
+    async def create(image: str) -> bool:
+        with suppress(NotFound):  # a new kind is not served at once
+            return bool(await api.create(WEB_APP, namespace, {"metadata": {"name": "shop"}, "spec": {"image": image}}))
+        return False
+
+    async def gone(*kinds: Kind) -> bool:
+        return not any([await names_of(api, kind, namespace) for kind in kinds])
+
+    await eventually(lambda: create("shop:v1"))
+    operator = start()
+    await eventually(lambda: shows("Healthy", "shop:v1"))
+    await api.patch(WEB_APP, namespace, "shop", {"spec": {"image": "shop:v2", "autoPromote": False}})
+    await eventually(lambda: shows("Paused", "shop:v1"))
+    replica_sets = await names_of(api, REPLICA_SET, namespace)
+
+    operator.kill()
+    operator.wait()
+    operator = start()
+
+    async def took_over() -> bool:
+        holder = (await api.get(LEASE, namespace, "bluegreen-shop"))["spec"].get("holderIdentity", "")
+        return f"(process {operator.pid})" in holder
+
+    await eventually(took_over)
+    assert await shows("Paused", "shop:v1")
+    assert f"(process {operator.pid})" in bluegreen(cluster.kubeconfig, namespace, "promote")
+    await eventually(lambda: shows("Healthy", "shop:v2"))
+    assert await names_of(api, REPLICA_SET, namespace) == replica_sets
+
+    await api.delete(WEB_APP, namespace, "shop")
+    await eventually(lambda: gone(WEB_APP))
+    await create("shop:v3")
+    await eventually(lambda: shows("Healthy", "shop:v3"))
+    await api.delete(WEB_APP, namespace, "shop")
+    await eventually(lambda: gone(WEB_APP, CONFIG_MAP, LEASE, REPLICA_SET, SERVICE), within_s=120)
+    operator.terminate()
+    assert operator.wait(60) == 0
