@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Mapping
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from bluegreen import deprecated_names
 from bluegreen.backends.memory.objects import NEVER, revision_of
 from bluegreen.backends.memory.ports import MemoryRecords, MemoryRouter, MemoryWorkloads
 from bluegreen.backends.memory.world import World
 from bluegreen.core.spec import Rollout
-from bluegreen.ports import Backend, Hooks, Secrets
+from bluegreen.ports import Backend, Hooks, MetricProvider, Secrets
 
 __all__ = ["NEVER", "MemoryRecords", "MemoryRouter", "MemoryWorkloads", "World", "connect", "revision_of"]
 
@@ -21,7 +21,7 @@ async def connect(
     rollout: Rollout,
     *,
     world: World | None = None,
-    metrics: Mapping[str, Any] | None = None,
+    metrics: Mapping[str, MetricProvider] | None = None,
     hooks: Hooks | None = None,
     secrets: Secrets | None = None,
 ) -> AsyncGenerator[Backend]:
@@ -39,7 +39,7 @@ async def connect(
 def backend_for(
     world: World,
     *,
-    metrics: Mapping[str, Any] | None = None,
+    metrics: Mapping[str, MetricProvider] | None = None,
     hooks: Hooks | None = None,
     secrets: Secrets | None = None,
 ) -> Backend:
