@@ -86,6 +86,7 @@ nav:
       - Program:
           - how-to/use-the-library.md
           - how-to/test-a-policy.md
+          - how-to/kopf-operator.md
           - how-to/custom-controller.md
           - how-to/custom-gate.md
           - how-to/custom-router.md

@@ -15,7 +15,7 @@ from bluegreen.core.python_gates import with_code_of
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
 from bluegreen.deployment.observe import RolloutReader
-from bluegreen.deployment.progress import Progress
+from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine import Engine
 from bluegreen.engine.events import Decided, Event, Failed, Resting, Saved, SaveLost, SnapshotTaken
@@ -44,7 +44,7 @@ class ProgressObserver:
     `goal` is the state that the command waits for. If it is None, the observer never produces an exit code.
     """
 
-    def __init__(self, screen: Progress, goal: EndCondition | None, connected: Rollout) -> None:
+    def __init__(self, screen: ProgressOutput, goal: EndCondition | None, connected: Rollout) -> None:
         self.ended: asyncio.Future[Exit | None] = asyncio.get_running_loop().create_future()
         self.ending = NOT_DONE
         self.failed = False
@@ -143,7 +143,7 @@ def _settings(rollout: Rollout) -> object:
 async def run_or_follow(
     handle: RolloutHandle,
     rollout: Rollout,
-    screen: Progress,
+    screen: ProgressOutput,
     stop: StopSignal,
     goal: EndCondition | None,
     *,
@@ -184,7 +184,7 @@ class CommandSession:
     """The state of one CLI command while it waits for a release, whether it reconciles the rollout or only watches."""
 
     handle: RolloutHandle
-    screen: Progress
+    screen: ProgressOutput
     stop: StopSignal
     goal: EndCondition | None
     save: SaveCommand | None

@@ -16,10 +16,10 @@ from attrs import evolve
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient, RolloutStatus
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.deployment.progress import Progress
+from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.engine.job.end_condition import Ending, Until
+from bluegreen.engine.job.evidence import Evidence, stop_reason
 from bluegreen.engine.job.exit_code import Exit
-from bluegreen.engine.job.findings import Findings, stop_reason
 from bluegreen.engine.job.job import JobOptions, with_retries
 from bluegreen.engine.job.outcome import STALLED, SUPERSEDED, JobOutcome
 from bluegreen.engine.job.report import ReleaseReport, ReleaseResult
@@ -51,19 +51,19 @@ class HandOver:
         self._document = document
         self._options = options
         self._observe = observe
-        self._findings = Findings(rollout, datetime.now(UTC))
+        self._evidence = Evidence(rollout, datetime.now(UTC))
         self._template: object = None
         self._status: RolloutStatus | None = None
         self._shown = ""
 
-    async def run(self, progress: Progress, stop: StopSignal) -> tuple[Ending, ReleaseReport]:
+    async def run(self, progress: ProgressOutput, stop: StopSignal) -> tuple[Ending, ReleaseReport]:
         """Release the rollout, and return the exit code for `bluegreen run` with the report."""
-        name = self._findings.rollout.name
+        name = self._evidence.rollout.name
         progress.echo(
             f"{name} is a Rollout object in the cluster, so a controller runs the release. Watching its progress."
         )
         self._template = (await self._client.declare(self._document)).template
-        self._findings.applied = True
+        self._evidence.applied = True
         try:
             outcome = await self._follow(progress, stop) or await self._stopped(progress, stop, stop.received)
         except asyncio.CancelledError as cancelled:
@@ -72,14 +72,14 @@ class HandOver:
         if self._observe is not None:
             with suppress(BluegreenError, TimeoutError):
                 async with asyncio.timeout(5):
-                    self._findings.note(await self._observe(), datetime.now(UTC))
+                    self._evidence.note(await self._observe(), datetime.now(UTC))
         live = RevisionId(self._status.active) if self._status and self._status.active else None
         paused = outcome.code is Exit.PAUSED and self._options.until is Until.PAUSED
-        return Ending(Exit.OK if paused else outcome.code), self._findings.report_of(outcome, datetime.now(UTC), live)
+        return Ending(Exit.OK if paused else outcome.code), self._evidence.report_of(outcome, datetime.now(UTC), live)
 
-    async def _follow(self, progress: Progress, stop: StopSignal, *, abort: bool = False) -> JobOutcome | None:
+    async def _follow(self, progress: ProgressOutput, stop: StopSignal, *, abort: bool = False) -> JobOutcome | None:
         """Return the outcome, or None if `stop` comes first. With `abort`, abort the release unless it has ended."""
-        name = self._findings.rollout.name
+        name = self._evidence.rollout.name
         deadline_s = asyncio.get_running_loop().time() + ANSWER_S
         while True:
             reading = asyncio.create_task(with_retries(self._client.status))
@@ -109,13 +109,13 @@ class HandOver:
                 return None
 
     def _outcome(self, status: RolloutStatus) -> JobOutcome | None:
-        findings = self._findings
+        evidence = self._evidence
         if status.template != self._template:
-            result = ReleaseResult.REFUSED if status.active != findings.revision else ReleaseResult.LATE
+            result = ReleaseResult.REFUSED if status.active != evidence.revision else ReleaseResult.LATE
             return JobOutcome(result, SUPERSEDED, "another pod template was applied to the Rollout", Exit.DEGRADED)
         if not status.seen:
             return None
-        findings.revision = RevisionId(status.current) if status.current else None
+        evidence.revision = RevisionId(status.current) if status.current else None
         if status.phase == "Healthy":
             return JobOutcome(ReleaseResult.RELEASED, "released", status.message, Exit.OK)
         if status.phase == "Paused" and not self._is_timed_pause(status):
@@ -130,10 +130,10 @@ class HandOver:
 
     def _is_timed_pause(self, status: RolloutStatus) -> bool:
         """Return True if the job waits for this pause, because `autoPromotionSeconds` will end it."""
-        automatic = self._findings.rollout.strategy.auto_promotion_enabled and status.pause == "BlueGreenPause"
+        automatic = self._evidence.rollout.strategy.auto_promotion_enabled and status.pause == "BlueGreenPause"
         return automatic and self._options.until is not Until.PAUSED
 
-    async def _stopped(self, progress: Progress, stop: StopSignal, code: Exit | None) -> JobOutcome:
+    async def _stopped(self, progress: ProgressOutput, stop: StopSignal, code: Exit | None) -> JobOutcome:
         assert code is not None  # `_follow` returns None only after a stop
         why = "the job was stopped, and the controller continues the release"
         if not self._options.abort_on_stop:

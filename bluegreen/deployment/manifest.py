@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from bluegreen.core import commands
 from bluegreen.core.spec import Rollout
-from bluegreen.deployment.progress import Progress
+from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.deployment.stores.base import RolloutStore
 from bluegreen.deployment.stores.selection import KUBERNETES
 from bluegreen.errors import CommandError
@@ -27,7 +27,7 @@ def read_manifest(store: RolloutStore, files: Sequence[str], namespace: str | No
     )
 
 
-def show_warnings(loaded: Loaded, progress: Progress) -> None:
+def show_warnings(loaded: Loaded, progress: ProgressOutput) -> None:
     """Show the notes and warnings about a manifest."""
     for note in loaded.notes:
         progress.echo(f"note: {note}")

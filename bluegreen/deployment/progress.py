@@ -10,7 +10,7 @@ from bluegreen.views.rollout import RolloutView
 log = logging.getLogger("bluegreen")
 
 
-class Progress(Protocol):
+class ProgressOutput(Protocol):
     """Shows the progress of one rollout. `last` is the latest status that was shown."""
 
     last: RolloutView | None

@@ -13,7 +13,7 @@ from attrs import evolve, frozen
 from bluegreen.core.record import Healthy
 from bluegreen.core.spec import Rollout
 from bluegreen.deployment.follow import run_or_follow
-from bluegreen.deployment.progress import Progress
+from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.deployment.stores.base import ManifestObject, RolloutHandle, RolloutStore
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.engine import Engine
@@ -40,7 +40,7 @@ async def release_manifest(
     rollout: Rollout,
     objects: Sequence[ManifestObject],
     options: JobOptions,
-    progress: Progress,
+    progress: ProgressOutput,
     stop: StopSignal,
     *,
     several: bool = False,
@@ -62,14 +62,19 @@ async def release_manifest(
 
 
 async def _release(
-    handle: RolloutHandle, rollout: Rollout, options: JobOptions, progress: Progress, stop: StopSignal, several: bool
+    handle: RolloutHandle,
+    rollout: Rollout,
+    options: JobOptions,
+    progress: ProgressOutput,
+    stop: StopSignal,
+    several: bool,
 ) -> FinishedRelease:
     job = ReleaseJob(rollout, options, partial(_command_engine, handle, rollout), Clock())
 
     async def apply(engine: Engine) -> ReleaseJob:
         await job.apply(engine)
         if job.retried:
-            progress.echo(f"Retrying revision {job.findings.revision}, because {job.retried}")
+            progress.echo(f"Retrying revision {job.evidence.revision}, because {job.retried}")
         if several and is_unchanged(job):
             job.options = evolve(options, until=Until.HEALTHY)
         return job
@@ -83,7 +88,7 @@ async def _release(
                     handle, rollout, progress, stop, job, save=apply if job.needs_apply else None
                 )
             except BackendError as error:
-                if error.permanent or job.findings.revision is None:  # Until the first save, giving up is harmless.
+                if error.permanent or job.evidence.revision is None:  # Until the first save, giving up is harmless.
                     raise
                 progress.failure(f"error: {error}")
                 if await stop.sleep(error.retry_after_s or RETRY_DELAY_S):
@@ -102,7 +107,7 @@ async def _command_engine(handle: RolloutHandle, rollout: Rollout) -> AsyncGener
 def is_unchanged(job: ReleaseJob) -> bool:
     """Return True if the job's rollout was already stored and Healthy."""
     record = job.before.record if job.before else None
-    healthy = record is not None and isinstance(record.phase, Healthy) and record.current == job.findings.revision
+    healthy = record is not None and isinstance(record.phase, Healthy) and record.current == job.evidence.revision
     return healthy and not job.changed
 
 

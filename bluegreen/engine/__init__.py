@@ -10,7 +10,8 @@
 
 Modules: `engine` (the public `Engine`), `driver` (the loop), `observation`, `act` and `waiting` (its stages), `draft`
 (decisions made from a cache), `tasks` and `secrets` (measurements and hooks), `events` (for observers), `clock`,
-`unexpected_errors` (bugs in adapters), and `release_job` (a complete release, for scripts).
+`unexpected_errors` (bugs in adapters), `declaration` and `validation` (applying a rollout), and `release_job` and `job`
+(a complete release, for scripts).
 """
 
 from __future__ import annotations

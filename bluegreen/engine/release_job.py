@@ -65,7 +65,7 @@ async def release(
         await job.run(wait, stop, STOP_GRACE_S if abort_on_stop else 0.0)
     if job.check_error is not None:
         raise job.check_error
-    job.findings.last_error = engine.last_error
+    job.evidence.last_error = engine.last_error
     return job.report()
 
 

@@ -148,7 +148,7 @@ def _evaluated(content: ReportContent, record: Record, view: GateView, gate: Gat
 
 def _gate_verdict(content: ReportContent, record: Record, view: GateView) -> tuple[Grade, str]:
     if check_gate_named(view.name) and content.reason == "check_failed":
-        return Grade.FAILED, content.why  # a failed check aborts the release, and leaves its gate without an answer
+        return Grade.FAILED, content.why  # also if the gate was approved before the check ended
     if view.answer == "no":
         return Grade.FAILED, view.why
     if view.answer == "yes":

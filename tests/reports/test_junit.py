@@ -12,6 +12,7 @@ from bluegreen import reports
 from bluegreen.core import commands
 from bluegreen.core.check_gate import CheckGate
 from bluegreen.core.spec import OnHookFailure
+from bluegreen.engine.job import check
 from bluegreen.reports.content import ReportContent
 from tests.reports.releases import HOSTILE, MIGRATE, NOISE, content_of, hostile, measure, shop
 from tests.support.analyses import after, analysis, answer, before, metric
@@ -181,7 +182,7 @@ def test_the_check_of_a_job_has_the_same_name_in_every_release(why: str, verdict
     play = healthy()
     play.apply("v2", gates=(CheckGate(V2),))
     play.go(5)
-    play.command(commands.abort, why=why)
+    play.command(check.failed if verdict == "Failure" else commands.abort, why=why)
     play.go(5)
     assert verdicts(content_of(play)) == {"shop.release": "Failure", "shop.previewCheck": verdict}
     play.apply("v3")

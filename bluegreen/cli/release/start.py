@@ -69,7 +69,7 @@ async def _conclude(common: CommonOptions, screen: Screen, finished: FinishedRel
     ending = finished.ending
     if job is None:
         return ending.code or Exit.OK
-    if job.findings.stopped is not None and job.options.abort_on_stop:
+    if job.evidence.stopped is not None and job.options.abort_on_stop:
         ending = Ending(Exit(report.exit_code), report.why if report.result is ReleaseResult.LATE else "")
     if is_unchanged(job) and ending.code is Exit.OK:
         screen.echo("Up to date")

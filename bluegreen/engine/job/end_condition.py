@@ -85,7 +85,8 @@ NOT_DONE = Ending(None)
 class EndCondition(Protocol):
     """Decides from each observation whether a wait is over. `Goal` and `ReleaseJob` implement it."""
 
-    def ending(self, state: RolloutState) -> Ending: ...
+    def ending(self, state: RolloutState) -> Ending:
+        """Return the exit code and its reason, or an `Ending` without a code if the wait must go on."""
 
 
 def ending_of(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapshot, now: datetime) -> Ending:

@@ -21,8 +21,8 @@ from bluegreen.engine.engine import Engine
 from bluegreen.engine.job import check as checks
 from bluegreen.engine.job.check import Check
 from bluegreen.engine.job.end_condition import NOT_DONE, Ending, Goal, Until
+from bluegreen.engine.job.evidence import STOP_TEXTS, Evidence
 from bluegreen.engine.job.exit_code import Exit
-from bluegreen.engine.job.findings import STOP_TEXTS, Findings
 from bluegreen.engine.job.outcome import STALLED, SUPERSEDED, is_rolling_back
 from bluegreen.engine.job.report import ReleaseReport
 from bluegreen.engine.job.signals import StopSignal
@@ -73,7 +73,7 @@ class ReleaseJob:
         clock: Clock,
     ) -> None:
         self.options = options
-        self.findings = Findings(rollout, clock.now(), has_check=options.check is not None)
+        self.evidence = Evidence(rollout, clock.now(), has_check=options.check is not None)
         self.check_error: Exception | None = None
         """The exception that the check raised, if any."""
         self.before: Stored | None = None
@@ -95,14 +95,14 @@ class ReleaseJob:
 
     async def apply(self, engine: Engine) -> None:
         """Store the rollout, with a hold if the job has a check."""
-        findings = self.findings
-        rollout = findings.rollout
+        evidence = self.evidence
+        rollout = evidence.rollout
         stored = await engine.backend.records.load()
         # Note the revision first, so that a job that is stopped during the save still knows what to abort.
-        findings.revision = (await engine.backend.workloads.observe(rollout)).template
-        self._join(self.before or stored, findings.revision)
-        declaration = await engine._apply(rollout, self.options.by, hold=findings.has_check)
-        revision = findings.revision = declaration.revision
+        evidence.revision = (await engine.backend.workloads.observe(rollout)).template
+        self._join(self.before or stored, evidence.revision)
+        declaration = await engine._apply(rollout, self.options.by, hold=evidence.has_check)
+        revision = evidence.revision = declaration.revision
         if declaration.rollout != declaration.before.rollout:  # otherwise an earlier try may have saved it
             self._join(declaration.before, revision)
         before = self.before or stored
@@ -117,7 +117,7 @@ class ReleaseJob:
         if self.retried:
             self._attempt += 1
             await engine._command(lambda record, now: self._retry(record, revision, now))
-        findings.applied = True
+        evidence.applied = True
 
     def _retry(self, record: Record, revision: RevisionId, now: datetime) -> Record:
         return commands.retry(record, revision, self._by, now) if is_rolling_back(revision, record) else record
@@ -127,7 +127,7 @@ class ReleaseJob:
         self.before = before
         continues = record is not None and record.current == revision and record.request is None
         self._attempt = (record.attempt if record else 0) + (0 if continues else 1)
-        self.findings.was_stable = record is not None and record.stable == revision
+        self.evidence.was_stable = record is not None and record.stable == revision
 
     async def run(self, wait: Wait, stop: StopSignal, grace_s: float = STOP_GRACE_S) -> Ending:
         """Call `wait` until the job ends. If the job is stopped or cancelled first, abort as the options say.
@@ -152,11 +152,11 @@ class ReleaseJob:
             await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _stopped(self, wait: Wait, stop: StopSignal, code: Exit, grace_s: float) -> None:
-        self.findings.stopped = code
-        self.findings.timeout_s = stop.timeout_s
+        self.evidence.stopped = code
+        self.evidence.timeout_s = stop.timeout_s
         for task in self._checks.values():
             task.cancel()
-        if not self.options.abort_on_stop or self.findings.revision is None:
+        if not self.options.abort_on_stop or self.evidence.revision is None:
             return
         if self._abort is None:
             self._abort = asyncio.create_task(self._abort_attempt(STOP_TEXTS[code]))
@@ -166,11 +166,11 @@ class ReleaseJob:
     @property
     def needs_apply(self) -> bool:
         """Whether `apply` still has to be called. A stopped job applies nothing."""
-        return not self.findings.applied and self.findings.stopped is None
+        return not self.evidence.applied and self.evidence.stopped is None
 
     def report(self) -> ReleaseReport:
         """Return the report for the latest observation."""
-        return self.findings.report(self._clock.now())
+        return self.evidence.report(self._clock.now())
 
     # Following.
 
@@ -179,32 +179,32 @@ class ReleaseJob:
         for task in (*self._checks.values(), self._abort):
             if task is not None and task.done() and not task.cancelled() and (error := task.exception()):
                 raise error
-        self.findings.note(state, self._clock.now())
+        self.evidence.note(state, self._clock.now())
         ending = self._ending(state)
         self._ended = ending.code is not None
         return ending
 
     def _ending(self, state: RolloutState) -> Ending:
-        findings = self.findings
+        evidence = self.evidence
         record = state.observation.stored.record
-        revision = findings.revision
+        revision = evidence.revision
         if record is None or revision is None:
             return NOT_DONE
-        outcome = findings.outcome()
-        if findings.is_superseded and outcome is not None:
+        outcome = evidence.outcome()
+        if evidence.is_superseded and outcome is not None:
             return Ending(outcome.code, outcome.why if outcome.reason == SUPERSEDED else "")
-        if findings.stopped is None and self._is_checking(state.observation.rollout, record, revision):
+        if evidence.stopped is None and self._is_checking(state.observation.rollout, record, revision):
             return NOT_DONE
         overdue = self._is_rollback_overdue(revision, record)
         if outcome is None and overdue:
             return Ending(Exit.DEGRADED, "the rollback has not finished")
         if outcome is not None and self.options.abort_on_stop and self._may_abort(record, revision):
             if outcome.reason == STALLED and isinstance(record.phase, Degraded) and self._abort is None:
-                findings.stalled = True
+                evidence.stalled = True
                 self._abort = asyncio.create_task(self._abort_attempt(record.phase.why))
             if self._abort is not None:
                 return NOT_DONE
-        if self.options.until is None or findings.stopped is not None:
+        if self.options.until is None or evidence.stopped is not None:
             hooks_run = is_rolling_back(revision, record) and record.asked and not overdue
             return Ending(outcome.code) if outcome is not None and not hooks_run else NOT_DONE
         return Goal(self.options.until, revision).ending(state) if state.is_saved else NOT_DONE
@@ -233,7 +233,7 @@ class ReleaseJob:
         if task is not None:
             return held or not task.done()
         # If the promotion had begun before this job could hold it, the revision is tested late.
-        if held or (isinstance(phase, Promoting | Healthy) and not self.findings.is_verified):
+        if held or (isinstance(phase, Promoting | Healthy) and not self.evidence.is_verified):
             self._checks[record.attempt] = asyncio.create_task(self._check(check, revision, record.attempt))
             return True
         return False
@@ -246,7 +246,7 @@ class ReleaseJob:
             passed = False
             self.check_error = error
             why = f"the preview check raised {type(error).__name__}"
-        self.findings.note_check(passed, why)
+        self.evidence.note_check(passed, why)
 
         def result(record: Record, rollout: Rollout, now: datetime) -> Record:
             if not checks.is_open(record, revision, attempt):
@@ -266,7 +266,7 @@ class ReleaseJob:
 
     async def _abort_attempt(self, why: str) -> None:
         """Abort this job's attempt. If the attempt has not started yet, wait until it has."""
-        revision = self.findings.revision
+        revision = self.evidence.revision
         assert revision is not None  # checked by the callers
         started = False
 

@@ -101,11 +101,6 @@ class Api:
         self._limit = limit
         self._interceptor = interceptor or RequestInterceptor()
 
-    @property
-    def server(self) -> str:
-        """The API server's URL."""
-        return self._transport.server
-
     def server_time_s(self) -> float | None:
         """Return the API server's clock at its latest response, in whole seconds since 1970, or None if unknown."""
         transport = getattr(self, "_transport", None)  # a subclass that sends no requests has none
@@ -215,6 +210,11 @@ class Api:
                     status = event["object"]
                     raise error_for_status(status.get("code", 500), "watch", request.what, status.get("message", ""))
                 yield event["type"], event["object"]
+
+    @property
+    def server(self) -> str:
+        """The API server's URL."""
+        return self._transport.server
 
     async def _object(self, request: ApiRequest) -> Object:
         obj: Object = await self._call(request, read_object)
