@@ -18,7 +18,7 @@ from bluegreen.backends.kubernetes.rollout_client import RolloutClient, RolloutS
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.engine.job.end_condition import Ending, Until
-from bluegreen.engine.job.evidence import Evidence, stop_reason
+from bluegreen.engine.job.evidence import JobEvidence, stop_reason
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.job import JobOptions, with_retries
 from bluegreen.engine.job.outcome import STALLED, SUPERSEDED, JobOutcome
@@ -51,7 +51,7 @@ class HandOver:
         self._document = document
         self._options = options
         self._observe = observe
-        self._evidence = Evidence(rollout, datetime.now(UTC))
+        self._evidence = JobEvidence(rollout, datetime.now(UTC))
         self._template: object = None
         self._status: RolloutStatus | None = None
         self._shown = ""

@@ -85,7 +85,7 @@ async def run(
 
     Several rollouts in a directory are released concurrently. Pass NAME to release only one.
 
-    Example, in a CI job: bluegreen run -f shop.yaml --image shop:v2 --timeout 600 --abort-on-stop
+    Example, in a CI job: bluegreen run -f shop.yaml --timeout 600 --abort-on-stop --image shop:v2
     """
     reports = ReportFiles(report_files, screen)
     with reports.on_error(name or files[0], common.namespace):

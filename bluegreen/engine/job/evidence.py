@@ -44,7 +44,7 @@ _UNCONFIRMED: Final = (
 
 
 @define
-class Evidence:
+class JobEvidence:
     """The facts that a job has collected.
 
     - `revision` is the revision of `rollout`, once it is known. `applied` is True once the rollout is surely stored.

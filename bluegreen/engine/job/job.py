@@ -21,7 +21,7 @@ from bluegreen.engine.engine import Engine
 from bluegreen.engine.job import check as checks
 from bluegreen.engine.job.check import Check
 from bluegreen.engine.job.end_condition import NOT_DONE, Ending, Goal, Until
-from bluegreen.engine.job.evidence import STOP_TEXTS, Evidence
+from bluegreen.engine.job.evidence import STOP_TEXTS, JobEvidence
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.outcome import STALLED, SUPERSEDED, is_rolling_back
 from bluegreen.engine.job.report import ReleaseReport
@@ -73,7 +73,7 @@ class ReleaseJob:
         clock: Clock,
     ) -> None:
         self.options = options
-        self.evidence = Evidence(rollout, clock.now(), has_check=options.check is not None)
+        self.evidence = JobEvidence(rollout, clock.now(), has_check=options.check is not None)
         self.check_error: Exception | None = None
         """The exception that the check raised, if any."""
         self.before: Stored | None = None
