@@ -3,6 +3,7 @@
 import asyncio
 import threading
 from contextlib import closing
+from datetime import timedelta
 from functools import partial
 
 import pytest
@@ -11,18 +12,23 @@ from attrs import evolve
 from bluegreen import Engine, Healthy, Paused
 from bluegreen.backends.local.records import LocalRecords
 from bluegreen.backends.local.state.state_dir import place
-from bluegreen.backends.memory import World, backend_for
+from bluegreen.backends.memory import MemoryRecords, World, backend_for
+from bluegreen.codec import dump_rollout, load_rollout
 from bluegreen.core import commands
+from bluegreen.core.gates import OnDeadline, Stage, WaitUntil, Yes
 from bluegreen.core.spec import Analysis, Metric
 from bluegreen.errors import RolloutDegraded
+from bluegreen.testing import invariants
+from bluegreen.testing.simulator import Build, SimulatedWorld, simulate
+from bluegreen.testing.virtual_time import run
 from tests.support.engines import virtual
 from tests.support.python_gates import OPEN, STORE_CHECKS
-from tests.support.worlds import V1, V2, rollout
+from tests.support.worlds import V1, V2, Says, rollout
 
 
 @pytest.mark.parametrize("check", STORE_CHECKS)
-async def test_gates_with_the_record_in_memory(check) -> None:
-    await check(backend_for(World(OPEN)).records)
+def test_gates_with_the_record_in_memory(check) -> None:
+    run(check(backend_for(World(OPEN)).records))
 
 
 @pytest.mark.parametrize("connected_with", [(), OPEN.gates])
@@ -49,6 +55,7 @@ async def released(declared, **metrics) -> str:
     return ""
 
 
+@virtual
 async def test_plain_functions_are_called_once_each_in_a_thread() -> None:
     calls = []
 
@@ -63,8 +70,8 @@ async def test_plain_functions_are_called_once_each_in_a_thread() -> None:
 @pytest.mark.parametrize(
     ("result", "reason"), [(False, "returned False"), (1, "type int"), (None, "type NoneType"), ("yes", "type str")]
 )
-async def test_only_true_passes(result, reason) -> None:
-    assert reason in await released(rollout(gates=(lambda release: result,)))
+def test_only_true_passes(result, reason) -> None:
+    assert reason in run(released(rollout(gates=(lambda release: result,))))
 
 
 @virtual
@@ -100,7 +107,7 @@ async def test_an_abort_cancels_a_function_that_is_waiting() -> None:
     async with Engine(declared, backend_for(World(declared))) as engine:
         await engine.wait_for(Healthy)
         await engine.apply(declared.with_image("v2"))
-        await asyncio.sleep(3600)
+        await asyncio.sleep(200)
         assert (await engine.wait_for(Paused)).gate == "waits"
         await engine.abort(V2, by="ann")
         await asyncio.wait_for(cancelled.wait(), 5)
@@ -120,6 +127,7 @@ def measured(provider: str, **query: str):
     return rollout(pre_promotion_analysis=Analysis((metric,)))
 
 
+@virtual
 async def test_a_function_is_a_metric() -> None:
     def count_orders(query):
         return {(("region", "eu"),): 12}.get(tuple(query.items()), 0)
@@ -145,7 +153,7 @@ def test_a_process_that_lacks_a_provider_records_no_measurement(declared, stage)
         async with Engine(declared, backend_for(world)) as lacking:
             await lacking.wait_for(Healthy)
             await lacking.change(lambda stored: commands.set_image(stored, "v2"))
-            await asyncio.sleep(3600)
+            await asyncio.sleep(200)
             record = world.stored.record
             assert "this process cannot measure" in record.phase.message
             assert [metric.taken for gate in record.gates for metric in gate.run.metrics] == [0]
@@ -154,3 +162,47 @@ def test_a_process_that_lacks_a_provider_records_no_measurement(declared, stage)
         assert world.layers["edge"].active == V2
 
     main()
+
+
+@virtual
+async def test_a_process_without_the_code_does_not_disturb_one_that_has_it() -> None:
+    async def allowed(release):
+        await asyncio.sleep(20)
+        return True
+
+    def after_a_while(release, now):
+        when = release.asked_at + timedelta(seconds=20)
+        return Yes("done") if now >= when else WaitUntil(when, "working")
+
+    stages = (Stage.PRE_PREVIEW, Stage.POST_PROMOTION)
+    timed = [Says(str(stage), after_a_while, stage, 30, OnDeadline.ABORT) for stage in stages]
+    declared = rollout(gates=(allowed, *timed), auto_promotion_seconds=10, preview_replica_count=1)
+    world = World(declared)
+
+    class AsText(MemoryRecords):
+        async def save(self, record, rollout, *, if_version):
+            return await super().save(record, load_rollout(dump_rollout(rollout)), if_version=if_version)
+
+    async with Engine(declared, evolve(backend_for(world), records=AsText(world))) as engine:
+        await engine.apply(declared)
+        async with Engine(rollout(), evolve(backend_for(world), records=AsText(world))):
+            await engine.wait_for(Healthy, timeout_s=120)
+            await engine.apply(declared.with_image("v2"))
+            await engine.wait_for(Healthy, timeout_s=120)
+    assert [gate.answer for gate in world.stored.record.gates] == ["yes"] * 4
+    assert world.layers["edge"].active == V2
+
+
+@pytest.mark.parametrize("error", [SystemExit, StopIteration])
+def test_a_function_cannot_stop_the_engine(error) -> None:
+    def stops():
+        raise error
+
+    assert f"raised {error.__name__}" in run(released(rollout(gates=(stops,))))
+
+
+def test_the_simulator_runs_a_function_gate() -> None:
+    declared = rollout(gates=(lambda release: True,))
+    trace = simulate(declared, SimulatedWorld.of(declared, Build("v2")))
+    invariants.check(trace)
+    assert trace.live("v2")
