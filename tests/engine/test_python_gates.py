@@ -55,7 +55,6 @@ async def released(declared, **metrics) -> str:
     return ""
 
 
-@virtual
 async def test_plain_functions_are_called_once_each_in_a_thread() -> None:
     calls = []
 
