@@ -160,6 +160,8 @@ def _load(
     store: RolloutStore, manifest: _Manifest, name: str | None, namespace: str | None
 ) -> tuple[Rollout, Sequence[ManifestObject]]:
     if isinstance(manifest, Rollout):
+        if problems := store.check(manifest)[0]:
+            raise SpecError(problems)
         return select_rollouts(["the given Rollout"], [manifest], name)[0], ()
     files = [os.fspath(path) for path in ([manifest] if isinstance(manifest, str | os.PathLike) else manifest)]
     if not files:

@@ -57,6 +57,7 @@ from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.core.gates import Gate
 from bluegreen.core.spec import Rollout
 from bluegreen.ports import Backend, Hooks, Records, Secrets
+from bluegreen.ports.functions import MetricSource
 
 if TYPE_CHECKING:
     from kubernetes_asyncio.client import ApiClient
@@ -121,7 +122,7 @@ async def connect(
     kubeconfig: str | None = None,
     client: ApiClient | None = None,
     owner: object = None,
-    metrics: Mapping[str, Any] | None = None,
+    metrics: Mapping[str, MetricSource] | None = None,
     hooks: Hooks | None = None,
     secrets: Secrets | None = None,
     gates: Sequence[Gate] = (),
@@ -141,7 +142,7 @@ async def backend_for(
     rollout: Rollout,
     opened: Connection,
     *,
-    metrics: Mapping[str, Any] | None = None,
+    metrics: Mapping[str, MetricSource] | None = None,
     hooks: Hooks | None = None,
     secrets: Secrets | None = None,
     gates: Sequence[Gate] = (),

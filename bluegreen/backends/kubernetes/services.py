@@ -27,7 +27,7 @@ async def create_missing(api: Api, rollout: Rollout, records: Records, owner: Ob
     for service in rollout.services:
         try:
             if await _is_missing(api, namespace, service.name, owner):
-                await _create(api, rollout, service, records, owner)
+                await create_service(api, rollout, service, records, owner)
         except Forbidden as error:
             log.warning("cannot make sure that Service %s/%s exists: %s", namespace, service.name, error)
 
@@ -45,7 +45,8 @@ async def _is_missing(api: Api, namespace: str, name: str, owner: Object | None)
     raise BackendError(f"Service {namespace}/{name} is being deleted, and will be recreated", retry_after_s=1)
 
 
-async def _create(api: Api, rollout: Rollout, service: Service, records: Records, owner: Object | None) -> None:
+async def create_service(api: Api, rollout: Rollout, service: Service, records: Records, owner: Object | None) -> None:
+    """Create one of the rollout's Services. A recreated active Service selects only the stable revision."""
     metadata, spec = _declared(service)
     if not spec.get("ports") and spec.get("clusterIP") != "None":
         return  # Kubernetes would reject it, so it only describes a Service that somebody else creates

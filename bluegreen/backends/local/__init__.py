@@ -26,7 +26,7 @@ import shutil
 from collections.abc import AsyncGenerator, Mapping, Sequence
 from contextlib import AsyncExitStack, ExitStack, asynccontextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from attrs import evolve
 
@@ -48,6 +48,7 @@ from bluegreen.core.spec import JSON, Rollout
 from bluegreen.core.spec import revision_name as revision_of
 from bluegreen.errors import DriverBusy, Problem, SpecError
 from bluegreen.ports import Backend, Hooks, Secrets
+from bluegreen.ports.functions import MetricSource
 
 __all__ = [
     "HOOKS",
@@ -120,7 +121,7 @@ async def connect(
     *,
     state_dir: Path | str | None = None,
     drive: bool = True,
-    metrics: Mapping[str, Any] | None = None,
+    metrics: Mapping[str, MetricSource] | None = None,
     hooks: Hooks | None = None,
     secrets: Secrets | None = None,
 ) -> AsyncGenerator[Backend]:

@@ -20,6 +20,7 @@ from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, ROLLOUTS, SERVICE, Kind, Object
 from bluegreen.backends.kubernetes.preflight import object_warnings
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient
+from bluegreen.backends.kubernetes.services import create_service
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.deployment.hand_over import HandOver
@@ -93,14 +94,20 @@ class ClusterRolloutStore(RolloutStore):
         A warning that was already printed for the manifest itself is not repeated.
         """
         objects = list(objects)
-        api = (await self.connection()).api
+        opened = await self.connection()
+        api = opened.api
+        records = kubernetes.ConfigMapRecords(api, opened.caches, rollout.name, rollout.namespace)
+        linked = {service.name: service for service in rollout.services}
         for document in objects:
             if document.get("kind") == "Service" and document.get("apiVersion") == "v1":
                 name = document["metadata"]["name"]
                 try:
                     await api.get(SERVICE, rollout.namespace, name)
                 except NotFound:
-                    await api.create(SERVICE, rollout.namespace, _new_service(document, rollout.namespace))
+                    if name in linked:
+                        await create_service(api, rollout, linked[name], records, None)
+                    else:
+                        await api.create(SERVICE, rollout.namespace, _new_service(document, rollout.namespace))
                     report(f"Created Service {name}")
         declared = next((document for document in objects if _is_declaration(document, rollout)), None)
         reported = {warning.problem for warning in object_warnings(rollout, declared, objects)}

@@ -63,6 +63,10 @@ async def test_a_check_decides_and_an_overtaken_job_fails(manifest, api, namespa
         first.revision,
     )
 
+    await api.delete(SERVICE, namespace, "shop")
+    await deploy_async(manifest, image="shop:bad", backend="kubernetes", timeout_s=0, abort_on_stop=False)
+    assert await selected(api, namespace) == first.revision, "a recreated Service must not reach other revisions"
+
     def smoke_test(revision, url):
         with urlopen(url, timeout=10) as response:
             return revision in response.read().decode()

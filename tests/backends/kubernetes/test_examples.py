@@ -36,6 +36,9 @@ def manifest(tmp_path: Path, namespace: str) -> str:
     documents = list(yaml.safe_load_all((ROOT / "examples" / "minimal.yaml").read_text()))
     for one in documents:
         one["metadata"]["namespace"] = namespace
+        if one["kind"] == "Rollout":
+            one["spec"]["template"] = shop.template()
+            one["spec"]["strategy"]["blueGreen"]["scaleDownDelaySeconds"] = 1
         if one["kind"] == "RolloutPolicy":
             one["spec"]["settleSeconds"] = 0
     path = tmp_path / "shop.yaml"
