@@ -34,8 +34,8 @@ class ConfigMapRecords:
     """Stores one rollout's record in a ConfigMap. Implements the `Records` interface.
 
     Concurrent saves are detected by the ConfigMap's resourceVersion, which never repeats, even if the ConfigMap is
-    recreated. The ConfigMap also stores the Rollout. If that refers to custom gates written in Python, pass them as
-    `gates`.
+    recreated. The ConfigMap also stores the Rollout. `gates` supplies the code of its Python gates, which an engine
+    replaces with its own.
 
     `owner`, if given, owns the ConfigMap. A record of an earlier object with the owner's name is ignored and replaced.
     """
