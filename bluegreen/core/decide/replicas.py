@@ -10,7 +10,7 @@ from bluegreen.core.actions import Ensure, Forget, Prepare, Retire
 from bluegreen.core.decide.connection_draining import drain_seconds, is_unserved, left_at
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.timekeeping import backend_confirms
-from bluegreen.core.decide.traffic import all_followed, in_use
+from bluegreen.core.decide.traffic import all_followed, followed, in_use, is_reconfirming
 from bluegreen.core.history import without_forgotten
 from bluegreen.core.record import Degraded, Healthy, Promoting, Reason, Retained
 from bluegreen.core.snapshot import Everything, Target
@@ -121,7 +121,16 @@ def _update_timer(plan: Plan, entry: Retained, window_open: bool) -> Retained:
     runs = window_open or is_unserved(plan, entry.revision)
     if entry.since is None and runs and _stable_is_fully_available(plan):
         return evolve(entry, since=plan.now)
+    if _only_probes_are_pending(plan):
+        return entry
     return entry if runs or _is_uninvolved(plan, entry.revision) else evolve(entry, since=None)
+
+
+def _only_probes_are_pending(plan: Plan) -> bool:
+    """Return True if traffic is still on the stable revision, but a new engine's probes have not confirmed that yet."""
+    stable = plan.record.stable
+    unconfirmed = [layer for layer in plan.layers if stable is None or not followed(plan, *layer, stable)]
+    return bool(unconfirmed) and all(is_reconfirming(plan, *layer, stable) for layer in unconfirmed)
 
 
 def _is_uninvolved(plan: Plan, revision: RevisionId) -> bool:

@@ -22,6 +22,8 @@ NO_REVISION = RevisionId("")
 """The value stored for a preview slot that routes to nothing."""
 HEAL_LIMIT_S = 60
 """Maximum backoff, in seconds, before reverting repeated external edits of a router."""
+RECONFIRM_S = 10
+"""Seconds that a new engine's probe may take to confirm an already confirmed route, before timers are reset."""
 
 
 def router_names(names: Iterable[str]) -> str:
@@ -84,6 +86,8 @@ def track(plan: Plan, target: RevisionId, *, in_turn: bool = False) -> None:
     """
     waiting = False
     for name, state in plan.layers:
+        if is_reconfirming(plan, name, state, target):
+            continue
         memory = plan.record.layer(name)
         if state is None:
             plan.memorize(evolve(memory, off_since=memory.off_since or plan.now))
@@ -95,6 +99,18 @@ def track(plan: Plan, target: RevisionId, *, in_turn: bool = False) -> None:
         if waiting or (memory.off_since and arrived(plan, name, state, target)):
             plan.memorize(evolve(plan.record.layer(name), off_since=None))
         waiting = in_turn and (waiting or not settled(plan, name, state, target))
+
+
+def is_reconfirming(plan: Plan, name: str, state: RouterState | None, target: RevisionId | None) -> bool:
+    """Return True if the router is known to route to `target`, and only this new engine's probe has yet to confirm it.
+
+    Every process probes from scratch. If that counted as a change of the route, each short job would restart timers.
+    The router does not count as switched in the meantime, so nothing is promoted or scaled down.
+    """
+    if state is None or state.converged or not state.probed or plan.pending("layer", name):
+        return False
+    is_unchanged = state.active == target == plan.record.layer(name).on
+    return is_unchanged and not plan.passed(plan.snapshot.running_since, RECONFIRM_S)
 
 
 def _mark_off_target(plan: Plan, memory: LayerMemory, *, drifted: bool) -> LayerMemory:
@@ -110,6 +126,8 @@ def followed(plan: Plan, name: str, state: RouterState | None, target: RevisionI
 
     If the router has an HTTP probe, the probe must confirm this too.
     """
+    if state is not None and not state.converged:
+        return False
     memory = plan.record.layer(name)
     return state is not None and state.active == target == memory.on and memory.converged_at is not None
 

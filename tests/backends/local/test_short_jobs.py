@@ -7,6 +7,7 @@ import pytest
 
 from bluegreen import Engine, Healthy, Rollout
 from bluegreen.backends import local
+from bluegreen.core.snapshot import Observed
 from bluegreen.engine.clock import Clock
 from tests.backends.local.support import MakeRollout, eventually
 
@@ -16,10 +17,16 @@ pytestmark = pytest.mark.real
 async def test_the_machine_clock_lets_an_engine_without_uptime_scale_down(
     state_dir: Path, make_rollout: MakeRollout
 ) -> None:
-    async def running_after_a_step(rollout: Rollout, ahead_s: float) -> int:
+    async def running_after_a_job(rollout: Rollout, ahead_s: float) -> int:
         clock = Clock(monotonic=lambda: 0.0, wall=lambda: datetime.now(UTC) + timedelta(seconds=ahead_s))
         async with local.connect(rollout, state_dir=state_dir) as backend:
-            await Engine(rollout, backend, clock=clock).step()
+            engine = Engine(rollout, backend, clock=clock)
+
+            async def probe_confirms() -> bool:
+                seen = (await engine.step()).look.snapshot.layers[0].seen
+                return isinstance(seen, Observed) and seen.value.converged
+
+            await eventually(probe_confirms)
             return sum(bool(state.replicas) for state in (await backend.workloads.observe(rollout)).revisions)
 
     for version, delay_s in (("v1", 600), ("v2", 600), ("v3", 1)):
@@ -29,7 +36,7 @@ async def test_the_machine_clock_lets_an_engine_without_uptime_scale_down(
             await engine.wait_for(Healthy, timeout_s=60)
 
     async def only_v2_is_gone() -> bool:
-        return await running_after_a_step(rollout, 0) == 2
+        return await running_after_a_job(rollout, 0) == 2
 
     await eventually(only_v2_is_gone)
-    assert await running_after_a_step(rollout, 3600) == 2
+    assert await running_after_a_job(rollout, 3600) == 2

@@ -5,11 +5,11 @@ from datetime import timedelta
 import pytest
 from attrs import evolve
 
-from bluegreen import Degraded, Healthy, Progressing, Snapshot
+from bluegreen import Degraded, Healthy, Progressing, Promoting, Snapshot
 from bluegreen.backends.memory import NEVER
 from bluegreen.codec import dump_record, load_record
 from bluegreen.core import commands
-from bluegreen.core.snapshot import Observed
+from bluegreen.core.snapshot import LayerSeen, Observed
 from tests.support.backend_clock import shift_backend_clock
 from tests.support.worlds import V1, V2, V3, Play, healthy, released
 
@@ -179,3 +179,63 @@ def test_a_new_engine_scales_down_an_aborted_revision() -> None:
     restart_after(play, 30)
     play.go()
     assert play.wanted() == {V1: 2}
+
+
+def probe_from_scratch(play: Play, seconds: float) -> None:
+    """Make the router `edge` unconfirmed for the first `seconds` of every engine, as a real probe does."""
+
+    def alter(snapshot: Snapshot) -> Snapshot:
+        edge, *others = snapshot.layers
+        assert isinstance(edge.seen, Observed)
+        state = edge.seen.value
+        if play.now < play.born + timedelta(seconds=seconds):
+            state = evolve(state, converged=False)
+        return evolve(snapshot, layers=(LayerSeen("edge", Observed(state, play.now)), *others))
+
+    play.alter = alter
+
+
+def run_a_task(play: Play, seconds: int) -> None:
+    restart_after(play, 1)
+    for _ in range(seconds):
+        play.go(1)
+
+
+def test_a_new_engines_probe_does_not_restart_the_scale_down_delay() -> None:
+    play = released()
+    probe_from_scratch(play, 2)
+    run_a_task(play, 20)
+    run_a_task(play, 15)
+    assert play.wanted() == {V2: 2}
+
+
+def test_nothing_is_scaled_down_until_the_probe_confirms_and_a_long_failure_restarts_the_delay() -> None:
+    play = released()
+    play.seconds += 1000
+    probe_from_scratch(play, 12)
+    run_a_task(play, 41)
+    assert play.wanted() == {V1: 2, V2: 2}
+    play.go(1)
+    assert play.wanted() == {V2: 2}
+
+
+def test_a_route_that_changed_while_no_engine_ran_restarts_the_delay() -> None:
+    play = released()
+    play.seconds += 1000
+    play.world.point_elsewhere("edge", V1)
+    probe_from_scratch(play, 2)
+    run_a_task(play, 31)
+    assert play.wanted() == {V1: 2, V2: 2}
+
+
+def test_a_new_engines_probe_does_not_restart_the_deadline_of_the_next_router() -> None:
+    play = healthy(layers=("edge", "mesh"), layer_deadline_seconds=50)
+    play.world.layers["mesh"].converge_after_s = NEVER
+    play.apply("v2")
+    play.go()
+    probe_from_scratch(play, 2)
+    for _ in range(2):
+        run_a_task(play, 20)
+    play.phase(Promoting)
+    run_a_task(play, 20)
+    play.phase(Degraded)
