@@ -153,6 +153,8 @@ def _store(
     if isinstance(backend, Backend):
         return GivenBackendStore(backend)
     state, secrets = (Path(path).absolute() if path else None for path in (state_dir, secrets_dir))
+    if secrets is not None and not secrets.is_dir():
+        raise CommandError(f"secrets_dir {secrets} is not a directory")
     return open_store(backend, closing, state_dir=state, context=context, namespace=namespace, secrets=secrets)
 
 

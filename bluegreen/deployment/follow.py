@@ -21,6 +21,7 @@ from bluegreen.engine import Engine
 from bluegreen.engine.events import Decided, Event, Failed, Resting, Saved, SaveLost, SnapshotTaken
 from bluegreen.engine.job.end_condition import NOT_DONE, EndCondition, Ending, release_failed
 from bluegreen.engine.job.exit_code import Exit
+from bluegreen.engine.job.job import ReleaseJob
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import DriverBusy, RecordDamaged, RecordFromTheFuture, driver_words
@@ -204,6 +205,8 @@ class CommandSession:
             async with saver.tasks:  # This process takes the measurements, so `apply` checks that it has the providers.
                 watch = await self._begin(rollout, saver)
             async with Engine(rollout, backend, observers=[watch]) as engine:
+                if isinstance(self.goal, ReleaseJob):
+                    self.goal.wake = engine._driver.wake.set
                 while not (watch.ended.done() or self.stop.received or await self.handle.is_being_deleted()):
                     await self.stop.or_(watch.ended, FOLLOW_S)
                     watch.check_goal(engine.clock.now())

@@ -54,12 +54,14 @@ def only_rollout(rollouts: Sequence[Rollout], remedy: str) -> Rollout:
     return rollouts[0]
 
 
-def with_image(rollout: Rollout, image: str | None, container: str | None) -> Rollout:
+def with_image(rollout: Rollout, image: object, container: str | None) -> Rollout:
     """Return the rollout with a new image, or unchanged if `image` is None."""
     if image is None:
         if container is not None:
             raise CommandError(f"container {container} is named, but no image is given for it")
         return rollout
+    if not isinstance(image, str):
+        raise CommandError(f"the image must be a string such as shop:v2, got {type(image).__name__}")
     if not image.strip():
         raise CommandError("the image is empty: check that the variable with its name is set")
     return commands.set_image(rollout, image, container)

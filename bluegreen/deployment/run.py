@@ -19,7 +19,7 @@ from bluegreen.engine.clock import Clock
 from bluegreen.engine.engine import Engine
 from bluegreen.engine.job.end_condition import Ending, Until
 from bluegreen.engine.job.exit_code import Exit
-from bluegreen.engine.job.job import RETRY_DELAY_S, JobOptions, ReleaseJob
+from bluegreen.engine.job.job import RETRY_DELAY_S, JobOptions, ReleaseJob, RolloutGone
 from bluegreen.engine.job.report import ReleaseReport
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BackendError
@@ -100,6 +100,8 @@ async def _release(
 
 @asynccontextmanager
 async def _command_engine(handle: RolloutHandle, rollout: Rollout) -> AsyncGenerator[Engine]:
+    if not await handle.exists():  # connecting would create its state directory again
+        raise RolloutGone(f"rollout {handle.name} does not exist")
     async with handle.connect(rollout) as backend:
         yield Engine(rollout, backend)
 

@@ -36,7 +36,7 @@ from bluegreen.engine.release_log import ReleaseLog
 from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
 from bluegreen.engine.waiting import wait_for_change, watched
-from bluegreen.errors import RecordConflict, RecordError, error_text
+from bluegreen.errors import RecordConflict, RecordError, SpecError, error_text
 from bluegreen.ports import Backend
 
 POLL_BUSY_S = 1.0
@@ -146,6 +146,8 @@ class Driver:
         self.last: Step | None = None
         self.failure: Exception | None = None
         self.last_error = ""
+        self.rejected: tuple[Rollout, SpecError] | None = None
+        """The engine's initial rollout and its problems, if `apply` has rejected it. It must not be started."""
         self.last_seen: LastSeen | None = None
         self.tasks = _ObservedTasks(backend, clock, self._task_finished)
         self.dispatcher = self.tasks.dispatcher = EventDispatcher(observers)
@@ -181,6 +183,8 @@ class Driver:
         observation = draft.look if draft else await self.reader.observe(self._actor.troubles())
         now = self.clock.now()
         before = observation.stored.record
+        if before is None and self.rejected and self.rejected[0] is observation.rollout:
+            raise SpecError(self.rejected[1].problems)
         self.emit(SnapshotTaken(before, observation.snapshot, now, observation.rollout))
         decision = draft.decision if draft else decide(observation.rollout, before, observation.snapshot, now)
         if any(isinstance(action, Measure | RunHook) for action in decision.actions):

@@ -24,7 +24,7 @@ from bluegreen.engine.events import Observer
 from bluegreen.engine.status import StatusReader
 from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.validation import validate
-from bluegreen.errors import IllegalCommand, RolloutDegraded, WaitTimedOut
+from bluegreen.errors import IllegalCommand, RolloutDegraded, SpecError, WaitTimedOut
 from bluegreen.ports import Backend, Stored
 from bluegreen.views.rollout import RolloutView
 
@@ -157,9 +157,14 @@ class Engine:
         return declaration.revision
 
     async def _apply(self, rollout: Rollout, by: str, *, hold: bool = False) -> Declaration:
-        validate(rollout, self.backend, running=self.tasks.is_entered)
-        if self.backend.prepare is not None and rollout.name == self.rollout.name:
-            await self.backend.prepare(rollout)
+        try:
+            validate(rollout, self.backend, running=self.tasks.is_entered)
+            if self.backend.prepare is not None and rollout.name == self.rollout.name:
+                await self.backend.prepare(rollout)
+        except SpecError as error:
+            if rollout == self.rollout:
+                self._driver.rejected = (self.rollout, error)
+            raise
         return await self._declare(lambda stored: commands.keep_pause(rollout, stored), by, hold=hold)
 
     async def _declare(

@@ -50,6 +50,7 @@ async def release(
         require_arguments(check, "revision")
     options = JobOptions(by, check, abort_on_stop, rollback_timeout_s)
     job = ReleaseJob(rollout, options, lambda: nullcontext(engine), engine.clock)
+    job.wake = engine._driver.wake.set
 
     async def wait(stop: StopSignal) -> Ending:
         if job.needs_apply:
@@ -65,7 +66,8 @@ async def release(
         await job.run(wait, stop, STOP_GRACE_S if abort_on_stop else 0.0)
     if job.check_error is not None:
         raise job.check_error
-    job.evidence.last_error = engine.last_error
+    if engine.last_error and not job.evidence.last_error:
+        job.evidence.last_error = f"the last reconcile step failed: {engine.last_error}"
     return job.report()
 
 

@@ -11,11 +11,20 @@ import pytest
 from junitparser import JUnitXml
 
 from bluegreen import deploy, deploy_async
+from bluegreen.backends import local
 from tests.cli.support import PATIENCE_S, ROOT, environment, eventually
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(180)]
 JOB = """
-import sys, time, bluegreen
+import multiprocessing, sys, time, bluegreen
+
+def forks(revision, preview_url):
+    child = multiprocessing.get_context("fork").Process(target=time.sleep, args=(1000,))
+    child.start()
+    time.sleep(1)
+    child.terminate()
+    child.join()
+    return True
 
 def hangs(revision, preview_url):
     print("checking", flush=True)
@@ -92,6 +101,17 @@ def test_sigterm_rolls_back_a_build_that_is_live_but_not_verified(cli, manifest,
     assert (command.wait(PATIENCE_S), manifest.live()) == (143, "shop:v1")
     assert "was terminated" in command.stdout.read()
     assert JUnitXml.fromfile(str(xml)).failures >= 1
+
+
+def test_a_check_may_terminate_its_child_and_a_deleted_rollout_is_not_ok(cli, manifest):
+    path = manifest.write(strategy={"scaleDownDelaySeconds": 600})
+    cli("run", "-f", path)
+    job = start_job(cli, path, "forks")
+    eventually(lambda: job.poll() is not None or manifest.live() == "shop:v2")
+    cli("status")
+    cli("delete", "shop", "--yes")
+    assert (job.wait(PATIENCE_S), job.stdout.read()) == (3, "refused deleted\n")
+    assert local.list_rollouts(cli.state_dir) == []
 
 
 def test_run_refuses_an_unknown_report_format_and_reports_an_invalid_manifest(cli, manifest, tmp_path):

@@ -6,14 +6,14 @@ import logging
 import pytest
 from junitparser import JUnitXml
 
-from bluegreen import deploy, deploy_async
+from bluegreen import Degraded, Engine, deploy, deploy_async
 from bluegreen.backends import memory
 from bluegreen.core.gates import No, Yes
-from bluegreen.errors import CommandError, SpecError
+from bluegreen.errors import CommandError, PermanentBackendError, SpecError
 from tests.cli.support import Manifest
 from tests.support.engines import virtual
 from tests.support.jobs import PREVIEWED, answer, judged_after, now
-from tests.support.worlds import V1, V2, V3, rollout
+from tests.support.worlds import V1, V2, V3, changed, rollout
 
 
 async def deployed(shop=PREVIEWED, **options):
@@ -141,3 +141,71 @@ async def test_a_check_needs_a_preview_service():
 async def test_the_synchronous_call_names_its_twin_inside_an_event_loop():
     with pytest.raises(CommandError, match="deploy_async"):
         deploy(PREVIEWED)
+
+
+@virtual
+async def test_a_live_revision_is_not_ok_if_the_rollout_could_not_be_applied():
+    world, backend = await deployed(shop := changed(PREVIEWED, auto_promotion_enabled=False))
+    assert (await deploy_async(shop, image="v2", backend=backend)).reason == "paused"
+    world.refuse("records save", 10**6)
+    report = await deploy_async(shop, backend=backend, timeout_s=10, rollback_timeout_s=5)
+    assert (report.ok, report.reason) == (False, "timed_out")
+
+
+@pytest.mark.parametrize("limit_s", [0, 2])
+def test_the_abort_is_saved_and_carried_out_at_once_on_a_slow_backend(limit_s):
+    @virtual
+    async def play():
+        world, backend = await deployed(shop := judged_after(500, Yes("fine")))
+        world.before = lambda _call: asyncio.sleep(0.02)
+        began = now()
+        check = answer(True)
+        report = await deploy_async(
+            shop, image="v2", backend=backend, check=check, timeout_s=10, rollback_timeout_s=limit_s
+        )
+        assert V2 in [entry.revision for entry in world.record.history if entry.what == "Promoting"]
+        assert (type(world.record.phase), report.live) == (Degraded, world.live()["edge"])
+        assert report.reason == ("timed_out" if report.live == V1 else "rollback_incomplete")
+        assert (report.live == V1 or not limit_s, now() - began < 13) == (True, True)
+
+    play()
+
+
+@virtual
+async def test_a_stopped_job_with_nothing_to_abort_ends_at_once():
+    world, backend = await deployed()
+    world.fail(V1)
+    began = now()
+    report = await deploy_async(PREVIEWED, backend=backend, timeout_s=10)
+    assert (report.ok, report.reason, now() - began < 12) == (False, "timed_out", True)
+
+
+@virtual
+async def test_an_abort_that_cannot_be_saved_is_reported():
+    world, backend = await deployed(shop := judged_after(500, Yes("fine")))
+
+    async def forbid(call):
+        if call == "records save":
+            raise PermanentBackendError("forbidden", remedy="grant it")
+
+    asyncio.get_running_loop().call_later(40, setattr, world, "before", forbid)
+    report = await deploy_async(shop, image="v2", backend=backend, timeout_s=50)
+    assert (report.result, report.live) == ("late", V2)
+    assert "cannot abort the release: forbidden" in report.why
+
+
+@virtual
+async def test_a_failed_pytest_assertion_in_a_check_aborts():
+    _, backend = await deployed()
+    report = await deploy_async(PREVIEWED, image="v2", backend=backend, check=lambda *_: pytest.fail("wrong total"))
+    assert (report.reason, report.live, "raised Failed" in report.why) == ("check_failed", V1, True)
+
+
+@virtual
+async def test_promote_full_cancels_a_running_check():
+    world, backend = await deployed()
+    job = asyncio.create_task(deploy_async(PREVIEWED, image="v2", backend=backend, check=answer(False, after_s=15)))
+    await asyncio.sleep(10)
+    await Engine(PREVIEWED, memory.backend_for(world)).promote_full(V2, by="ann")
+    report = await job
+    assert (report.reason, report.why) == ("gates_waived", "the check was skipped: promote-full")

@@ -47,7 +47,7 @@ def test_an_answer_of_a_wrong_type_is_refused_before_anything_is_saved_of_it(wor
         assert report.why.startswith(
             "not released within 30 s; the rollout is Progressing: cannot observe router edge yet; "
         )
-        assert report.why.endswith(f"router edge: TypeError: {words}")
+        assert f"router edge: TypeError: {words}" in report.why
 
     main()
 

@@ -13,7 +13,7 @@ from bluegreen.codec import dump_rollout, load_rollout
 from bluegreen.core.check_gate import CheckGate
 from bluegreen.core.gates import No, Stage, Yes
 from bluegreen.core.spec import OnFailure
-from bluegreen.errors import IllegalCommand
+from bluegreen.errors import IllegalCommand, SpecError
 from tests.support.engines import driving, engine_on, virtual
 from tests.support.jobs import NO_WAIT, PREVIEWED, answer, judged_after, now
 from tests.support.worlds import V1, V2, V3, Says, changed, rollout
@@ -279,3 +279,42 @@ async def test_a_report_survives_pickling_and_holds_no_environment():
     copy = pickle.loads(pickled)
     assert (copy, copy.reason, copy.gates, copy.status) == (report, "gate_failed", report.gates, report.status)
     assert b"correct-horse" not in pickled
+
+
+@virtual
+async def test_a_stopped_job_says_that_its_revision_is_still_declared_if_no_engine_runs():
+    async with driving() as (_, world):
+        pass
+    job = engine_on(world, rollout())
+    report = await release(job, rollout("v2"), timeout_s=5, abort_on_stop=True, rollback_timeout_s=5)
+    assert (report.result, "is released as soon as an engine runs" in report.why) == ("late", True)
+
+
+@virtual
+async def test_a_manual_pause_that_is_added_after_the_check_ends_the_wait():
+    async with driving(shop := changed(PREVIEWED, auto_promotion_seconds=100)) as (engine, _):
+        task = asyncio.create_task(release(engine, shop.with_image("v2"), check=answer(True)))
+        await asyncio.sleep(50)
+        await engine.apply(changed(shop, auto_promotion_enabled=False).with_image("v2"))
+        assert (await asyncio.wait_for(task, 5)).reason == "paused"
+
+
+async def test_a_plain_function_may_return_a_future_of_the_event_loop():
+    async with driving(NO_WAIT) as (engine, _):
+
+        def check(_revision):
+            return asyncio.get_running_loop().run_in_executor(None, lambda: True)
+
+        assert (await release(engine, NO_WAIT.with_image("v2"), check=check)).ok
+
+
+@virtual
+async def test_an_initial_rollout_that_apply_rejects_is_not_started():
+    invalid = rollout(template={"spec": {"containers": [{"name": "shop", "image": "v1", "imagePullPolcy": "Never"}]}})
+    world = memory.World(invalid)
+    async with engine_on(world, invalid) as engine:
+        with pytest.raises(SpecError, match="imagePullPolcy"):
+            await release(engine, invalid)
+        await asyncio.sleep(100)
+        assert (world.stored.rollout, world.revisions) == (None, {})
+        assert (await release(engine, rollout())).ok

@@ -33,5 +33,5 @@ async def check_secrets(refs: Iterable[SecretKeyRef | None], directory: Path | N
     for ref in filter(None, refs):
         if (secrets := secrets_in(directory)) is None:
             message = f"{owner} needs the secret {ref.name}/{ref.key}, but no secrets directory is set"
-            raise PermanentBackendError(message, remedy="pass --secrets DIRECTORY")
+            raise PermanentBackendError(message, remedy="pass --secrets DIRECTORY, or secrets_dir= in Python")
         await secrets.read(ref.name, ref.key)

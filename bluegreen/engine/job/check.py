@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import inspect
+import re
 import threading
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Executor, Future
@@ -18,6 +19,7 @@ from bluegreen.core.check_gate import CheckGate
 from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, Progressing, Record
 from bluegreen.core.spec import RevisionId
 
+_NO_LOOP = re.compile("no (running|current) event loop")
 T = TypeVar("T")
 Check: TypeAlias = Callable[[RevisionId], bool | Awaitable[bool]]
 
@@ -37,28 +39,42 @@ def require_arguments(check: Callable[..., object], *names: str) -> None:
         raise TypeError(f"{expected}: {error}") from None
 
 
-async def call_check(check: Check, revision: RevisionId) -> bool:
-    """Return the check's result. A plain function runs in a thread. Raises `TypeError` if the result is not a bool."""
+async def run_check(check: Check, revision: RevisionId) -> tuple[str, Exception | None]:
+    """Run the check. Return why it did not pass, or "" if it passed, and the error to show to the caller, if any.
+
+    The reason omits an exception's message, because the reason is stored and the message may contain a secret.
+    """
     try:
         result: object = await call_in_thread(check, revision)
-    except (SystemExit, asyncio.CancelledError) as error:
+    except BaseException as error:  # including `sys.exit()` and `pytest.fail()`
         task = asyncio.current_task()
-        if task is not None and task.cancelling():
+        if isinstance(error, KeyboardInterrupt | GeneratorExit) or (task is not None and task.cancelling()):
             raise
-        raise RuntimeError(f"the check raised {type(error).__name__} instead of returning True or False") from error
+        why = f"the preview check raised {type(error).__name__}"
+        if isinstance(error, Exception):
+            return why, error
+        wrapped = RuntimeError(f"{why} instead of returning True or False")
+        wrapped.__cause__ = error
+        return why, wrapped
     if not isinstance(result, bool):
-        raise TypeError(
-            f"the check returned {type(result).__name__} instead of True or False; "
-            "to use an exit code, return `code == 0`"
-        )
-    return result
+        why = f"the preview check returned {type(result).__name__} instead of True or False"
+        return why, TypeError(f"{why}; to use an exit code, return `code == 0`")
+    return "" if result else "the preview check failed", None
 
 
 async def call_in_thread(check: Callable[..., bool | Awaitable[bool]], *arguments: str) -> bool:
     """Call the function and return its result. Only a function that is not async runs in a thread."""
-    is_async = inspect.iscoroutinefunction(check)
-    result = check(*arguments) if is_async else await _in_thread(lambda: check(*arguments))
-    return await result if inspect.isawaitable(result) else result
+    result: bool | Awaitable[bool]
+    if inspect.iscoroutinefunction(check):
+        result = check(*arguments)
+    else:
+        try:
+            result = await _in_thread(lambda: check(*arguments))
+        except RuntimeError as error:
+            if not _NO_LOOP.search(str(error)):
+                raise
+            result = check(*arguments)  # it creates a task or a future, which it can do only in the event loop
+    return await result if isinstance(result, Awaitable) else result
 
 
 def _in_thread(call: Callable[[], bool | Awaitable[bool]]) -> Awaitable[bool | Awaitable[bool]]:
@@ -101,7 +117,7 @@ def passed(record: Record, revision: RevisionId, by: str, now: datetime, *, prom
     """Return the record with the check gate approved. With `promote`, the manual pause is ended too."""
     if not isinstance(record.phase, Progressing | Paused | Degraded):
         return record
-    record = commands.approve(record, revision, by, now, gate=CheckGate(revision).name)
+    record = commands.approve(record, revision, f"the check of {by}", now, gate=CheckGate(revision).name)
     return commands.promote(record, revision, by, now) if promote else record
 
 

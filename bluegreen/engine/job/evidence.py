@@ -51,6 +51,8 @@ class JobEvidence:
     - `was_stable` is True if the revision was the stable one before the job began.
     - `stopped` is the exit code of the signal, cancellation or timeout that stopped the job.
     - `stalled` is True if the job aborted its attempt because that made no progress.
+    - `abort_failed` is True if the abort could not be saved. `last_error` then says why.
+    - `deleted` is True if the rollout was deleted after the job had applied it.
     - `state` is the latest observation, and `record` is the latest record in which the revision was the current one.
     """
 
@@ -63,6 +65,8 @@ class JobEvidence:
     stopped: Exit | None = None
     timeout_s: float | None = None
     stalled: bool = False
+    abort_failed: bool = False
+    deleted: bool = False
     state: RolloutState | None = None
     record: Record | None = None
     last_error: str = ""
@@ -80,10 +84,10 @@ class JobEvidence:
             adopted = record.attempt == 1 and any(adopts(entry, self.revision) for entry in record.history)
             self.was_stable = self.was_stable or adopted
 
-    def note_check(self, passed: bool, failure: str) -> None:
-        """Remember the result of the job's check. `failure` explains the result if the check did not pass."""
-        self._check_passed = passed
-        self._check_failure = "" if passed else failure
+    def note_check(self, failure: str) -> None:
+        """Remember why the job's check did not pass. `failure` is empty if it passed."""
+        self._check_passed = not failure
+        self._check_failure = failure
 
     @property
     def is_superseded(self) -> bool:
@@ -121,15 +125,17 @@ class JobEvidence:
             return evolve(outcome, reason=stop_reason(self.stopped), code=self.stopped)
         return outcome
 
-    def _released(self, outcome: JobOutcome) -> JobOutcome:
+    def _released(self, outcome: JobOutcome) -> JobOutcome | None:
+        if not self.applied:  # the revision is live, but another one or another configuration may be declared
+            return None
         if self.was_stable:
             return evolve(outcome, reason="already_live")
-        if self._waiver:
-            why = f"the check was skipped: {self._waiver}" if self.has_check and not self._check_passed else outcome.why
-            return evolve(outcome, reason="gates_waived", why=self._check_failure or why)
         if self._check_failure:
             why = f"{self._check_failure}, but the revision was already promoted: use abort or undo to roll back"
             return JobOutcome(ReleaseResult.WAITING, CHECK_FAILED, why, Exit.DEGRADED)
+        if self._waiver:
+            why = f"the check was skipped: {self._waiver}" if self.has_check and not self._check_passed else outcome.why
+            return evolve(outcome, reason="gates_waived", why=why)
         if self.is_verified:
             return outcome
         why = "the revision is live, but it was promoted before this job could check it"
@@ -153,8 +159,12 @@ class JobEvidence:
                 return JobOutcome(ReleaseResult.LATE, "rollback_incomplete", why, code or Exit.DEGRADED)
             message = f": {record.phase.message}" if record.phase.message else ""
             status = f"the rollout is {type(record.phase).__name__}{message}; {traffic}"
+            if not self.applied:
+                status = f"{_UNCONFIRMED}; {status}"
+            elif record.current != self.revision or record.request:
+                status += "; the revision is declared, and is released as soon as an engine runs"
         if self.last_error:
-            status += f"; the last reconcile step failed: {self.last_error}"
+            status += f"; {self.last_error}"
         if self.stopped is None:
             return JobOutcome(ReleaseResult.LATE, "unfinished", status, Exit.TIMED_OUT)
         prefix = (
@@ -168,7 +178,9 @@ class JobEvidence:
             self.state = None
         outcome = self.outcome()
         interrupted = self.stopped is not None and outcome is not None and outcome.reason == "paused"
-        if outcome is None or interrupted:
+        if self.deleted:
+            outcome = JobOutcome(ReleaseResult.REFUSED, "deleted", "the rollout was deleted", Exit.DEGRADED)
+        elif outcome is None or interrupted:
             outcome = self._unfinished()
         elif self.stopped is not None and outcome.reason == SUPERSEDED and not self.applied:
             why = "the job was stopped, and its rollout is not applied"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine
-from contextlib import AbstractAsyncContextManager
+from contextlib import AbstractAsyncContextManager, suppress
 from datetime import datetime
 from typing import Any, Final, TypeAlias, TypeVar
 
@@ -27,7 +27,7 @@ from bluegreen.engine.job.outcome import STALLED, SUPERSEDED, is_rolling_back
 from bluegreen.engine.job.report import ReleaseReport
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
-from bluegreen.errors import BackendError
+from bluegreen.errors import BackendError, CommandError, error_text
 from bluegreen.ports import Stored
 
 T = TypeVar("T")
@@ -38,8 +38,15 @@ ROLLBACK_TIMEOUT_S: Final = 300.0
 STOP_GRACE_S: Final = 10.0
 """Seconds that a stopped job allows for a write in progress."""
 
+LAST_READ_S: Final = 6.0
+"""The time limit, in seconds, for the observation that a stopped job makes for its report."""
+
 Wait: TypeAlias = Callable[[StopSignal], Coroutine[Any, Any, Ending]]
 """Applies the rollout if needed, then passes observations to `ReleaseJob.ending` until the job ends or is stopped."""
+
+
+class RolloutGone(CommandError):
+    """Raised by a job's `connect` if the rollout is not stored."""
 
 
 @frozen
@@ -82,12 +89,16 @@ class ReleaseJob:
         """Whether `apply` changed the stored rollout."""
         self.retried = ""
         """Why `apply` requested a new attempt of a failed revision, or "" if it did not."""
+        self.wake: Callable[[], object] = lambda: None
+        """Wakes the engine that reconciles in this process. It may not notice a save through its own record store."""
         self._connect = connect
         self._clock = clock
         self._attempt = 0
         """The attempt that this job started or joined. A stopped job aborts no other."""
         self._checks: dict[int, asyncio.Task[None]] = {}
         self._abort: asyncio.Task[None] | None = None
+        self._abort_sent = asyncio.Event()
+        self._promoted = False
         self._rollback_since: datetime | None = None
         self._ended = False
 
@@ -106,9 +117,8 @@ class ReleaseJob:
         if declaration.rollout != declaration.before.rollout:  # otherwise an earlier try may have saved it
             self._join(declaration.before, revision)
         before = self.before or stored
-        self.changed = before.rollout is not None and dump_rollout(without_hold(before.rollout)) != dump_rollout(
-            without_hold(declaration.rollout)
-        )
+        texts = {dump_rollout(without_hold(version)) for version in (before.rollout, declaration.rollout) if version}
+        self.changed = len(texts) > 1
         phase = before.record.phase if before.record and is_rolling_back(revision, before.record) else None
         if isinstance(phase, Degraded) and phase.why.endswith(tuple(STOP_TEXTS.values())):
             self.retried = "its last attempt was only interrupted"
@@ -132,36 +142,62 @@ class ReleaseJob:
     async def run(self, wait: Wait, stop: StopSignal, grace_s: float = STOP_GRACE_S) -> Ending:
         """Call `wait` until the job ends. If the job is stopped or cancelled first, abort as the options say.
 
-        A stopped `wait` has `grace_s` seconds to return. A cancellation is raised again after the rollback, with the
-        report's summary as a note.
+        A stopped `wait` has `grace_s` seconds to return. A cancellation is raised again after the rollback. It has the
+        report's summary as a note, like any error that occurs after the rollout was applied.
         """
         try:
             try:
-                ending = await until_stopped(wait, stop, grace_s)
-            except asyncio.CancelledError as cancelled:
-                await self._stopped(wait, stop, Exit.INTERRUPTED, grace_s)
-                cancelled.add_note(str(self.report()))
+                ending = await until_stopped(wait, stop, grace_s, lambda: self._note_stop(stop))
+            except asyncio.CancelledError:
+                await self._finish(wait, stop, grace_s)
                 raise
-            if stop.received is not None and not self._ended:
-                await self._stopped(wait, stop, stop.received, grace_s)
-            return ending
+            await self._finish(wait, stop, grace_s)
+        except BaseException as error:
+            if self.evidence.applied or self.evidence.stopped is not None:
+                error.add_note(str(self.report()))
+            raise
         finally:
-            tasks = [*self._checks.values(), *filter(None, [self._abort])]
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
+            if tasks := [*self._checks.values(), *filter(None, [self._abort])]:
+                for task in tasks:
+                    task.cancel()
+                await asyncio.wait(tasks, timeout=1.0)  # a check may ignore its cancellation
+        return ending
 
-    async def _stopped(self, wait: Wait, stop: StopSignal, code: Exit, grace_s: float) -> None:
-        self.evidence.stopped = code
+    def _note_stop(self, stop: StopSignal) -> None:
+        """Cancel the check and start the abort. A CI system may leave a job only a few seconds after its signal."""
+        if stop.received is None:
+            return
+        self.evidence.stopped = stop.received
         self.evidence.timeout_s = stop.timeout_s
         for task in self._checks.values():
             task.cancel()
-        if not self.options.abort_on_stop or self.evidence.revision is None:
+        if self.options.abort_on_stop and self.evidence.revision is not None and self._abort is None:
+            self._abort = asyncio.create_task(self._abort_attempt(STOP_TEXTS[stop.received]))
+
+    async def _finish(self, wait: Wait, stop: StopSignal, grace_s: float) -> None:
+        """If the job has not reached its end, wait for any rollback, and then observe once more for the report."""
+        if self._ended:
             return
-        if self._abort is None:
-            self._abort = asyncio.create_task(self._abort_attempt(STOP_TEXTS[code]))
-        with StopSignal(self.options.rollback_timeout_s, stop.signals) as limit:
-            await until_stopped(wait, limit, grace_s)
+        self._note_stop(stop)
+        if self._abort is not None:
+            with StopSignal(self.options.rollback_timeout_s, stop.signals) as limit:
+                with suppress(TimeoutError):
+                    await asyncio.wait_for(self._abort_sent.wait(), STOP_GRACE_S)
+                await until_stopped(wait, limit, grace_s, lambda: None)
+        await self._observe_unless_ended()
+
+    async def _observe_unless_ended(self) -> None:
+        if self._ended or self.evidence.revision is None:
+            return
+        self.evidence.state = None
+        try:
+            async with asyncio.timeout(LAST_READ_S), self._connect() as engine:
+                state = RolloutState(await engine._driver.reader.observe(), self._clock.now(), None, None)
+            self.evidence.note(state, self._clock.now())
+        except RolloutGone:
+            self.evidence.deleted = self.evidence.applied
+        except Exception as error:  # the report then says that the traffic is unknown
+            self.evidence.last_error = error_text(error, LAST_READ_S)
 
     @property
     def needs_apply(self) -> bool:
@@ -176,8 +212,8 @@ class ReleaseJob:
 
     def ending(self, state: RolloutState) -> Ending:
         """Take note of an observation, start the check if it is due, and return whether the job can end."""
-        for task in (*self._checks.values(), self._abort):
-            if task is not None and task.done() and not task.cancelled() and (error := task.exception()):
+        for task in self._checks.values():
+            if task.done() and not task.cancelled() and (error := task.exception()):
                 raise error
         self.evidence.note(state, self._clock.now())
         ending = self._ending(state)
@@ -195,19 +231,21 @@ class ReleaseJob:
             return Ending(outcome.code, outcome.why if outcome.reason == SUPERSEDED else "")
         if evidence.stopped is None and self._is_checking(state.observation.rollout, record, revision):
             return NOT_DONE
+        phase = record.phase
+        stalled = outcome is not None and outcome.reason == STALLED and self._may_abort(record, revision)
+        if stalled and isinstance(phase, Degraded) and self.options.abort_on_stop and self._abort is None:
+            evidence.stalled = True
+            self._abort = asyncio.create_task(self._abort_attempt(phase.why))
+        if self._abort is not None and (record.attempt < self._attempt or self._may_abort(record, revision)):
+            return Ending(Exit.BACKEND, evidence.last_error) if evidence.abort_failed else NOT_DONE
         overdue = self._is_rollback_overdue(revision, record)
         if outcome is None and overdue:
             return Ending(Exit.DEGRADED, "the rollback has not finished")
-        if outcome is not None and self.options.abort_on_stop and self._may_abort(record, revision):
-            if outcome.reason == STALLED and isinstance(record.phase, Degraded) and self._abort is None:
-                evidence.stalled = True
-                self._abort = asyncio.create_task(self._abort_attempt(record.phase.why))
-            if self._abort is not None:
-                return NOT_DONE
-        if self.options.until is None or evidence.stopped is not None:
-            hooks_run = is_rolling_back(revision, record) and record.asked and not overdue
-            return Ending(outcome.code) if outcome is not None and not hooks_run else NOT_DONE
-        return Goal(self.options.until, revision).ending(state) if state.is_saved else NOT_DONE
+        if self.options.until is not None and evidence.stopped is None:
+            return Goal(self.options.until, revision).ending(state) if state.is_saved else NOT_DONE
+        if is_rolling_back(revision, record):  # wait for the routers and for the onAbort hooks
+            return Ending(outcome.code) if outcome is not None and (overdue or not record.asked) else NOT_DONE
+        return Ending(outcome.code if outcome is not None else evidence.stopped)
 
     def _is_rollback_overdue(self, revision: RevisionId, record: Record) -> bool:
         now = self._clock.now()
@@ -227,11 +265,13 @@ class ReleaseJob:
             return False
         task = self._checks.get(record.attempt)
         if record.waived() or is_rolling_back(revision, record):
+            if task is not None and record.waived():
+                task.cancel()
             return False
-        manual = not rollout.strategy.auto_promotion_enabled
-        held = isinstance(phase, Paused) and phase.gate in (CheckGate(revision).name, PROMOTION if manual else None)
+        gate = phase.gate if isinstance(phase, Paused) else ""
         if task is not None:
-            return held or not task.done()
+            return not task.done() or gate == CheckGate(revision).name or (gate == PROMOTION and self._promoted)
+        held = gate == CheckGate(revision).name or (gate == PROMOTION and not rollout.strategy.auto_promotion_enabled)
         # If the promotion had begun before this job could hold it, the revision is tested late.
         if held or (isinstance(phase, Promoting | Healthy) and not self.evidence.is_verified):
             self._checks[record.attempt] = asyncio.create_task(self._check(check, revision, record.attempt))
@@ -239,25 +279,19 @@ class ReleaseJob:
         return False
 
     async def _check(self, check: Check, revision: RevisionId, attempt: int) -> None:
-        why = "the preview check failed"
-        try:
-            passed = await checks.call_check(check, revision)
-        except Exception as error:
-            passed = False
-            self.check_error = error
-            why = f"the preview check raised {type(error).__name__}"
-        self.evidence.note_check(passed, why)
+        why, self.check_error = await checks.run_check(check, revision)
+        self.evidence.note_check(why)
 
         def result(record: Record, rollout: Rollout, now: datetime) -> Record:
             if not checks.is_open(record, revision, attempt):
                 return record
-            if passed:
-                return checks.passed(
-                    record, revision, self._by, now, promote=not rollout.strategy.auto_promotion_enabled
-                )
-            return checks.failed(record, revision, self._by, now, why)
+            if why:
+                return checks.failed(record, revision, self._by, now, why)
+            self._promoted = not rollout.strategy.auto_promotion_enabled
+            return checks.passed(record, revision, self._by, now, promote=self._promoted)
 
-        await self._save(result)
+        with suppress(RolloutGone):
+            await self._save(result)
 
     # Commands.
 
@@ -273,16 +307,22 @@ class ReleaseJob:
         def abort(record: Record, _rollout: Rollout, now: datetime) -> Record:
             nonlocal started
             started = record.attempt >= self._attempt
-            return (
-                commands.abort(record, revision, self._by, now, why=why)
-                if self._may_abort(record, revision)
-                else record
-            )
+            if not self._may_abort(record, revision):
+                return record
+            return commands.abort(record, revision, self._by, now, why=why)
 
-        await self._save(abort)
         while not started:
+            try:
+                await self._save(abort)
+            except RolloutGone:
+                pass  # the job's first save may still be in flight
+            except Exception as error:
+                self.evidence.abort_failed = True
+                self.evidence.last_error = f"cannot abort the release: {error_text(error, 0)}"
+                return
+            finally:
+                self._abort_sent.set()
             await asyncio.sleep(0.2)
-            await self._save(abort)
 
     async def _save(self, command: Callable[[Record, Rollout, datetime], Record]) -> None:
         async def save() -> None:
@@ -290,22 +330,20 @@ class ReleaseJob:
 
                 def change(stored: Stored) -> tuple[Record | None, Rollout | None]:
                     rollout = stored.rollout or engine.rollout
-                    return command(
-                        stored.record, rollout, engine.clock.now()
-                    ) if stored.record else None, stored.rollout
+                    return stored.record and command(stored.record, rollout, engine.clock.now()), stored.rollout
 
                 await engine._update_stored(change)
-                engine._driver.wake.set()
 
         await with_retries(save)
+        self.wake()
 
     @property
     def _by(self) -> str:
         return self.options.by or "release"
 
 
-async def until_stopped(wait: Wait, stop: StopSignal, grace_s: float) -> Ending:
-    """Return the result of `wait(stop)`. Cancel it if it has not returned `grace_s` seconds after a stop."""
+async def until_stopped(wait: Wait, stop: StopSignal, grace_s: float, on_stop: Callable[[], None]) -> Ending:
+    """Return the result of `wait(stop)`. On a stop, call `on_stop`, and cancel `wait` after `grace_s` seconds."""
     task = asyncio.create_task(wait(stop))
     try:
         await stop.or_(task)
@@ -314,7 +352,9 @@ async def until_stopped(wait: Wait, stop: StopSignal, grace_s: float) -> Ending:
         raise
     finally:
         try:
-            await asyncio.wait([task], timeout=grace_s)
+            if not task.done():
+                on_stop()
+                await asyncio.wait([task], timeout=grace_s)
         finally:
             task.cancel()
             await asyncio.gather(task, return_exceptions=True)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import signal
 import threading
 from collections.abc import Collection
@@ -17,6 +18,7 @@ T = TypeVar("T")
 _listeners: dict[signal.Signals, list[StopSignal]] = {}
 """The open `StopSignal`s for each signal. A process has one handler for a signal, so concurrent releases share it."""
 _previous_handlers: dict[signal.Signals, Any] = {}
+_own_handlers: dict[signal.Signals, Any] = {}
 
 
 class StopSignal:
@@ -38,6 +40,7 @@ class StopSignal:
             if number not in _listeners:
                 _previous_handlers[number] = signal.getsignal(number)
                 loop.add_signal_handler(number, _notify, number)
+                _own_handlers[number] = signal.getsignal(number)
             _listeners.setdefault(number, []).append(self)
         if self.timeout_s is not None:
             self._timer = loop.call_later(self.timeout_s, self.receive, Exit.TIMED_OUT)
@@ -50,8 +53,10 @@ class StopSignal:
             _listeners[number].remove(self)
             if not _listeners[number]:
                 del _listeners[number]
+                current = signal.getsignal(number)  # the application may have set a handler meanwhile
+                handler = _previous_handlers[number] if current is _own_handlers[number] else current
                 asyncio.get_running_loop().remove_signal_handler(number)
-                if (handler := _previous_handlers.pop(number)) is not None:
+                if handler is not None:
                     signal.signal(number, handler)
         if self._timer is not None:
             self._timer.cancel()
@@ -94,3 +99,15 @@ def library_signals(*, sigterm: bool) -> tuple[signal.Signals, ...]:
 def _notify(number: signal.Signals) -> None:
     for listener in _listeners.get(number, ()):
         listener.receive(_CODES[number])
+
+
+def _release_in_child() -> None:
+    """Give a forked child its own signals. Otherwise, terminating the child would stop the parent's release."""
+    if _listeners:
+        signal.set_wakeup_fd(-1)
+    for number in _listeners:
+        signal.signal(number, signal.default_int_handler if number == signal.SIGINT else signal.SIG_DFL)
+    _listeners.clear()
+
+
+os.register_at_fork(after_in_child=_release_in_child)
