@@ -20,17 +20,19 @@ from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.engine.job.end_condition import Ending, Until
 from bluegreen.engine.job.evidence import JobEvidence, stop_reason
 from bluegreen.engine.job.exit_code import Exit
-from bluegreen.engine.job.job import JobOptions, with_retries
+from bluegreen.engine.job.job import ROLLBACK_TIMEOUT_S, JobOptions, with_retries
 from bluegreen.engine.job.outcome import STALLED, SUPERSEDED, JobOutcome
 from bluegreen.engine.job.report import ReleaseReport, ReleaseResult
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
-from bluegreen.errors import BluegreenError, Conflict, PermanentBackendError
+from bluegreen.errors import BackendError, BluegreenError, Conflict, PermanentBackendError
 
 FOLLOW_S: Final = 0.5
 """The interval, in seconds, at which the status of a Rollout object is read."""
 ANSWER_S = 30.0
 """How long, in seconds, to wait for a controller to observe a change before assuming that none is running."""
+_DELETED: Final = JobOutcome(ReleaseResult.REFUSED, "deleted", "the Rollout was deleted", Exit.DEGRADED)
+_INCOMPLETE: Final = "rollback_incomplete"
 
 
 class HandOver:
@@ -52,24 +54,34 @@ class HandOver:
         self._options = options
         self._observe = observe
         self._evidence = JobEvidence(rollout, datetime.now(UTC))
-        self._template: object = None
+        self._declared: RolloutStatus | None = None
         self._status: RolloutStatus | None = None
         self._shown = ""
+        self._was_seen = False
+        self._aborted_at: RolloutStatus | None = None
+        """The status at which this job aborted the release."""
+        self._rollback_since_s: float | None = None
 
     async def run(self, progress: ProgressOutput, stop: StopSignal) -> tuple[Ending, ReleaseReport]:
         """Release the rollout, and return the exit code for `bluegreen run` with the report."""
         name = self._evidence.rollout.name
+        if stop.received in (Exit.INTERRUPTED, Exit.TERMINATED):
+            why = "the job was stopped; nothing was applied"
+            outcome = JobOutcome(ReleaseResult.LATE, stop_reason(stop.received), why, stop.received)
+            return Ending(outcome.code), self._evidence.report_of(outcome, datetime.now(UTC))
         progress.echo(
             f"{name} is a Rollout object in the cluster, so a controller runs the release. Watching its progress."
         )
-        self._template = (await self._client.declare(self._document)).template
+        self._declared = await self._client.declare(self._document)
         self._evidence.applied = True
         try:
             outcome = await self._follow(progress, stop) or await self._stopped(progress, stop, stop.received)
         except asyncio.CancelledError as cancelled:
             cancelled.add_note((await self._stopped(progress, stop, Exit.INTERRUPTED)).why)
             raise
-        if self._observe is not None:
+        if outcome is _DELETED:
+            progress.echo(f"{name}: {outcome.why}")
+        elif self._observe is not None:
             with suppress(BluegreenError, TimeoutError):
                 async with asyncio.timeout(5):
                     self._evidence.note(await self._observe(), datetime.now(UTC))
@@ -77,56 +89,128 @@ class HandOver:
         paused = outcome.code is Exit.PAUSED and self._options.until is Until.PAUSED
         return Ending(Exit.OK if paused else outcome.code), self._evidence.report_of(outcome, datetime.now(UTC), live)
 
-    async def _follow(self, progress: ProgressOutput, stop: StopSignal, *, abort: bool = False) -> JobOutcome | None:
-        """Return the outcome, or None if `stop` comes first. With `abort`, abort the release unless it has ended."""
+    async def _follow(
+        self, progress: ProgressOutput, stop: StopSignal, stopped: Exit | None = None
+    ) -> JobOutcome | None:
+        """Return the outcome, or None if `stop` comes first. If the job was `stopped`, abort an unfinished release."""
         name = self._evidence.rollout.name
         deadline_s = asyncio.get_running_loop().time() + ANSWER_S
-        while True:
-            reading = asyncio.create_task(with_retries(self._client.status))
-            try:
-                await stop.or_(reading)
-            finally:
-                reading.cancel()
-            if not reading.done():
-                return None
-            status = self._status = reading.result()
-            line = f"{name}: {status.phase}" + (f": {status.message}" if status.message else "")
-            if status.seen and line != self._shown:
-                self._shown = line
-                progress.echo(line)
+        while await self._read(progress, stop):
+            status = self._status
+            if status is None:
+                return _DELETED
             outcome = self._outcome(status)
-            is_open = outcome is None or outcome.reason in (STALLED, "paused")
-            if abort and is_open and status.seen and not status.aborted and status.stable != status.current:
-                with suppress(Conflict):
-                    await self._client.abort(status)
-            elif outcome is not None:
-                return outcome
-            if not status.seen and asyncio.get_running_loop().time() > deadline_s:
+            if self._must_abort(status, outcome, stopped):
+                try:
+                    await self._abort(status)
+                except PermanentBackendError as error:
+                    if stopped or outcome is None:
+                        raise
+                    return _not_aborted(outcome, error, progress)
+            elif outcome is not None and outcome.reason != _INCOMPLETE:
+                return self._with_cause(outcome, stopped)
+            if self._is_rollback_overdue(outcome):
+                return _incomplete(status, stopped)
+            if not self._was_seen and asyncio.get_running_loop().time() > deadline_s:
                 why = f"No controller has observed Rollout {name}. Start the controller, or delete the Rollout."
                 progress.echo(why)
-                return JobOutcome(ReleaseResult.LATE, "timed_out", why, Exit.TIMED_OUT)
+                code = stopped or Exit.TIMED_OUT
+                return JobOutcome(ReleaseResult.LATE, stop_reason(code), why, code)
             if await stop.sleep(FOLLOW_S) is not None:
-                return None
+                break
+        return None
+
+    async def _read(self, progress: ProgressOutput, stop: StopSignal) -> bool:
+        """Read and show the status, which is None for a deleted Rollout. Return False if `stop` comes first."""
+        assert self._declared is not None  # set by `run`
+        reading = asyncio.create_task(with_retries(self._client.status))
+        try:
+            await stop.or_(reading)
+        finally:
+            reading.cancel()
+        if not reading.done():
+            return False
+        status = reading.result()
+        status = self._status = status if status and status.uid == self._declared.uid else None
+        if status and status.seen and not self._is_superseded(status):
+            self._was_seen = True
+            self._evidence.revision = RevisionId(status.current) if status.current else self._evidence.revision
+            line = f"{self._evidence.rollout.name}: {status.phase}" + (f": {status.message}" if status.message else "")
+            if line != self._shown:
+                self._shown = line
+                progress.echo(line)
+        return True
+
+    def _is_superseded(self, status: RolloutStatus) -> bool:
+        declared = self._declared
+        assert declared is not None  # set by `run`
+        if status.template is not None and status.template == declared.template:
+            return False
+        if status.digest and declared.digest and status.digest != declared.digest:
+            return True
+        # The digest is unknown if the workload cannot be read, and it ignores fields that are false or zero.
+        revision = self._evidence.revision
+        return status.seen and revision is not None and status.current not in ("", revision)
 
     def _outcome(self, status: RolloutStatus) -> JobOutcome | None:
-        evidence = self._evidence
-        if status.template != self._template:
-            result = ReleaseResult.REFUSED if status.active != evidence.revision else ReleaseResult.LATE
+        if self._is_superseded(status):
+            result = ReleaseResult.REFUSED if status.active != self._evidence.revision else ReleaseResult.LATE
             return JobOutcome(result, SUPERSEDED, "another pod template was applied to the Rollout", Exit.DEGRADED)
         if not status.seen:
             return None
-        evidence.revision = RevisionId(status.current) if status.current else None
+        if status.aborted:
+            if self._is_rolled_back(status):
+                return JobOutcome(ReleaseResult.REFUSED, "aborted", status.message, Exit.DEGRADED)
+            return _incomplete(status, None)
         if status.phase == "Healthy":
             return JobOutcome(ReleaseResult.RELEASED, "released", status.message, Exit.OK)
         if status.phase == "Paused" and not self._is_timed_pause(status):
             return JobOutcome(ReleaseResult.WAITING, "paused", status.message, Exit.PAUSED)
-        if status.phase != "Degraded":
-            return None
-        if not status.aborted:
+        if status.phase == "Degraded":
             return JobOutcome(ReleaseResult.LATE, STALLED, status.message, Exit.DEGRADED)
-        if status.stable and status.active != status.stable:
-            return JobOutcome(ReleaseResult.LATE, "rollback_incomplete", status.message, Exit.DEGRADED)
-        return JobOutcome(ReleaseResult.REFUSED, "aborted", status.message, Exit.DEGRADED)
+        return None
+
+    def _is_rolled_back(self, status: RolloutStatus) -> bool:
+        """Return True if the controller has acted on the abort. `abort` is set before the phase and traffic change."""
+        unanswered = self._aborted_at is not None and _is_stalled(status)
+        return status.phase == "Degraded" and not unanswered and status.stable in ("", status.active)
+
+    def _is_rollback_overdue(self, outcome: JobOutcome | None) -> bool:
+        now_s = asyncio.get_running_loop().time()
+        if outcome is not None and outcome.reason == _INCOMPLETE:
+            self._rollback_since_s = now_s if self._rollback_since_s is None else self._rollback_since_s
+        elif self._status is not None and not self._status.aborted:
+            self._rollback_since_s = None
+        return self._rollback_since_s is not None and now_s - self._rollback_since_s >= self._rollback_limit_s
+
+    @property
+    def _rollback_limit_s(self) -> float:
+        limit_s = self._options.rollback_timeout_s
+        return ROLLBACK_TIMEOUT_S if limit_s is None else limit_s
+
+    def _must_abort(self, status: RolloutStatus, outcome: JobOutcome | None, stopped: Exit | None) -> bool:
+        is_open = outcome is None or outcome.reason in (STALLED, "paused")
+        wanted = stopped is not None or (self._options.abort_on_stop and _is_stalled(status))
+        return wanted and is_open and status.seen and not status.aborted and status.stable != status.current
+
+    async def _abort(self, status: RolloutStatus) -> None:
+        """Request an abort. After a conflict or a transient error, the next status shows whether to try again."""
+        try:
+            await self._client.abort(status)
+        except Conflict:
+            return
+        except BackendError as error:
+            if error.permanent:
+                raise
+        self._aborted_at = status
+
+    def _with_cause(self, outcome: JobOutcome, stopped: Exit | None) -> JobOutcome:
+        """If this job aborted the release, return the outcome with the reason for that."""
+        if outcome.reason != "aborted" or self._aborted_at is None:
+            return outcome
+        if _is_stalled(self._aborted_at):
+            return evolve(outcome, reason=STALLED, why=self._aborted_at.message)
+        return evolve(outcome, reason=stop_reason(stopped), code=stopped) if stopped else outcome
 
     def _is_timed_pause(self, status: RolloutStatus) -> bool:
         """Return True if the job waits for this pause, because `autoPromotionSeconds` will end it."""
@@ -135,17 +219,36 @@ class HandOver:
 
     async def _stopped(self, progress: ProgressOutput, stop: StopSignal, code: Exit | None) -> JobOutcome:
         assert code is not None  # `_follow` returns None only after a stop
-        why = "the job was stopped, and the controller continues the release"
         if not self._options.abort_on_stop:
-            return JobOutcome(ReleaseResult.LATE, stop_reason(code), why, code)
-        with StopSignal(self._options.rollback_timeout_s, stop.signals) as limit:
+            rolling_back = self._status is not None and self._rollback_since_s is not None
+            return _incomplete(self._status, code) if rolling_back else _continued(code)
+        with StopSignal(self._rollback_limit_s, stop.signals) as limit:
             try:
-                outcome = await self._follow(progress, limit, abort=True)
-                while outcome and outcome.reason == "rollback_incomplete" and not await limit.sleep(FOLLOW_S):
-                    outcome = await self._follow(progress, limit)
+                outcome = await self._follow(progress, limit, code)
             except PermanentBackendError as error:
-                progress.echo(f"warning: cannot abort the release: {error}")
-                return JobOutcome(ReleaseResult.LATE, stop_reason(code), f"{why}; cannot abort it: {error}", code)
-        if outcome is None:
-            return JobOutcome(ReleaseResult.LATE, "rollback_incomplete", "the rollback was not confirmed", code)
-        return evolve(outcome, reason=stop_reason(code), code=code) if outcome.reason == "aborted" else outcome
+                return _not_aborted(_continued(code), error, progress)
+        if outcome is None and self._rollback_since_s is not None:
+            return _incomplete(self._status, code)
+        return outcome or JobOutcome(ReleaseResult.LATE, _INCOMPLETE, "the rollback was not confirmed", code)
+
+
+def _is_stalled(status: RolloutStatus) -> bool:
+    """Return True if the release makes no progress, but would continue if the cause went away."""
+    return status.phase == "Degraded" and status.message.startswith(("ProgressDeadlineExceeded", "BackendError"))
+
+
+def _continued(code: Exit) -> JobOutcome:
+    why = "the job was stopped, and the controller continues the release"
+    return JobOutcome(ReleaseResult.LATE, stop_reason(code), why, code)
+
+
+def _not_aborted(outcome: JobOutcome, error: PermanentBackendError, progress: ProgressOutput) -> JobOutcome:
+    progress.echo(f"warning: cannot abort the release: {error}")
+    return evolve(outcome, why=f"{outcome.why}; cannot abort it: {error}")
+
+
+def _incomplete(status: RolloutStatus | None, stopped: Exit | None) -> JobOutcome:
+    """Return the outcome of a job that ends during a rollback. The failure takes precedence over a timeout."""
+    why = "the rollback has not finished" + (f": {status.message}" if status and status.message else "")
+    code = Exit.DEGRADED if stopped is None or stopped is Exit.TIMED_OUT else stopped
+    return JobOutcome(ReleaseResult.LATE, _INCOMPLETE, why, code)

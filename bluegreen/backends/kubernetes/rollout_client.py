@@ -8,20 +8,24 @@ from typing import Final
 from attrs import field, frozen
 
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
-from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, ROLLOUT, Object
-from bluegreen.core.spec import Rollout
+from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, NotInstalled
+from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, ROLLOUT, Object, annotations_of
+from bluegreen.backends.kubernetes.workloads.pod_template import template_hash, template_text, without_added_metadata
+from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
+from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import CommandError
 
 HEALTHY: Final = "Healthy"
+_WORKLOAD_GENERATION: Final = "rollout.argoproj.io/workload-generation"
 
 
 @frozen
 class RolloutStatus:
-    """The status that the controller wrote. `seen` is True if it describes the current generation of the spec.
+    """The status that the controller wrote. `seen` is True if it describes the current spec and `workloadRef` workload.
 
     `current`, `stable` and `active` are revisions. `pause` is the reason of the first pause condition. `template` is
-    the pod template in the spec, and `version` is the object's resourceVersion.
+    the pod template in the spec, if any. `digest` identifies that template or else the workload's, and is empty if
+    neither is known. `version` is the object's resourceVersion.
     """
 
     phase: str
@@ -33,24 +37,52 @@ class RolloutStatus:
     aborted: bool
     pause: str
     template: object = field(repr=False)
+    digest: str
     version: str
+    uid: str
 
     @staticmethod
-    def of(obj: Object) -> RolloutStatus:
-        """Return the status of a Rollout object."""
+    def of(obj: Object, workload: Object | None = None) -> RolloutStatus:
+        """Return the status of a Rollout object. `workload` is what its `workloadRef` names, if that can be read."""
         status = obj.get("status") or {}
+        template = obj["spec"].get("template") if _without_empty(obj["spec"].get("template")) else None
+        released = template or (workload and without_added_metadata(workload.get("spec", workload)["template"]))
+        seen = str(status.get("observedGeneration", "")) == str(obj["metadata"]["generation"])
         return RolloutStatus(
             phase=str(status.get("phase", "")),
             message=str(status.get("message", "")),
-            seen=str(status.get("observedGeneration", "")) == str(obj["metadata"]["generation"]),
+            seen=seen and _is_workload_seen(obj, workload),
             current=str(status.get("currentPodHash", "")),
             stable=str(status.get("stableRS", "")),
             active=str((status.get("blueGreen") or {}).get("activeSelector", "")),
             aborted=bool(status.get("abort")),
             pause=next((str(pause.get("reason")) for pause in status.get("pauseConditions") or ()), ""),
-            template=obj["spec"].get("template"),
+            template=template,
+            digest=template_hash(template_text(_without_empty(released))) if released else "",
             version=str(obj["metadata"]["resourceVersion"]),
+            uid=str(obj["metadata"]["uid"]),
         )
+
+
+def _is_workload_seen(obj: Object, workload: Object | None) -> bool:
+    """Return False if the status is known to describe another generation of the `workloadRef` workload."""
+    observed = (obj.get("status") or {}).get("workloadObservedGeneration")
+    generation = workload["metadata"].get("generation") if workload else annotations_of(obj).get(_WORKLOAD_GENERATION)
+    return not (obj["spec"].get("workloadRef") and observed and generation) or str(observed) == str(generation)
+
+
+def _without_empty(value: JSON) -> JSON:
+    """Return part of a pod template without fields that are empty, zero or false.
+
+    Argo's controller writes the Rollout back from Go structs, which adds some such fields and drops others.
+    """
+    if isinstance(value, list):
+        return [_without_empty(item) for item in value]
+    if not isinstance(value, dict):
+        return value
+    # A quantity of zero is kept, because it comes back as the string "0".
+    fields = {key: item if key in ("limits", "requests") else _without_empty(item) for key, item in value.items()}
+    return {key: item for key, item in fields.items() if item}
 
 
 class RolloutClient:
@@ -87,11 +119,26 @@ class RolloutClient:
             )
         metadata = {**document["metadata"], "namespace": self._rollout.namespace}
         body = {**document, "metadata": metadata}
-        return RolloutStatus.of(await self._api.apply(self._kind, self._rollout.namespace, name, body))
+        workload = await self._workload(body)  # first, so that a failure to read it leaves nothing applied
+        return RolloutStatus.of(await self._api.apply(self._kind, self._rollout.namespace, name, body), workload)
 
-    async def status(self) -> RolloutStatus:
-        """Read the Rollout's current status."""
-        return RolloutStatus.of(await self._api.get(self._kind, self._rollout.namespace, self._rollout.name))
+    async def status(self) -> RolloutStatus | None:
+        """Read the Rollout's current status. Return None if the Rollout is deleted or is being deleted."""
+        try:
+            obj = await self._api.get(self._kind, self._rollout.namespace, self._rollout.name)
+        except NotInstalled:
+            raise
+        except NotFound:
+            return None
+        return None if obj["metadata"].get("deletionTimestamp") else RolloutStatus.of(obj, await self._workload(obj))
+
+    async def _workload(self, obj: Object) -> Object | None:
+        """Return the workload that the Rollout's `workloadRef` names, or None if there is none that can be read."""
+        ref = obj["spec"].get("workloadRef") or {}
+        if ref.get("kind") in KINDS and ref.get("name"):
+            with suppress(NotFound, Forbidden):
+                return await self._api.get(KINDS[ref["kind"]], self._rollout.namespace, ref["name"])
+        return None
 
     async def abort(self, seen: RolloutStatus) -> None:
         """Request an abort, as `kubectl argo rollouts abort` does. Raises `Conflict` if the object changed since."""

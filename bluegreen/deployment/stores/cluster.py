@@ -16,8 +16,8 @@ from attrs import evolve
 
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes import Connection
-from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
-from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, ROLLOUTS, SERVICE, Kind, Object
+from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, ROLLOUTS, SERVICE, Kind, Object, labels_of
 from bluegreen.backends.kubernetes.preflight import object_warnings
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient
 from bluegreen.backends.kubernetes.services import create_service
@@ -104,11 +104,13 @@ class ClusterRolloutStore(RolloutStore):
                 try:
                     await api.get(SERVICE, rollout.namespace, name)
                 except NotFound:
-                    if name in linked:
-                        await create_service(api, rollout, linked[name], records, None)
-                    else:
-                        await api.create(SERVICE, rollout.namespace, _new_service(document, rollout.namespace))
-                    report(f"Created Service {name}")
+                    stable = await self._controller_stable(rollout) if name == rollout.strategy.active_service else ""
+                    with suppress(AlreadyExists):  # Another job has just created it.
+                        if name in linked and not stable:
+                            await create_service(api, rollout, linked[name], records, None)
+                        else:
+                            await api.create(SERVICE, rollout.namespace, _new_service(document, rollout, stable))
+                        report(f"Created Service {name}")
         declared = next((document for document in objects if _is_declaration(document, rollout)), None)
         reported = {warning.problem for warning in object_warnings(rollout, declared, objects)}
         for name in filter(None, (rollout.strategy.active_service, rollout.strategy.preview_service)):
@@ -117,6 +119,12 @@ class ClusterRolloutStore(RolloutStore):
                 for warning in object_warnings(rollout, declared, [live]):
                     if warning.problem not in reported:
                         report(f"warning: {warning.problem}")
+
+    async def _controller_stable(self, rollout: Rollout) -> str:
+        """Return the stable revision in the status of the rollout's Rollout object, or "" if there is none."""
+        client = RolloutClient((await self.connection()).api, rollout)
+        status = await client.status() if await client.exists() else None
+        return status.stable if status else ""
 
     async def controller_for(
         self, objects: Iterable[ManifestObject], rollout: Rollout, options: JobOptions
@@ -165,12 +173,18 @@ class ClusterRolloutStore(RolloutStore):
         return evolve(rollout, namespace=await self.namespace()) if rollout.namespace == DEFAULT else rollout
 
 
-def _new_service(declared: ManifestObject, namespace: str) -> Object:
-    """Return the Service to create. If the manifest was exported from a cluster, drop the server-assigned fields."""
+def _new_service(declared: ManifestObject, rollout: Rollout, stable: str) -> Object:
+    """Return the Service to create. If the manifest was exported from a cluster, drop the server-assigned fields.
+
+    If `stable` is a revision, the Service selects only its pods, so that an unchecked preview gets no live traffic.
+    """
+    namespace = rollout.namespace
     metadata = declared["metadata"]
     spec = declared["spec"]
     if "uid" in metadata and spec.get("clusterIP") != "None":
         spec = {key: value for key, value in spec.items() if key not in ("clusterIP", "clusterIPs")}
+    if stable:
+        spec = {**spec, "selector": {**(spec.get("selector") or labels_of(rollout.template)), HASH_LABEL: stable}}
     kept = {key: metadata[key] for key in ("name", "labels", "annotations") if key in metadata}
     return {"apiVersion": "v1", "kind": "Service", "metadata": {**kept, "namespace": namespace}, "spec": spec}
 

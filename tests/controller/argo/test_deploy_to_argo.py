@@ -1,0 +1,62 @@
+"""`deploy()` for a Rollout object that Argo's own controller releases."""
+
+from uuid import uuid4
+
+import pytest
+
+from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_TEMPLATE, INSTANCE
+from tests.cluster.node.pod import PREFIX
+from tests.cluster.process import Processes
+from tests.cluster.skipping import skipping
+from tests.controller import handed_over
+from tests.controller.argo.program import argo
+from tests.controller.shop import template
+from tests.controller.world import World
+
+pytestmark = [pytest.mark.alone, pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
+
+
+@pytest.fixture(scope="module")
+def instance(cluster, access, tmp_path_factory):
+    """The instance ID of a running Argo controller. It holds no Lease, which later tests would have to wait for."""
+    name = f"test-{uuid4().hex[:8]}"
+    with skipping(), Processes(cluster.network, tmp_path_factory.mktemp("argo")) as processes:
+        controller = argo(cluster, processes, "default", f"--instance-id={name}", "--leader-elect=false")
+        controller.start()
+        yield name
+        controller.stop()
+
+
+@pytest.fixture
+def world(api, namespace, instance, cluster, monkeypatch):
+    monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
+    return World(api, namespace, instance)
+
+
+async def test_a_template_that_argo_rewrites_is_still_the_jobs_own(world, tmp_path):
+    assert await handed_over.a_rewritten_template_is_still_the_jobs_own(world, tmp_path), "Argo did not rewrite it"
+
+
+async def test_a_stalled_release_is_aborted(world, tmp_path):
+    await handed_over.a_stalled_release_is_aborted(world, tmp_path)
+
+
+async def test_a_job_follows_its_own_revision_of_a_workload(world, tmp_path):
+    await handed_over.a_job_follows_its_own_revision_of_a_workload(world, tmp_path)
+
+
+async def test_a_failed_analysis_is_reported_when_the_traffic_is_back(world, tmp_path):
+    pod = {
+        "containers": [{"name": "smoke", "image": "smoke"}],
+        "restartPolicy": "Never",
+        "terminationGracePeriodSeconds": 0,
+    }
+    job = {"activeDeadlineSeconds": 1, "template": {"metadata": {"annotations": {f"{PREFIX}after": "1h"}}, "spec": pod}}
+    metric = {"name": "smoke", "provider": {"job": {"spec": job}}}
+    await world.make(ANALYSIS_TEMPLATE, "smoke", labels={INSTANCE: world.instance}, spec={"metrics": [metric]})
+    shop = await world.deploy(strategy={"postPromotionAnalysis": {"templates": [{"templateName": "smoke"}]}})
+    metadata = {"name": "smoke", "namespace": shop.namespace}
+    analysis = {"apiVersion": ANALYSIS_TEMPLATE.version, "kind": "AnalysisTemplate", "metadata": metadata}
+    spec = {**(await shop.get())["spec"], "template": template("v2")}
+    report = await handed_over.deploying(shop, tmp_path, spec, {**analysis, "spec": {"metrics": [metric]}})
+    assert (report.result, report.reason, await shop.traffic()) == ("refused", "aborted", ["v1", "v2", "v1"])
