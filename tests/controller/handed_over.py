@@ -32,12 +32,14 @@ async def a_rewritten_template_is_still_the_jobs_own(world, folder):
 
 
 async def a_stalled_release_is_aborted(world, folder):
-    shop = await world.deploy()
+    stable = template("v1", ready_after="0s")
+    shop = await world.declare(stable)
+    await shop.becomes("Healthy")
     spec = {**(await shop.get())["spec"], "template": template("v2", fate="never-ready"), "progressDeadlineSeconds": 2}
     report = await deploying(shop, folder, spec)
     assert (report.result, report.reason, report.exit_code) == ("refused", "stalled", 3)
     assert (await shop.status())["message"].startswith("RolloutAborted")
-    back = await deploying(shop, folder, {**spec, "template": template("v1"), "progressDeadlineSeconds": 600})
+    back = await deploying(shop, folder, {**spec, "template": stable, "progressDeadlineSeconds": 600})
     assert (back.reason, back.live) == ("released", report.live)
 
 
