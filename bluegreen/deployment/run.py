@@ -54,7 +54,8 @@ async def release_manifest(
     await handle.finish_deletion()
     await handle.check_secrets(rollout)
     controller = await store.controller_for(objects, rollout, options)
-    await store.create_missing(objects, rollout, progress.echo)
+    if stop.received not in (Exit.INTERRUPTED, Exit.TERMINATED):
+        await store.create_missing(objects, rollout, progress.echo)
     if controller is not None:
         ending, report = await controller.run(progress, stop)
         return FinishedRelease(ending, report, handle)
