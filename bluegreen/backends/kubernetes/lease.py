@@ -142,7 +142,7 @@ class DriverLease:
 
     @property
     def _key(self) -> tuple[str, str, str]:
-        return self._api.server, self._namespace, self._name
+        return self._api.server_url(), self._namespace, self._name
 
     @contextmanager
     def _counted_in(self, blocks: Counter[tuple[str, str, str]]) -> Generator[None]:

@@ -211,9 +211,8 @@ class Api:
                     raise error_for_status(status.get("code", 500), "watch", request.what, status.get("message", ""))
                 yield event["type"], event["object"]
 
-    @property
-    def server(self) -> str:
-        """The API server's URL."""
+    def server_url(self) -> str:
+        """Return the API server's URL."""
         return self._transport.server
 
     async def _object(self, request: ApiRequest) -> Object:
