@@ -10,7 +10,16 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound, Refused
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, MANAGER, Object, new_write
 from bluegreen.backends.kubernetes.lease import DriverLease
-from bluegreen.backends.kubernetes.owners import controller_of, discard, is_left_over, owned_by
+from bluegreen.backends.kubernetes.owners import (
+    REOPEN,
+    OwnerUnknown,
+    controller_of,
+    discard,
+    is_left_over,
+    is_namesake,
+    may_adopt,
+    owned_by,
+)
 from bluegreen.backends.kubernetes.workloads.revisions import MANAGED_BY
 from bluegreen.backends.last_observed import LastObserved
 from bluegreen.codec import dump_record, dump_rollout, load_record, load_rollout
@@ -72,7 +81,7 @@ class ConfigMapRecords:
         configmaps, seen = await self._api.list(CONFIG_MAP, self._namespace, fields=f"metadata.name={self._name}")
         version = configmaps[0]["metadata"]["resourceVersion"] if configmaps else _NO_VERSION
         self._seen.observe((version, seen))
-        if not configmaps or not self._is_own(configmaps[0]):
+        if not configmaps or not await self._is_own(configmaps[0]):
             return Stored(version)
         texts = configmaps[0].get("data") or {}
         if not {"record", "rollout"} <= set(texts):
@@ -113,28 +122,36 @@ class ConfigMapRecords:
         """Wait until another process has written the record's ConfigMap."""
         await self._caches.newer(CONFIG_MAP, self._namespace, self._seen.wait()[1], name=self._name)
 
-    def _is_own(self, configmap: Object) -> bool:
+    async def _is_own(self, configmap: Object) -> bool:
         """Return False if the ConfigMap belongs to the owner's predecessor. Raises if any other object owns it."""
-        self._left_over = None
-        self._adoption = {}
-        if self._owner is None:
+        owner = self._owner
+        if owner is None:
             return True
         controller = controller_of(configmap)
-        if controller is None:
-            self._adoption = owned_by(self._owner, configmap) if self._may_adopt else {}
-            return True
-        if controller["uid"] == self._owner["metadata"]["uid"]:
+        if controller is not None and controller["uid"] != owner["metadata"]["uid"]:
+            await self._require_left_over(configmap, controller)
+            self._left_over = configmap
+            self._adoption = {}
+            return False
+        if controller is not None:
             self._has_owned = True
-            return True
+        elif self._may_adopt and not await may_adopt(self._api, configmap, owner):
+            self._may_adopt = False
+        self._left_over = None
+        self._adoption = owned_by(owner, configmap) if controller is None and self._may_adopt else {}
+        return True
+
+    async def _require_left_over(self, configmap: Object, controller: Object) -> None:
         where = f"ConfigMap {self._namespace}/{self._name}, which stores the rollout's state,"
         other = f"{controller['kind']} {controller['name']}"
-        if not is_left_over(configmap, self._owner):
-            raise BackendError(f"{where} belongs to {other}: delete that object, or give this rollout another name")
-        if self._has_owned:
-            remedy = "stop this engine, and open a new backend with the new object as its owner"
-            raise PermanentBackendError(f"{where} belongs to a newer {other}", remedy=remedy)
-        self._left_over = configmap
-        return False
+        try:
+            if await is_left_over(self._api, CONFIG_MAP, configmap, self._owner):
+                return
+        except OwnerUnknown:
+            if self._has_owned:
+                raise PermanentBackendError(f"{where} belongs to a newer {other}", remedy=REOPEN) from None
+            raise
+        raise BackendError(f"{where} belongs to {other}: delete that object, or give this rollout another name")
 
     async def _create(self, data: dict[str, str]) -> Object:
         labels = {RECORD_LABEL: self._rollout, MANAGED_BY: MANAGER}
@@ -149,7 +166,7 @@ class ConfigMapRecords:
         try:
             return await self._create(data)
         except AlreadyExists:
-            if is_left_over(await self._api.get(CONFIG_MAP, self._namespace, self._name), self._owner):
+            if is_namesake(controller_of(await self._api.get(CONFIG_MAP, self._namespace, self._name)), self._owner):
                 message = f"ConfigMap {self._namespace}/{self._name} is being deleted, and will be recreated"
                 raise BackendError(message, retry_after_s=1) from None
             raise

@@ -20,7 +20,7 @@ from typing import Any, Final
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound, Refused
 from bluegreen.backends.kubernetes.client.kinds import LEASE, Object
-from bluegreen.backends.kubernetes.owners import owned_by
+from bluegreen.backends.kubernetes.owners import may_adopt, owned_by
 from bluegreen.errors import BackendError, BluegreenError, Conflict, DriverBusy
 
 LASTS_S: Final = 15
@@ -178,7 +178,8 @@ class DriverLease:
             raise self._busy(holder)
         version = lease["metadata"]["resourceVersion"]
         owners = owned_by(self._owner, lease)
-        if owners and owners["ownerReferences"] != lease["metadata"].get("ownerReferences"):
+        differs = owners.get("ownerReferences") != lease["metadata"].get("ownerReferences")
+        if self._owner is not None and differs and await may_adopt(self._api, lease, self._owner):
             with suppress(Forbidden, Refused):  # some clusters require the permission to delete it for this
                 return await self._write(version, **owners)
         return await self._write(version)

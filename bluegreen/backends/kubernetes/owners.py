@@ -1,20 +1,32 @@
 """Owner references, which make Kubernetes delete a rollout's objects together with the caller's own object.
 
 Garbage collection is asynchronous. When an owner is deleted and created again, it gets a new UID, and the objects of
-its predecessor may still exist for a while. They must not be used.
+its predecessor may still exist for a while. They must not be used. An engine of the predecessor may also still run, and
+must leave the new objects alone.
+
+Only the API server can tell the two cases apart: if the owner exists after an object of its namesake was read, that
+namesake came before it. Timestamps cannot, because they count whole seconds and an adopted object predates its owner.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import Any
+from operator import itemgetter
+from typing import Any, Final
 
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
+from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, Refused
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object
 from bluegreen.backends.kubernetes.workloads.replicaset_template import owner_reference
-from bluegreen.errors import Conflict, Problem, SpecError
+from bluegreen.errors import BackendError, Conflict, PermanentBackendError, Problem, SpecError
+
+REOPEN: Final = "stop this engine, and open a new backend with the new object as its owner"
+"""The remedy for an engine whose owner has been replaced."""
+
+
+class OwnerUnknown(BackendError):
+    """An object belongs to a namesake of the owner, and it is unknown which of the two still exists."""
 
 
 def read_owner(given: object, namespace: str) -> Object:
@@ -60,12 +72,55 @@ def controller_of(obj: Object) -> Object | None:
     return next((entry for entry in obj["metadata"].get("ownerReferences") or () if entry.get("controller")), None)
 
 
-def is_left_over(obj: Object, owner: Object | None) -> bool:
-    """Return True if the object belongs to an owner with the kind and name of `owner`, but with another UID."""
-    controller = controller_of(obj)
-    if owner is None or controller is None or controller["uid"] == owner["metadata"]["uid"]:
+def is_namesake(reference: Object | None, owner: Object | None) -> bool:
+    """Return True if an owner reference has the API group, kind and name of `owner`, but another UID."""
+    if owner is None or reference is None or reference["uid"] == owner["metadata"]["uid"]:
         return False
-    return bool((controller["kind"], controller["name"]) == (owner["kind"], owner["metadata"]["name"]))
+    own = owner["apiVersion"].rpartition("/")[0], owner["kind"], owner["metadata"]["name"]
+    return bool((reference["apiVersion"].rpartition("/")[0], reference["kind"], reference["name"]) == own)
+
+
+async def is_live(api: Api, namespace: str, owner: Object) -> bool | None:
+    """Return whether `owner` exists and is not being deleted, or None if the API server does not tell."""
+    version = owner["apiVersion"]
+    with suppress(Forbidden, NotFound, Refused):
+        discovery = await api.get(Kind(version, "APIResourceList", ""), "", "")
+        for resource in discovery.get("resources") or ():
+            if resource["kind"] == owner["kind"] and "/" not in resource["name"]:
+                found, _ = await api.list(  # every operator may list its kind, but not every one may get it
+                    Kind(version, owner["kind"], resource["name"]),
+                    namespace if resource["namespaced"] else "",
+                    fields=f"metadata.name={owner['metadata']['name']}",
+                    keep=itemgetter("metadata"),
+                )
+                return any(one["uid"] == owner["metadata"]["uid"] and not one.get("deletionTimestamp") for one in found)
+    return None
+
+
+async def may_adopt(api: Api, obj: Object, owner: Object) -> bool:
+    """Return True if `owner` may become the object's controller. A deleted owner would get the object deleted."""
+    live = await is_live(api, obj["metadata"]["namespace"], owner)
+    return live is True if is_namesake(controller_of(obj), owner) else live is not False
+
+
+async def is_left_over(api: Api, kind: Kind, obj: Object, owner: Object | None) -> bool:
+    """Return True if the object belongs to a predecessor of `owner`, and False if it belongs to no namesake.
+
+    Raises `PermanentBackendError` if it belongs to a namesake and `owner` has been deleted, and `OwnerUnknown` if
+    the API server does not tell.
+    """
+    if owner is None or not is_namesake(controller_of(obj), owner):
+        return False
+    metadata = obj["metadata"]
+    live = await is_live(api, metadata["namespace"], owner)
+    if live:
+        return True
+    named = f"{owner['kind']} {owner['metadata']['name']}"
+    fact = f"{kind.name} {metadata['namespace']}/{metadata['name']} belongs to another {named}"
+    if live is None:
+        message = f"{fact}, which may be newer than this backend's owner: waiting for Kubernetes to delete it"
+        raise OwnerUnknown(message, retry_after_s=1)
+    raise PermanentBackendError(f"{fact}, and this backend's owner has been deleted", remedy=REOPEN)
 
 
 async def discard(api: Api, kind: Kind, obj: Object) -> None:

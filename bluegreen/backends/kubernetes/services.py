@@ -10,7 +10,7 @@ from typing import Any
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, SERVICE, Object, labels_of
-from bluegreen.backends.kubernetes.owners import discard, is_left_over, owned_by
+from bluegreen.backends.kubernetes.owners import controller_of, discard, is_left_over, is_namesake, owned_by
 from bluegreen.core.spec import Rollout, Service
 from bluegreen.errors import BackendError
 from bluegreen.ports import Records
@@ -35,10 +35,10 @@ async def create_missing(api: Api, rollout: Rollout, records: Records, owner: Ob
 async def _is_missing(api: Api, namespace: str, name: str, owner: Object | None) -> bool:
     try:
         existing = await api.get(SERVICE, namespace, name)
-        if not is_left_over(existing, owner):
+        if not await is_left_over(api, SERVICE, existing, owner):
             return False
         await discard(api, SERVICE, existing)
-        if not is_left_over(await api.get(SERVICE, namespace, name), owner):
+        if not is_namesake(controller_of(await api.get(SERVICE, namespace, name)), owner):
             return False
     except NotFound:
         return True

@@ -1,5 +1,6 @@
 """A rollout's objects are deleted with their owner, and a new owner with the same name starts afresh."""
 
+from contextlib import suppress
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any
@@ -11,11 +12,21 @@ from kubernetes_asyncio.client import V1ConfigMap, V1ObjectMeta
 
 from bluegreen import Engine, Healthy, Rollout
 from bluegreen.backends import kubernetes
-from bluegreen.backends.kubernetes import ConfigMapRecords, Connection
+from bluegreen.backends.kubernetes import ConfigMapRecords, Connection, DriverLease
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, JOB, LEASE, REPLICA_SET, SERVICE, Object
-from bluegreen.backends.kubernetes.owners import read_owner
+from bluegreen.backends.kubernetes.client.kinds import (
+    CONFIG_MAP,
+    JOB,
+    LEASE,
+    REPLICA_SET,
+    ROLLOUT_LABEL,
+    SERVICE,
+    Kind,
+    Object,
+)
+from bluegreen.backends.kubernetes.jobs.hooks import JobJournal
+from bluegreen.backends.kubernetes.owners import is_live, is_namesake, read_owner
 from bluegreen.core.spec import Hook, HookPoint
 from bluegreen.errors import BackendError, PermanentBackendError, SpecError
 from tests.backends.kubernetes.embedding import QUICK, declared, names_of
@@ -26,8 +37,8 @@ KINDS = (CONFIG_MAP, JOB, LEASE, REPLICA_SET, SERVICE)
 
 
 def uncollected(name: str = "app") -> dict[str, Any]:
-    """Return a new owner of a kind that the cluster lacks, so that the garbage collector leaves its objects alone."""
-    return {"apiVersion": "unknown.example/v1", "kind": "App", "metadata": {"name": name, "uid": str(uuid4())}}
+    """Return a new owner in an API version that the cluster lacks, so the garbage collector leaves its objects."""
+    return {"apiVersion": "v0", "kind": "ConfigMap", "metadata": {"name": name, "uid": str(uuid4())}}
 
 
 def migrating(namespace: str, mark: Path, image: str = "shop:v1") -> Rollout:
@@ -75,7 +86,7 @@ async def test_a_recreated_owner_uses_nothing_that_its_predecessor_left(
     opened = Connection(api, caches)
     rollout = migrating(namespace, tmp_path / "runs")
     old = uncollected()
-    new = uncollected()
+    new = await api.create(CONFIG_MAP, namespace, {"metadata": {"name": "app"}})
     await released(rollout, opened, old)
     stale = ConfigMapRecords(api, caches, "shop", namespace, owner=old)
     assert (await stale.load()).record is not None
@@ -87,12 +98,12 @@ async def test_a_recreated_owner_uses_nothing_that_its_predecessor_left(
     await released(rollout, opened, new)
     assert times_run(tmp_path / "runs") == 2
     for kind in KINDS:
-        for name in await names_of(api, kind, namespace):
+        for name in set(await names_of(api, kind, namespace)) - {"app"}:
             references = (await api.get(kind, namespace, name))["metadata"]["ownerReferences"]
             assert [reference["uid"] for reference in references] == [new["metadata"]["uid"]], name
-    with pytest.raises(PermanentBackendError, match="belongs to a newer App app"):
+    with pytest.raises(PermanentBackendError, match="belongs to a newer ConfigMap app"):
         await stale.load()
-    with pytest.raises(BackendError, match="belongs to App app"):
+    with pytest.raises(BackendError, match="belongs to ConfigMap app"):
         await ConfigMapRecords(api, caches, "shop", namespace, owner=uncollected("other")).load()
 
 
@@ -109,3 +120,73 @@ async def test_a_record_without_an_owner_is_kept_and_adopted(api: Api, caches: I
     after = await api.get(CONFIG_MAP, namespace, "bluegreen-shop")
     assert (after["metadata"]["uid"], (await records.load()).record.stable) == (before["metadata"]["uid"], stable)
     assert after["metadata"]["ownerReferences"][0]["uid"] == owner["metadata"]["uid"]
+
+
+def test_a_kind_of_another_api_group_is_no_namesake() -> None:
+    owner = {"apiVersion": "a.example/v1", "kind": "App", "metadata": {"name": "app", "uid": "1"}}
+    assert is_namesake({"apiVersion": "a.example/v2", "kind": "App", "name": "app", "uid": "2"}, owner)
+    assert not is_namesake({"apiVersion": "b.example/v1", "kind": "App", "name": "app", "uid": "2"}, owner)
+
+
+@pytest.mark.real
+@pytest.mark.cluster
+async def test_an_engine_of_a_replaced_owner_leaves_the_objects_of_the_successor_alone(
+    api: Api, caches: Informers, namespace: str, tmp_path: Path
+) -> None:
+    async def objects() -> set[tuple[str, str]]:
+        found = [obj["metadata"] for kind in KINDS for obj in (await api.list(kind, namespace))[0]]
+        return {(one["uid"], reference["uid"]) for one in found for reference in one.get("ownerReferences", ())}
+
+    opened = Connection(api, caches)
+    rollout = migrating(namespace, tmp_path / "runs")
+    deleted = await api.create(CONFIG_MAP, namespace, {"metadata": {"name": "app"}})
+    await api.delete(CONFIG_MAP, namespace, "app")
+    await released(rollout, opened, await api.create(CONFIG_MAP, namespace, {"metadata": {"name": "app"}}))
+    before = await objects()
+    for stale, words in ((deleted, "owner has been deleted"), (uncollected(), "may be newer")):
+        async with kubernetes.backend_for(rollout, opened, owner=stale) as backend:
+            for attempt in (
+                backend.prepare(rollout),
+                backend.records.load(),
+                backend.workloads.observe(rollout),
+                JobJournal(api, namespace, "shop", stale).read(),
+            ):
+                with pytest.raises(BackendError, match=words) as caught:
+                    await attempt
+                assert caught.value.permanent == (stale is deleted)
+        async with DriverLease(api, "shop", namespace, owner=stale).held():
+            assert await objects() == before
+
+
+@pytest.mark.real
+@pytest.mark.cluster
+async def test_a_deleted_owner_adopts_nothing(api: Api, caches: Informers, namespace: str) -> None:
+    deleted = await api.create(CONFIG_MAP, namespace, {"metadata": {"name": "app"}})
+    await api.delete(CONFIG_MAP, namespace, "app")
+    for owner in (None, deleted):
+        records = ConfigMapRecords(api, caches, "shop", namespace, owner=owner)
+        await records.save(None, None, if_version=(await records.load()).version)
+        await JobJournal(api, namespace, "shop", owner).read()
+        async with DriverLease(api, "shop", namespace, owner=owner).held():
+            pass
+    for kind, name in ((CONFIG_MAP, "bluegreen-shop"), (CONFIG_MAP, "bluegreen.jobs-shop"), (LEASE, "bluegreen-shop")):
+        assert "ownerReferences" not in (await api.get(kind, namespace, name))["metadata"]
+
+    opened = Connection(api, caches)
+    rollout = declared(namespace)
+    await released(rollout, opened, None)
+    (name,) = await names_of(api, REPLICA_SET, namespace)
+    await api.patch(REPLICA_SET, namespace, name, {"metadata": {"labels": {ROLLOUT_LABEL: None}}})
+    async with kubernetes.backend_for(rollout, opened, owner=deleted) as backend:
+        with suppress(BackendError):
+            await backend.workloads.observe(rollout)
+    assert "ownerReferences" not in (await api.get(REPLICA_SET, namespace, name))["metadata"]
+
+
+@pytest.mark.real
+@pytest.mark.cluster
+async def test_an_owner_is_found_in_any_group_and_scope(api: Api, namespace: str) -> None:
+    grouped = await api.create(LEASE, namespace, {"metadata": {"name": "app"}})
+    cluster_scoped = await api.get(Kind("v1", "Namespace", "namespaces"), "", namespace)
+    assert await is_live(api, namespace, grouped)
+    assert await is_live(api, namespace, cluster_scoped)

@@ -299,7 +299,7 @@ class Informers:
         await self.of(kind, namespace).newer(version, namespace, name=name, labels=labels)
 
     def _on_answer(self, kind: Kind, obj: Object) -> None:
-        for key in ((kind, ""), (kind, obj["metadata"].get("namespace", ""))):
+        for key in ((kind, ""), (kind, obj.get("metadata", {}).get("namespace", ""))):  # discovery has no metadata
             if key in self._informers:
                 self._informers[key].answered(obj)
 

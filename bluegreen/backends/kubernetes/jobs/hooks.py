@@ -18,7 +18,7 @@ from bluegreen.backends.kubernetes.client.errors import AlreadyExists, NotFound,
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, JOB, ROLLOUT_LABEL, Object
 from bluegreen.backends.kubernetes.jobs.completion import JobWatcher, log_tail
 from bluegreen.backends.kubernetes.jobs.manifest import check_job, job_object, name_part
-from bluegreen.backends.kubernetes.owners import controller_of, discard, is_left_over, owned_by
+from bluegreen.backends.kubernetes.owners import controller_of, discard, is_left_over, is_namesake, may_adopt, owned_by
 from bluegreen.core.placeholders import unfilled
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, Rollout
@@ -87,8 +87,11 @@ class Jobs:
 
         The Job object is kept until its TTL expires, so that a delayed call to `start` cannot create and run it again.
         """
+        name = self._name(key)
         with suppress(NotFound):
-            await self._watcher.stop(self._name(key), "cancelled")
+            job = await self._api.get(JOB, self._rollout.namespace, name) if self._owner else None
+            if job is None or not is_namesake(controller_of(job), self._owner):
+                await self._watcher.stop(name, "cancelled")
 
     async def _create(self, job: Object) -> bool:
         """Create the Job, and note in the journal of started Jobs that it was created.
@@ -123,7 +126,7 @@ class Jobs:
             return True
         with suppress(NotFound):
             existing = await self._api.get(JOB, namespace, metadata["name"])
-            if not is_left_over(existing, self._owner):
+            if not await is_left_over(self._api, JOB, existing, self._owner):
                 return True
             await discard(self._api, JOB, existing)
         return False
@@ -213,13 +216,15 @@ class JobJournal:
             with suppress(AlreadyExists):
                 await self._api.create(CONFIG_MAP, self._namespace, body)
             return {}
-        if is_left_over(journal, self._owner):
+        if await is_left_over(self._api, CONFIG_MAP, journal, self._owner):
             await discard(self._api, CONFIG_MAP, journal)
             raise BackendError(f"ConfigMap {self._namespace}/{self._name} is being deleted, and will be recreated")
         if self._owner is not None and controller_of(journal) is None:
             with suppress(BackendError):
-                adoption = {"metadata": owned_by(self._owner, journal)}
-                await self._api.patch(CONFIG_MAP, self._namespace, self._name, adoption)
+                if await may_adopt(self._api, journal, self._owner):
+                    unchanged = {"resourceVersion": journal["metadata"]["resourceVersion"]}
+                    adoption = {"metadata": unchanged | owned_by(self._owner, journal)}
+                    await self._api.patch(CONFIG_MAP, self._namespace, self._name, adoption)
         return dict(journal.get("data") or {})
 
     async def add(self, name: str, known: Mapping[str, str]) -> None:

@@ -27,7 +27,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     labels_of,
     new_write,
 )
-from bluegreen.backends.kubernetes.workloads.deleted_owners import split_by_owner
+from bluegreen.backends.kubernetes.workloads.deleted_owners import refuse_deleted_owner, split_by_owner
 from bluegreen.backends.kubernetes.workloads.pod_metadata import sync_pod_metadata
 from bluegreen.backends.kubernetes.workloads.pod_template import revision_name, template_hash
 from bluegreen.backends.kubernetes.workloads.replicaset_template import owner_reference, replicaset_labels
@@ -70,6 +70,8 @@ async def adopt_replicasets(
         body for body in unowned if _is_adoptable(_controller_of(body), rollout) and body["metadata"]["name"] != ref
     ]
     free, _ = await split_by_owner(api, free, owner)
+    if free:
+        await refuse_deleted_owner(api, rollout.namespace, owner)
     last = max((replica_set.ordinal for replica_set in known), default=0)
     taken = {replica_set.id for replica_set in known}
     for body in sorted(free, key=lambda body: (body["metadata"]["creationTimestamp"], body["metadata"]["name"])):

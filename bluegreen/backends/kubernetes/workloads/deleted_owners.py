@@ -10,7 +10,9 @@ from collections.abc import Iterable
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, NotInstalled
-from bluegreen.backends.kubernetes.client.kinds import ROLLOUTS, Object
+from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET, ROLLOUTS, Object
+from bluegreen.backends.kubernetes.owners import REOPEN, controller_of, is_left_over, is_live
+from bluegreen.errors import PermanentBackendError
 
 
 async def split_by_owner(
@@ -19,6 +21,7 @@ async def split_by_owner(
     """Return the ReplicaSets that will stay, and those that the garbage collector is about to delete.
 
     `owner` is the caller's Rollout object, if it has one. Its own ReplicaSets are recognized without an API request.
+    Raises `BackendError` if a ReplicaSet may belong to the successor of an owner of another kind.
     """
     staying = list[Object]()
     garbage = list[Object]()
@@ -28,18 +31,29 @@ async def split_by_owner(
         for reference in references:
             if reference["uid"] not in deleted:
                 namespace = body["metadata"]["namespace"]
-                is_gone = _is_replaced(reference, owner) or await _is_deleted_rollout(api, namespace, reference)
-                deleted[reference["uid"]] = is_gone
+                is_replaced = await _is_replaced(api, body, reference, owner)
+                deleted[reference["uid"]] = is_replaced or await _is_deleted_rollout(api, namespace, reference)
         is_garbage = references and all(deleted[reference["uid"]] for reference in references)
         (garbage if is_garbage else staying).append(body)
     return staying, garbage
 
 
-def _is_replaced(reference: Object, owner: Object | None) -> bool:
+async def refuse_deleted_owner(api: Api, namespace: str, owner: Object | None) -> None:
+    """Raise if the caller's own object has been deleted, because Kubernetes would delete the pods that it adopts."""
+    if owner is not None and not _is_rollout(owner) and await is_live(api, namespace, owner) is False:
+        message = f"cannot adopt the running pods: {owner['kind']} {owner['metadata']['name']} has been deleted"
+        raise PermanentBackendError(message, remedy=REOPEN)
+
+
+def _is_rollout(owner: Object) -> bool:
+    return any((kind.version, kind.name) == (owner["apiVersion"], owner["kind"]) for kind in ROLLOUTS)
+
+
+async def _is_replaced(api: Api, body: Object, reference: Object, owner: Object | None) -> bool:
     """Return True if `owner`, an object of the caller's own kind, has replaced the one that `reference` names."""
-    if owner is None or any((kind.version, kind.name) == (owner["apiVersion"], owner["kind"]) for kind in ROLLOUTS):
+    if owner is None or _is_rollout(owner):
         return False
-    return bool((reference["kind"], reference["name"]) == (owner["kind"], owner["metadata"]["name"]))
+    return reference == controller_of(body) and await is_left_over(api, REPLICA_SET, body, owner)
 
 
 async def _is_deleted_rollout(api: Api, namespace: str, reference: Object) -> bool:
