@@ -43,9 +43,7 @@ async def report(engine: Engine, api: client.CustomObjectsApi) -> None:
         await api.patch_namespaced_custom_object_status("example.com", "v1", view.namespace, "webapps", view.name, body)
 
 
-@kopf.daemon(
-    "example.com", "v1", "webapps", backoff=5, cancellation_polling=1, cancellation_backoff=10, cancellation_timeout=5
-)
+@kopf.daemon("example.com", "v1", "webapps", backoff=5, cancellation_backoff=10, cancellation_timeout=5)
 async def release(body: kopf.Body, memo: kopf.Memo, stopped: kopf.DaemonStopped, **_: object) -> None:
     """Run one engine for as long as the WebApp exists, and apply each new spec."""
     opening = kubernetes.backend_for(rollout_of(body), memo.cluster, owner=body)
