@@ -9,8 +9,7 @@ from kubernetes_asyncio import client, config
 from bluegreen import Engine, Rollout
 from bluegreen.backends import kubernetes
 from bluegreen.core.spec import BlueGreen, Service, ServicePort
-
-closing = AsyncExitStack()
+from bluegreen.errors import SpecError
 
 
 def rollout_of(app: kopf.Body) -> Rollout:
@@ -24,16 +23,15 @@ def rollout_of(app: kopf.Body) -> Rollout:
 
 @kopf.on.startup()
 async def connect(memo: kopf.Memo, **_: object) -> None:
-    """Open one connection for all WebApps."""
+    memo.closing = AsyncExitStack()  # one connection for all WebApps
     await config.load_config()
-    memo.client = await closing.enter_async_context(client.ApiClient())
-    memo.cluster = await closing.enter_async_context(kubernetes.connection(client=memo.client))
+    memo.client = await memo.closing.enter_async_context(client.ApiClient())
+    memo.cluster = await memo.closing.enter_async_context(kubernetes.connection(client=memo.client))
 
 
 @kopf.on.cleanup()
-async def disconnect(**_: object) -> None:
-    """Close the connection."""
-    await closing.aclose()
+async def disconnect(memo: kopf.Memo, **_: object) -> None:
+    await memo.closing.aclose()
 
 
 async def report(engine: Engine, api: client.CustomObjectsApi) -> None:
@@ -51,7 +49,11 @@ async def release(body: kopf.Body, memo: kopf.Memo, stopped: kopf.DaemonStopped,
         reporting = tasks.create_task(report(engine, client.CustomObjectsApi(memo.client)))
         applied = None
         while not stopped:
-            if rollout_of(body) != applied:  # kopf keeps `body` up to date
-                await engine.apply(applied := rollout_of(body), by="webapp-operator")
+            if body["metadata"]["generation"] != applied:  # kopf keeps `body` up to date
+                applied = body["metadata"]["generation"]
+                try:
+                    await engine.apply(rollout_of(body), by="webapp-operator")
+                except SpecError as error:  # the engine must keep running, or a bad release would not be rolled back
+                    kopf.warn(body, reason="InvalidSpec", message=str(error))
             await stopped.wait(1)
         reporting.cancel()
