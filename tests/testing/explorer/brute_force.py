@@ -17,7 +17,7 @@ from bluegreen.backends.memory import NEVER, World, backend_for
 from bluegreen.backends.memory.objects import MemoryRevision
 from bluegreen.core.actions import Action, Ensure, Forget, Point, Retire
 from bluegreen.core.commands import abort
-from bluegreen.core.decide import Decision, decide
+from bluegreen.core.decide import Decision, _decide
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import LayerSeen, Observed, Snapshot
 from bluegreen.core.spec import Rollout
@@ -202,7 +202,8 @@ def _look(state: State) -> dict[str, Any]:
 
 def _decision(state: State, read: dict[str, Any], record: Record | None) -> Decision:
     layers = tuple(LayerSeen(part, Observed(read[part], state.now)) for part in PARTS[1:])
-    return decide(state.declared, record, Snapshot(Observed(read["workloads"], state.now), layers, BORN), state.now)
+    snapshot = Snapshot(Observed(read["workloads"], state.now), layers, BORN)
+    return _decide(state.declared, record, snapshot, state.now, keeps_time=False)  # the search has no time notes either
 
 
 def _perform(state: State, action: Action) -> None:
