@@ -80,9 +80,13 @@ class Cluster:
         )
 
     def audited(self) -> Iterator[Any]:
-        """Each request of the audit log, but one that is just being written. It gets there after its answer."""
+        """Each request of the audit log, but one that is just being written. It gets there after its answer.
+
+        Requests that failed authentication have no user, and are left out.
+        """
         with (self.folder / "audit.log").open() as log:
-            yield from map(json.loads, takewhile(lambda line: line.endswith("\n"), log))
+            events = map(json.loads, takewhile(lambda line: line.endswith("\n"), log))
+            yield from (event for event in events if "username" in event["user"])
 
     def has(self, path: str) -> bool:
         """Whether the API server answers this well now: `/readyz`, or the path of an object."""
