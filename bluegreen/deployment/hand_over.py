@@ -18,10 +18,10 @@ from bluegreen.backends.kubernetes.rollout_client import RolloutClient, RolloutS
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.engine.job.end_condition import Ending, Until
-from bluegreen.engine.job.evidence import JobEvidence, stop_reason
+from bluegreen.engine.job.evidence import JobEvidence, rollback_incomplete, stop_reason
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.job import ROLLBACK_TIMEOUT_S, JobOptions, with_retries
-from bluegreen.engine.job.outcome import STALLED, SUPERSEDED, JobOutcome
+from bluegreen.engine.job.outcome import ROLLBACK_INCOMPLETE, STALLED, SUPERSEDED, JobOutcome
 from bluegreen.engine.job.report import ReleaseReport, ReleaseResult
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
@@ -32,7 +32,6 @@ FOLLOW_S: Final = 0.5
 ANSWER_S = 30.0
 """How long, in seconds, to wait for a controller to observe a change before assuming that none is running."""
 _DELETED: Final = JobOutcome(ReleaseResult.REFUSED, "deleted", "the Rollout was deleted", Exit.DEGRADED)
-_INCOMPLETE: Final = "rollback_incomplete"
 
 
 class HandOver:
@@ -107,7 +106,7 @@ class HandOver:
                     if stopped or outcome is None:
                         raise
                     return _not_aborted(outcome, error, progress)
-            elif outcome is not None and outcome.reason != _INCOMPLETE:
+            elif outcome is not None and outcome.reason != ROLLBACK_INCOMPLETE:
                 return self._with_cause(outcome, stopped)
             if self._is_rollback_overdue(outcome):
                 return _incomplete(status, stopped)
@@ -177,7 +176,7 @@ class HandOver:
 
     def _is_rollback_overdue(self, outcome: JobOutcome | None) -> bool:
         now_s = asyncio.get_running_loop().time()
-        if outcome is not None and outcome.reason == _INCOMPLETE:
+        if outcome is not None and outcome.reason == ROLLBACK_INCOMPLETE:
             self._rollback_since_s = now_s if self._rollback_since_s is None else self._rollback_since_s
         elif self._status is not None and not self._status.aborted:
             self._rollback_since_s = None
@@ -229,7 +228,7 @@ class HandOver:
                 return _not_aborted(_continued(code), error, progress)
         if outcome is None and self._rollback_since_s is not None:
             return _incomplete(self._status, code)
-        return outcome or JobOutcome(ReleaseResult.LATE, _INCOMPLETE, "the rollback was not confirmed", code)
+        return outcome or JobOutcome(ReleaseResult.LATE, ROLLBACK_INCOMPLETE, "the rollback was not confirmed", code)
 
 
 def _is_stalled(status: RolloutStatus) -> bool:
@@ -248,7 +247,5 @@ def _not_aborted(outcome: JobOutcome, error: PermanentBackendError, progress: Pr
 
 
 def _incomplete(status: RolloutStatus | None, stopped: Exit | None) -> JobOutcome:
-    """Return the outcome of a job that ends during a rollback. The failure takes precedence over a timeout."""
     why = "the rollback has not finished" + (f": {status.message}" if status and status.message else "")
-    code = Exit.DEGRADED if stopped is None or stopped is Exit.TIMED_OUT else stopped
-    return JobOutcome(ReleaseResult.LATE, _INCOMPLETE, why, code)
+    return rollback_incomplete(why, stopped)

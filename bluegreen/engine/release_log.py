@@ -1,7 +1,7 @@
 """Logs the progress of a release to the logger `bluegreen.release`.
 
-Every line has the level INFO. Python prints warnings even if logging is not configured, so a higher level would repeat
-what the CLI and other callers already report.
+Every line has the level INFO. Python prints warnings even if logging is not configured, so a higher level would
+duplicate the output of the CLI.
 """
 
 from __future__ import annotations

@@ -26,7 +26,7 @@ _KIND_IN_TEXT = re.compile(rf"""(?m)(?:^|[{{,]\s*)["']?kind["']?\s*:\s*["']?(?:{
 
 @frozen
 class _Outline:
-    """What a file contains, read without validation.
+    """A summary of a file's contents, read without validation.
 
     - `objects`: the kind, namespace and name of each object.
     - `words`: all string values outside `metadata`. They include the names of the objects that the file refers to.

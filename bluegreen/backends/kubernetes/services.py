@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -49,7 +49,7 @@ async def create_service(api: Api, rollout: Rollout, service: Service, records: 
     """Create one of the rollout's Services. A recreated active Service selects only the stable revision."""
     metadata, spec = _declared(service)
     if not spec.get("ports") and spec.get("clusterIP") != "None":
-        return  # Kubernetes would reject it, so it only describes a Service that somebody else creates
+        return  # Kubernetes rejects a Service without ports, so this entry refers to one that is created separately
     selector = dict(service.selector or labels_of(rollout.template))
     if service.name == rollout.strategy.active_service:
         record = (await records.load()).record
@@ -62,15 +62,20 @@ async def create_service(api: Api, rollout: Rollout, service: Service, records: 
 
 
 def _declared(service: Service) -> tuple[dict[str, Any], dict[str, Any]]:
-    """Return the metadata and the spec of a new Service. Fields that another cluster assigned are left out."""
+    """Return the metadata and the spec of a new Service."""
     if service.manifest is None:
         ports = [
             {"name": port.name, "port": port.port, "targetPort": port.target_port, "protocol": port.protocol}
             for port in service.ports
         ]
         return {"name": service.name}, {"ports": ports}
-    metadata = service.manifest["metadata"]
-    spec = dict(service.manifest.get("spec") or {})
+    return creatable_fields(service.manifest)
+
+
+def creatable_fields(manifest: Mapping[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
+    """Return the metadata and the spec of a Service's manifest, without the fields that another cluster assigned."""
+    metadata = manifest["metadata"]
+    spec = dict(manifest.get("spec") or {})
     if "uid" in metadata and spec.get("clusterIP") != "None":
         spec = {key: value for key, value in spec.items() if key not in ("clusterIP", "clusterIPs")}
     return {key: metadata[key] for key in ("name", "labels", "annotations") if key in metadata}, spec

@@ -20,7 +20,7 @@ from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, ROLLOUTS, SERVICE, Kind, Object, labels_of
 from bluegreen.backends.kubernetes.preflight import object_warnings
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient
-from bluegreen.backends.kubernetes.services import create_service
+from bluegreen.backends.kubernetes.services import creatable_fields, create_service, service_names
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.deployment.hand_over import HandOver
@@ -113,7 +113,7 @@ class ClusterRolloutStore(RolloutStore):
                         report(f"Created Service {name}")
         declared = next((document for document in objects if _is_declaration(document, rollout)), None)
         reported = {warning.problem for warning in object_warnings(rollout, declared, objects)}
-        for name in filter(None, (rollout.strategy.active_service, rollout.strategy.preview_service)):
+        for name in service_names(rollout):
             with suppress(NotFound):  # The router reports a missing Service, and continues once it exists.
                 live = {**await api.get(SERVICE, rollout.namespace, name), "kind": SERVICE.name}
                 for warning in object_warnings(rollout, declared, [live]):
@@ -178,15 +178,15 @@ def _new_service(declared: ManifestObject, rollout: Rollout, stable: str) -> Obj
 
     If `stable` is a revision, the Service selects only its pods, so that an unchecked preview gets no live traffic.
     """
-    namespace = rollout.namespace
-    metadata = declared["metadata"]
-    spec = declared["spec"]
-    if "uid" in metadata and spec.get("clusterIP") != "None":
-        spec = {key: value for key, value in spec.items() if key not in ("clusterIP", "clusterIPs")}
+    metadata, spec = creatable_fields(declared)
     if stable:
         spec = {**spec, "selector": {**(spec.get("selector") or labels_of(rollout.template)), HASH_LABEL: stable}}
-    kept = {key: metadata[key] for key in ("name", "labels", "annotations") if key in metadata}
-    return {"apiVersion": "v1", "kind": "Service", "metadata": {**kept, "namespace": namespace}, "spec": spec}
+    return {
+        "apiVersion": "v1",
+        "kind": "Service",
+        "metadata": {**metadata, "namespace": rollout.namespace},
+        "spec": spec,
+    }
 
 
 class ClusterRollout(RolloutHandle):

@@ -2,7 +2,7 @@
 
 job             `ReleaseJob` applies the rollout, runs the caller's check, and aborts if it is stopped
 outcome         what an observation means for the job: released, refused, superseded and so on
-evidence        what a job has observed, and the report that follows from it
+evidence        collects the job's observations, and builds the report
 report          `ReleaseReport`
 check           calls the caller's check
 end_condition   when a command that follows a release can exit

@@ -86,7 +86,7 @@ class EndCondition(Protocol):
     """Decides from each observation whether a wait is over. `Goal` and `ReleaseJob` implement it."""
 
     def ending(self, state: RolloutState) -> Ending:
-        """Return the exit code and its reason, or an `Ending` without a code if the wait must go on."""
+        """Return the exit code and its reason. The code is None if the caller must keep waiting."""
 
 
 def ending_of(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapshot, now: datetime) -> Ending:

@@ -1,4 +1,4 @@
-"""What a job has learned about its release, and the report that follows from it."""
+"""Collects a job's observations and check result, and builds its report from them."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.outcome import (
     CHECK_FAILED,
+    ROLLBACK_INCOMPLETE,
     STALLED,
     SUPERSEDED,
     JobOutcome,
@@ -155,8 +156,7 @@ class JobEvidence:
             traffic = traffic_text(observation.snapshot)
             if is_rolling_back(self.revision, record):
                 why = f"the rollback has not finished: {traffic}; {record.phase.message}"
-                code = Exit.DEGRADED if self.stopped in (None, Exit.TIMED_OUT) else self.stopped
-                return JobOutcome(ReleaseResult.LATE, "rollback_incomplete", why, code or Exit.DEGRADED)
+                return rollback_incomplete(why, self.stopped)
             message = f": {record.phase.message}" if record.phase.message else ""
             status = f"the rollout is {type(record.phase).__name__}{message}; {traffic}"
             if not self.applied:
@@ -223,3 +223,9 @@ class JobEvidence:
 def stop_reason(code: Exit) -> str:
     """Return the report's reason for a job that was stopped with this exit code."""
     return "timed_out" if code is Exit.TIMED_OUT else "cancelled"
+
+
+def rollback_incomplete(why: str, stopped: Exit | None) -> JobOutcome:
+    """Return the outcome of a job that ends during a rollback. The failure takes precedence over a timeout."""
+    code = Exit.DEGRADED if stopped is None or stopped is Exit.TIMED_OUT else stopped
+    return JobOutcome(ReleaseResult.LATE, ROLLBACK_INCOMPLETE, why, code)

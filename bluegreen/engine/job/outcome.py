@@ -17,6 +17,7 @@ from bluegreen.views.rollout import waits_for_replicas
 
 SUPERSEDED: Final = "superseded"
 STALLED: Final = "stalled"
+ROLLBACK_INCOMPLETE: Final = "rollback_incomplete"
 CHECK_FAILED: Final = "check_failed"
 
 

@@ -66,7 +66,7 @@ class ReleaseReport:
     finished_at: datetime | None = field(default=None, kw_only=True, eq=False, repr=False)
     """When the call ended."""
     _outline: Outline | None = field(default=None, kw_only=True, eq=False, repr=False)
-    """What `write` renders. Unlike the rollout, it holds no secrets and no code, so a report can be pickled."""
+    """The input of `write`. Unlike the rollout, it holds no secrets and no code, so a report can be pickled."""
 
     @exit_code.default
     def _exit_code_of_result(self) -> int:
