@@ -87,6 +87,9 @@ async def dead_webhook(
         yield calls
     finally:
         await api.delete(WEBHOOKS, "", namespace)
+        # Stop accepting, and let the last accepted connections reach `calls`. Otherwise their sockets would leak.
+        asyncio.get_running_loop().remove_reader(server.sockets[0].fileno())
+        await asyncio.sleep(0.2)
         server.close()
         for call in calls:
             call.transport.abort()

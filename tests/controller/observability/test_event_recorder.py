@@ -3,7 +3,7 @@
 import asyncio
 import logging
 from collections.abc import AsyncGenerator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing
 from pathlib import Path
 from typing import Any
 
@@ -106,14 +106,15 @@ async def reached(cluster: Cluster, folder: Path) -> AsyncGenerator[tuple[Api, a
     async def passed(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         if not works.is_set():
             return writer.close()
-        server_reader, server_writer = await asyncio.open_connection("127.0.0.1", PORT)
 
         async def pump(source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> None:
-            while data := await source.read(65536):
-                sink.write(data)
-            sink.close()
+            with closing(sink):
+                while data := await source.read(65536):
+                    sink.write(data)
 
-        await asyncio.gather(pump(reader, server_writer), pump(server_reader, writer), return_exceptions=True)
+        with closing(writer):
+            server_reader, server_writer = await asyncio.open_connection("127.0.0.1", PORT)
+            await asyncio.gather(pump(reader, server_writer), pump(server_reader, writer), return_exceptions=True)
 
     async with await asyncio.start_server(passed, "127.0.0.1", 0) as listening:
         port = listening.sockets[0].getsockname()[1]
