@@ -140,8 +140,8 @@ async def _many(connection: Connection) -> None:
 
     bare_s = await _time_concurrently(writes(name) for name in names)
     print(f"  the same number of bare writes: {bare_s:.1f} s ({engine_s / bare_s:.1f} x)")
-    await create_deployments(connection.api, "builtin", names)
-    deployments_s = await update_deployments(connection.api, "builtin", names, "v2")
+    await create_deployments(connection.api, {"builtin": names})
+    deployments_s = await update_deployments(connection.api, {"builtin": names}, "v2")
     print(f"  {MANY} Deployments with maxSurge 100%: {deployments_s:.1f} s ({engine_s / deployments_s:.1f} x)")
 
 

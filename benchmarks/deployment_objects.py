@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from functools import partial
 from typing import Any, Final
 
@@ -19,25 +19,30 @@ CLEANUP_S: Final = 5.0
 """Seconds to wait after an update, so that old pods terminate and Events are written before the next measurement."""
 
 
-async def create_deployments(api: Api, namespace: str, names: Collection[str]) -> None:
-    """Create a Deployment and a Service for each name, and wait until all pods are available."""
+async def create_deployments(api: Api, names: Mapping[str, Collection[str]]) -> None:
+    """Create a Deployment and a Service for each name in each namespace, and wait until all pods are available."""
 
-    async def create(name: str) -> None:
+    async def create(namespace: str, name: str) -> None:
         await create_service(api, namespace, name, app=name)
         body = {"metadata": {"name": name}, "spec": {**workload_spec(name, "v1"), "strategy": SURGE}}
         await with_retries(partial(api.create, DEPLOYMENT, namespace, body))
 
-    await run_limited(map(create, names))
-    await wait_until_all(api, DEPLOYMENT, namespace, _is_updated)
+    await run_limited(create(namespace, name) for namespace in names for name in names[namespace])
+    for namespace in names:
+        await wait_until_all(api, DEPLOYMENT, namespace, _is_updated)
     await asyncio.sleep(CLEANUP_S)
 
 
-async def update_deployments(api: Api, namespace: str, names: Collection[str], version: str) -> float:
+async def update_deployments(api: Api, names: Mapping[str, Collection[str]], version: str) -> float:
     """Set a new image in all Deployments, and return the seconds until all their pods are replaced."""
     began = time.monotonic()
-    patch = partial(api.patch, DEPLOYMENT, namespace)
-    await run_limited(with_retries(partial(patch, name, {"spec": workload_spec(name, version)})) for name in names)
-    await wait_until_all(api, DEPLOYMENT, namespace, _is_updated)
+    await run_limited(
+        with_retries(partial(api.patch, DEPLOYMENT, namespace, name, {"spec": workload_spec(name, version)}))
+        for namespace in names
+        for name in names[namespace]
+    )
+    for namespace in names:
+        await wait_until_all(api, DEPLOYMENT, namespace, _is_updated)
     took_s = time.monotonic() - began
     await asyncio.sleep(CLEANUP_S)
     return took_s

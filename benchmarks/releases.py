@@ -2,6 +2,8 @@
 
 python -m benchmarks releases
 python -m benchmarks.releases 100 300 1000 3000     only bluegreen's controller, with each number of releases
+
+`-v` also prints progress and the number of requests of each kind.
 """
 
 from __future__ import annotations
@@ -13,7 +15,7 @@ import statistics
 import sys
 import time
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import AbstractAsyncContextManager, ExitStack, contextmanager, suppress
 from datetime import datetime
 from pathlib import Path
@@ -27,6 +29,7 @@ from benchmarks.deployment_objects import create_deployments, update_deployments
 from benchmarks.programs import CONTROLLER_USER, Program, argo, bluegreen
 from benchmarks.rollout_objects import PROMOTIONS, all_reach, deploy, promotions, release
 from bluegreen.backends import kubernetes
+from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.controller.install import bluegreen_crds
 from tests.cluster.cluster import READS
 from tests.cluster.control_plane import ControlPlane, control_plane
@@ -35,6 +38,9 @@ from tests.cluster.process import Processes
 from tests.cluster.programs import Missing, find
 
 CONCURRENT_RELEASES: Final = 300
+PER_NAMESPACE: Final = 300
+"""The most workloads in one namespace. Kubernetes matches each pod against every Service of its namespace, so in a
+single namespace that quadratic cost would hide the controller's."""
 ROUNDS: Final = 3
 """The number of rounds for the table, which shows medians because rounds differ by 10% or more."""
 QUIET_S: Final = 10.0
@@ -87,14 +93,19 @@ class Figures:
         )
 
 
-async def _quiet(cluster: ControlPlane, namespace: str) -> Counter[tuple[str, str]]:
-    """Wait until the controller stops sending requests for a namespace, and return the counts of its requests."""
+async def _quiet(cluster: ControlPlane, prefix: str) -> Counter[tuple[str, str]]:
+    """Wait until the controller stops sending requests for the namespaces with this prefix, and count its requests."""
     with (cluster.folder / "audit.log").open() as log:
         log.seek(0, os.SEEK_END)
         await asyncio.sleep(QUIET_S)
-        while any(f'"username":"{CONTROLLER_USER}"' in line and namespace in line for line in log.readlines()):
+        while any(f'"username":"{CONTROLLER_USER}"' in line and prefix in line for line in log.readlines()):
             await asyncio.sleep(QUIET_S)
-    return cluster.asked(CONTROLLER_USER, namespace)
+    return Counter(
+        (event["verb"], event["objectRef"]["resource"])
+        for event in cluster.audited()
+        if event["user"]["username"] == CONTROLLER_USER
+        and event.get("objectRef", {}).get("namespace", "").startswith(prefix)
+    )
 
 
 def _promote_calls(cluster: ControlPlane, namespace: str) -> dict[str, float]:
@@ -133,33 +144,53 @@ def _cluster_cpu_s(cluster: ControlPlane) -> Counter[str]:
     return Counter({name: Program(cluster.processes.pid(name)).cpu_s() for name in CLUSTER_PROCESSES})
 
 
-async def _measure(cluster: ControlPlane, start: _Start, number: int, rounds: int) -> Figures:
+def _names_by_namespace(prefix: str, number: int) -> dict[str, list[str]]:
     names = [f"shop-{index}" for index in range(number)]
+    return {f"{prefix}-{first}": names[first : first + PER_NAMESPACE] for first in range(0, number, PER_NAMESPACE)}
+
+
+async def _all_healthy(api: Api, namespaces: Iterable[str]) -> None:
+    for namespace in namespaces:
+        await all_reach(api, namespace, "Healthy")
+
+
+def _progress(step: str) -> None:
+    if "-v" in sys.argv:
+        print(f"  {time.strftime('%X')} {step}", file=sys.stderr, flush=True)
+
+
+async def _measure(cluster: ControlPlane, start: _Start, number: int, rounds: int) -> Figures:
     versions = [f"v{version}" for version in range(2, 2 + rounds)]
     run = uuid4().hex[:6]
     took_s = list[float]()
     requests = Counter[tuple[str, str]]()
-    many, builtin, idle = namespaces = f"many-{run}", f"builtin-{run}", f"idle-{run}"
-    for namespace in namespaces:
+    many, idle = f"many-{run}", f"idle-{run}"
+    rollouts, deployments = _names_by_namespace(many, number), _names_by_namespace(f"builtin-{run}", number)
+    for namespace in (*rollouts, *deployments, idle):
         cluster.ask("POST", "/api/v1/namespaces", json.dumps({"metadata": {"name": namespace}}))
     async with kubernetes.connection(kubeconfig=str(cluster.kubeconfig_of("outsider")), qps=5000) as connection:
         api = connection.api
-        await create_deployments(api, builtin, names)
+        _progress("creating Deployments")
+        await create_deployments(api, deployments)
+        _progress("updating Deployments")
         cpu_before = _cluster_cpu_s(cluster)
-        deployments_s = [await update_deployments(api, builtin, names, version) for version in versions]
+        deployments_s = [await update_deployments(api, deployments, version) for version in versions]
         deployments_cpu_s = _cluster_cpu_s(cluster) - cpu_before
         async with start(cluster) as program:
+            _progress("timing promotions")
             promoted = await promotions(api, idle)
             calls = _promote_calls(cluster, idle)
-            await run_limited(deploy(api, many, name) for name in names)
-            await all_reach(api, many, "Healthy")
+            _progress("creating Rollouts")
+            await run_limited(deploy(api, space, name) for space in rollouts for name in rollouts[space])
+            await _all_healthy(api, rollouts)
             before = await _quiet(cluster, many)
             cpu_s = program.cpu_s()
             cpu_before = _cluster_cpu_s(cluster)
             for version in versions:
+                _progress(f"releasing {version}")
                 began = time.monotonic()
-                await run_limited(release(api, many, name, version) for name in names)
-                await all_reach(api, many, "Healthy")
+                await run_limited(release(api, space, name, version) for space in rollouts for name in rollouts[space])
+                await _all_healthy(api, rollouts)
                 took_s.append(time.monotonic() - began)
                 requests = await _quiet(cluster, many) - before
             cpu_s = program.cpu_s() - cpu_s
