@@ -53,6 +53,20 @@ async def taken_over(world: World, name: str) -> None:
     await world.until(ROLLOUT, holds, f"bluegreen manages {name}")
 
 
+async def handed_back(world: World, name: str) -> None:
+    """Wait until Argo's controller has observed a harmless change of the Rollout.
+
+    Scaling would show that too, but Argo forgets a promotion that arrives while the new pods are starting.
+    """
+    changed = await world.api.patch(ROLLOUT, world.namespace, name, {"spec": {"revisionHistoryLimit": 7}})
+    generation = str(changed["metadata"]["generation"])
+
+    def holds(found: Any) -> bool:
+        return bool(found[name]["status"]["observedGeneration"] == generation and written_by_argo(found[name]))
+
+    await world.until(ROLLOUT, holds, f"Argo manages {name}")
+
+
 async def scaled_by_argo(world: World, name: str, replicas: int) -> bool:
     """Scale a Rollout, and return True if Argo's controller carried that out."""
     await world.api.patch(ROLLOUT, world.namespace, name, {"spec": {"replicas": replicas}})
@@ -101,9 +115,10 @@ async def test_a_rollout_moves_over_and_back_under_load_while_argo_keeps_the_oth
             await release(api, namespace, 3)
             third = await becomes(api, namespace, "Paused", second)
             await move(world, "shop", None)
-            assert await scaled_by_argo(world, "shop", 2)
+            await handed_back(world, "shop")
             assert await traffic.reaches(second)
             await becomes(api, namespace, "Paused", second)
             await promote(world, second)
             await shop.eventually(partial(traffic.reaches, third))
+            assert await scaled_by_argo(world, "shop", 2)
         assert traffic.failed == []

@@ -105,10 +105,14 @@ async def test_a_preview_that_shows_nothing_is_answered_by_nobody_and_live_traff
     front: Shop, caches: Informers
 ) -> None:
     await front.open()
-    router = IstioRouter(front.api, caches, front.layer(SUBSETS, 0.5))
+    router = IstioRouter(front.api, caches, front.layer(SUBSETS, SETTLE_S))
     async with shop.answering(front.api, front.namespace, A, B):
         await router.prepare([Target(A), Target(B)])
         await point(router, Slot.ACTIVE, A)
+        # The initial routes reach both revisions, so an answer from B alone does not show that Envoy has the new ones.
+        assert await front.answers(Slot.PREVIEW, A) == A
+        await point(router, Slot.PREVIEW, NOTHING)
+        assert await front.answers(Slot.PREVIEW, NOTHING) is None
         await point(router, Slot.PREVIEW, B)
         assert await front.answers(Slot.PREVIEW, B) == B
         async with load(front.url) as traffic:
