@@ -61,6 +61,21 @@ class Measurement:
 
 
 @frozen
+class SequentialScore:
+    """What a sequential test keeps between measurements: its `score`, and the totals of `errors` and `requests`.
+
+    A measurement with many requests has a weight below 1. `weighted_requests` is the sum of weight times requests, and
+    `squared_weights` is the same with each weight squared. They show whether there were enough requests to pass.
+    """
+
+    score: float = 0.0
+    errors: float = 0.0
+    requests: float = 0.0
+    weighted_requests: float = 0.0
+    squared_weights: float = 0.0
+
+
+@frozen
 class MetricResult:
     """The accumulated result of one metric in an analysis run.
 
@@ -72,6 +87,7 @@ class MetricResult:
     - `measurements`: the newest measurements, up to the metric's retention limit.
     - `preview`, `active`: the newest values of a metric that compares the two revisions.
     - `half`: for such a metric, the measurement of one revision while that of the other is still running.
+    - `sequential`: the state of the metric's sequential test, once a measurement has had requests.
     """
 
     name: str
@@ -96,6 +112,7 @@ class MetricResult:
     preview: tuple[float, ...] = ()
     active: tuple[float, ...] = ()
     half: tuple[Outcome, ...] = ()
+    sequential: SequentialScore | None = None
 
     def stopped(self, phase: AnalysisPhase) -> MetricResult:
         """Return this metric's final result, now that its analysis run has ended with the status `phase`.

@@ -6,8 +6,9 @@ import re
 from collections.abc import Mapping
 from typing import assert_never
 
-from attrs import frozen
+from attrs import evolve, frozen
 
+from bluegreen.core.analysis.counts import Counts, counts_of
 from bluegreen.core.conditions import ConditionError, Fault, Program, compiled
 from bluegreen.core.json_values import brief, decoded, not_finite
 from bluegreen.core.runs import AnalysisPhase, ResultKind
@@ -28,6 +29,7 @@ class Judged:
     - `skipped`: it counts as neither a success nor a failure.
     - `sample`: the query returned data, so it counts towards the metric's minimum number of samples.
     - `awaited`: there was no data yet. Like an error, it is not counted and is retried.
+    - `counts`: the errors and requests to add to the metric's sequential test, if it has one.
     """
 
     phase: AnalysisPhase
@@ -36,6 +38,7 @@ class Judged:
     skipped: bool = False
     sample: bool = False
     awaited: bool = False
+    counts: Counts | None = None
 
 
 def judge(metric: Metric, outcome: Outcome) -> Judged:
@@ -51,7 +54,28 @@ def judge(metric: Metric, outcome: Outcome) -> Judged:
     A condition that cannot be evaluated gives an error. NaN or infinity succeeds only if a condition tests for it
     explicitly. If the query returns several time series but the conditions read only `result[0]`, each series is
     evaluated, and all must give the same verdict.
+
+    For a metric with a sequential test, a measurement without requests has no data. The test itself depends on earlier
+    measurements, so it is not part of this verdict.
     """
+    if metric.sequential_test is None or outcome.error or outcome.no_data or _is_empty(outcome.value):
+        return _judge_value(metric, outcome)
+    try:
+        counts = counts_of(outcome.value)
+    except ValueError as error:
+        return Judged(AnalysisPhase.ERROR, ResultKind.ERROR, str(error))
+    if not counts.requests:
+        return _judge_value(metric, evolve(outcome, no_data=True))
+    summary = f"{counts.errors:.6g} errors in {counts.requests:.10g} requests"
+    if not (metric.success_condition or metric.failure_condition):
+        return Judged(AnalysisPhase.SUCCESSFUL, ResultKind.VALUE, summary, sample=True, counts=counts)
+    judged = _judge_value(metric, outcome)
+    if judged.phase is AnalysisPhase.ERROR:
+        return judged
+    return evolve(judged, why=f"{judged.why}; {summary}", counts=counts)
+
+
+def _judge_value(metric: Metric, outcome: Outcome) -> Judged:
     if outcome.error:
         return Judged(AnalysisPhase.ERROR, ResultKind.ERROR, outcome.error)
     try:

@@ -21,6 +21,8 @@ ERROR_BACKOFF_MAX_S = 60.0
 """Maximum backoff after consecutive measurement errors, in seconds."""
 PREVIEW = "preview"
 ACTIVE = "active"
+_LATER_FIELDS = frozenset({"sequential_test"})
+"""Fields that released versions lack. They are hashed only if set, so that an upgrade restarts no running analysis."""
 
 
 @frozen
@@ -43,7 +45,8 @@ class Progress:
 
 def definition_of(analysis: Analysis) -> str:
     """Return a hash of the analysis's configuration, used to detect that it was edited after a run started."""
-    text = json.dumps(asdict(analysis), sort_keys=True, default=str)
+    fields = asdict(analysis, filter=lambda attribute, value: value is not None or attribute.name not in _LATER_FIELDS)
+    text = json.dumps(fields, sort_keys=True, default=str)
     return hashlib.sha256(text.encode()).hexdigest()[:16]
 
 

@@ -9,11 +9,12 @@ from attrs import evolve
 
 from bluegreen.core.analysis.comparison import SAMPLES_MAX, compare
 from bluegreen.core.analysis.measurement import Judged, judge, numbers
+from bluegreen.core.analysis.sequential import MEASUREMENTS_TO_FAIL, Cusum
 from bluegreen.core.json_values import printable, truncated
 from bluegreen.core.record import elapsed
-from bluegreen.core.runs import AnalysisPhase, Measurement, MetricResult, ResultKind
+from bluegreen.core.runs import AnalysisPhase, Measurement, MetricResult, ResultKind, SequentialScore
 from bluegreen.core.snapshot import Outcome
-from bluegreen.core.spec import Metric
+from bluegreen.core.spec import Metric, SequentialTest
 
 _WORST = (AnalysisPhase.FAILED, AnalysisPhase.ERROR, AnalysisPhase.INCONCLUSIVE)
 """The phases that are worse than Successful, worst first. Argo uses this order to combine the metrics of a run."""
@@ -25,8 +26,10 @@ def add_measurement(metric: Metric, result: MetricResult, outcome: Outcome) -> M
     If further measurements cannot change the metric's verdict, the verdict is set too.
     """
     judged = judge(metric, outcome)
-    why = printable(judged.why).strip()  # text from an external service ends up on terminals
+    unmet_condition = judged.phase is AnalysisPhase.FAILED and judged.came is ResultKind.VALUE  # starts with a verb
     result = _with_samples(metric, result, outcome, judged)
+    result, judged = _with_score(metric, result, judged)
+    why = printable(judged.why).strip()  # text from an external service ends up on terminals
     phase = judged.phase
     error = judged.phase is AnalysisPhase.ERROR
     skipped = judged.skipped
@@ -42,7 +45,6 @@ def add_measurement(metric: Metric, result: MetricResult, outcome: Outcome) -> M
         truncated(outcome.labels),
         skipped,
     )
-    unmet_condition = phase is AnalysisPhase.FAILED and judged.came is ResultKind.VALUE  # `why` starts with a verb
     result = evolve(
         result,
         phase=AnalysisPhase.RUNNING,
@@ -87,11 +89,23 @@ def _with_samples(metric: Metric, result: MetricResult, outcome: Outcome, judged
     )
 
 
+def _with_score(metric: Metric, result: MetricResult, judged: Judged) -> tuple[MetricResult, Judged]:
+    """Add a measurement's counts to the metric's sequential test. The measurement that reaches the limit has failed."""
+    if metric.sequential_test is None or judged.counts is None:
+        return result, judged
+    cusum = Cusum.of(metric.sequential_test, metric.wanted)
+    score = cusum.added(result.sequential, judged.counts)
+    phase = AnalysisPhase.FAILED if cusum.fails(score) else judged.phase
+    why = f"{judged.why} (score {score.score:.1f}, limit {cusum.limit:.1f})"
+    return evolve(result, sequential=score), evolve(judged, phase=phase, why=why)
+
+
 def settled(metric: Metric, result: MetricResult) -> MetricResult:
     """Return the metric's `result` with its final verdict set, or unchanged if more measurements are needed.
 
     The metric ends early if it exceeds its error limit, its inconclusive limit or its failure limit. The limits are
-    checked in that order, as in Argo. The metric also ends early once it has enough consecutive successes.
+    checked in that order, as in Argo. The metric also ends early once it has enough consecutive successes. A
+    sequential test fails the metric whatever the failure limit is, and never passes it early.
 
     Unless the metric sets `on_no_data`, an empty result is retried. The metric is inconclusive once it has had more
     empty results in a row than its consecutive error limit allows.
@@ -100,6 +114,10 @@ def settled(metric: Metric, result: MetricResult) -> MetricResult:
     returned data. It is successful only if a measurement that returned data succeeded.
     """
     why = result.message
+    test = metric.sequential_test
+    if test and result.sequential and Cusum.of(test, metric.wanted).fails(result.sequential):
+        finding = f"the sequential test finds an error rate above the acceptable {_percent(test.acceptable_rate)}"
+        return _finished(result, AnalysisPhase.FAILED, f"{why}: {finding}")
     if result.consecutive_error > metric.consecutive_error_limit:
         return _finished(result, AnalysisPhase.ERROR, f"{why} ({_ordinal(result.consecutive_error)} error in a row)")
     if result.error_since and result.last_finished_at and result.consecutive_error > 1:
@@ -119,8 +137,8 @@ def settled(metric: Metric, result: MetricResult) -> MetricResult:
     if 0 <= metric.failure_limit < result.failed:
         failures = f"{result.failed} failure{'s' * (result.failed > 1)}, limit {metric.failure_limit}"
         return _finished(result, AnalysisPhase.FAILED, f"{why} ({failures})")
-    streak = metric.consecutive_success_limit
-    if 0 < streak <= result.consecutive_success and _has_enough_evidence(metric, result) and metric.comparison is None:
+    streak = 0 if metric.comparison or test else metric.consecutive_success_limit
+    if 0 < streak <= result.consecutive_success and _has_enough_evidence(metric, result):
         return _finished(result, AnalysisPhase.SUCCESSFUL, f"{why}, {_ordinal(streak)} success in a row")
     return _final_verdict(metric, result) if result.count >= metric.wanted else result
 
@@ -145,7 +163,29 @@ def _final_verdict(metric: Metric, result: MetricResult) -> MetricResult:
     if metric.comparison is not None:
         compared = compare(result.preview, result.active, metric.comparison)
         return _finished(result, compared.phase, f"{name}: {compared.why}")
+    if metric.sequential_test is not None:
+        return _sequential_verdict(metric, metric.sequential_test, result)
     return _finished(result, AnalysisPhase.SUCCESSFUL, f"{name}: {result.successful} {total} successful")
+
+
+def _sequential_verdict(metric: Metric, test: SequentialTest, result: MetricResult) -> MetricResult:
+    """Return the verdict of a sequential test that never reached its limit. It passes only with enough requests."""
+    cusum = Cusum.of(test, metric.wanted)
+    score = result.sequential or SequentialScore()
+    totals = f"metric {metric.name}: {score.errors:.6g} errors in {score.requests:.10g} requests"
+    if cusum.has_enough_requests(score):
+        return _finished(result, AnalysisPhase.SUCCESSFUL, f"{totals} pass the sequential test")
+    each = cusum.requests_needed(metric.wanted)
+    needed = f"{each} requests in each of its {metric.wanted}" if each else f"more than {MEASUREMENTS_TO_FAIL}"
+    why = (
+        f"{totals} are too few to rule out an error rate of {_percent(test.unacceptable_rate)}: "
+        f"the sequential test needs {needed} measurements"
+    )
+    return _finished(result, AnalysisPhase.INCONCLUSIVE, why)
+
+
+def _percent(rate: float) -> str:
+    return f"{rate * 100:.4g}%"
 
 
 def _has_enough_evidence(metric: Metric, result: MetricResult) -> bool:

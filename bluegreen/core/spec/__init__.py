@@ -16,6 +16,7 @@ from bluegreen.core.spec.analysis import (
     OnNoData,
     PodTemplateHash,
     SecretKeyRef,
+    SequentialTest,
 )
 from bluegreen.core.spec.check import problems
 from bluegreen.core.spec.policy import (
@@ -71,6 +72,7 @@ __all__ = [
     "RouterSpec",
     "ScaleDown",
     "SecretKeyRef",
+    "SequentialTest",
     "Service",
     "ServicePort",
     "WorkloadRef",

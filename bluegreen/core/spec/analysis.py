@@ -43,6 +43,20 @@ class Comparison:
 
 
 @frozen
+class SequentialTest:
+    """A sequential test that judges a metric by its numbers of errors and requests, instead of by a threshold.
+
+    All three rates are fractions: 0.01 means 1%. A build with the `unacceptable_rate` of errors is rolled back. A build
+    with the `acceptable_rate` is rolled back in at most `false_alarm_rate` of the analyses, if its errors are
+    independent.
+    """
+
+    acceptable_rate: float = field(converter=float)
+    unacceptable_rate: float = field(converter=float)
+    false_alarm_rate: float = field(default=0.01, converter=float)
+
+
+@frozen
 class SecretKeyRef:
     """A reference to one key of a Secret. The value is read on demand, and is never stored or displayed."""
 
@@ -91,6 +105,7 @@ class Metric:
       Otherwise the metric waits for data up to `consecutive_error_limit` times in a row, and is then inconclusive.
     - `min_samples`: the number of real values required. None means 1, or 0 if `on_no_data` is `pass`.
     - `comparison`: a statistical comparison with the active revision.
+    - `sequential_test`: a test of the result's `errors` and `requests`. Conditions, if there are any, apply as well.
     - `timeout_seconds`: the timeout for one measurement.
     - `error_backoff_seconds`: the delay after the first error. It doubles with each consecutive error.
     - `error_total_seconds`: retries stop after this long with only errors.
@@ -116,6 +131,7 @@ class Metric:
     timeout_seconds: float = field(default=30.0, converter=float)
     error_backoff_seconds: float = field(default=10.0, converter=float)
     error_total_seconds: float = field(default=300.0, converter=float)
+    sequential_test: SequentialTest | None = None
 
     @property
     def wanted(self) -> int:

@@ -114,7 +114,7 @@ def metric(at: Field, template: str, substitution: Substitution, settings: Setti
     if "timeoutSeconds" not in overrides:
         result = evolve(result, timeout_seconds=max(result.timeout_seconds, provider_query.takes_s + _MARGIN_S))
     if provider_query.success_condition and not (
-        result.success_condition or result.failure_condition or result.comparison
+        result.success_condition or result.failure_condition or result.comparison or result.sequential_test
     ):
         result = evolve(
             result,

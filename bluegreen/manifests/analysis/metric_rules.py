@@ -11,8 +11,8 @@ from typing import Any
 from attrs import evolve, frozen
 
 from bluegreen.core.conditions.functions import compile_pattern
-from bluegreen.core.spec import Comparison, Direction, Metric, OnNoData, PolicySource
-from bluegreen.manifests.schema.fields import Field, Reader, fields, items, mapping
+from bluegreen.core.spec import Comparison, Direction, Metric, OnNoData, PolicySource, SequentialTest
+from bluegreen.manifests.schema.fields import Field, Reader, fields, items, mapping, snake_case
 from bluegreen.manifests.schema.readers import choice, fractional_seconds, integer, text
 from bluegreen.manifests.syntax.problems import shortened
 
@@ -197,9 +197,18 @@ def _comparison(at: Field) -> Comparison:
     return Comparison(**fields(at, {"direction": choice(Direction), "tolerance": _fraction, "confidence": _fraction}))
 
 
+def _sequential_test(at: Field) -> SequentialTest:
+    required = {
+        "acceptableRate": ("a sequential test needs the error rate of a good build", "for example, 0.01 for 1%"),
+        "unacceptableRate": ("a sequential test needs the error rate to detect", "for example, 0.05 for 5%"),
+    }
+    rates = fields(at, dict.fromkeys((*required, "falseAlarmRate"), _fraction), required)
+    return SequentialTest(**{snake_case(key): rate for key, rate in rates.items()})
+
+
 def _fraction(at: Field) -> float:
     if isinstance(at.value, bool) or not isinstance(at.value, int | float):
-        remedy = "write a fraction: 0.25 means 25%" if at.path[-1] == "tolerance" else "a typical value is 0.98"
+        remedy = "a typical value is 0.98" if at.path[-1] == "confidence" else "write a fraction: 0.25 means 25%"
         at.type_error("a number", remedy)
     return float(at.value)
 
@@ -208,6 +217,7 @@ SETTINGS: Mapping[str, Reader] = {
     "onNoData": choice(OnNoData),
     "minSamples": integer,
     "comparison": _comparison,
+    "sequentialTest": _sequential_test,
     **dict.fromkeys(("timeoutSeconds", "errorBackoffSeconds", "errorTotalSeconds"), fractional_seconds),
 }
 NO_DATA_RULES: Mapping[str, Reader] = {key: SETTINGS[key] for key in ("onNoData", "minSamples")}

@@ -78,7 +78,11 @@ def _warn_conditions(entry: ResolvedMetric) -> None:
             if target.value is not None:
                 message = "the condition does not depend on the measured result"
                 target.warn(message, "use the variable `result` in the condition", rule="nothing-judged")
-    if not metric.success_condition and not metric.failure_condition and metric.comparison is None:
+    if (
+        not metric.success_condition
+        and not metric.failure_condition
+        and not (metric.comparison or metric.sequential_test)
+    ):
         message = "the metric has no conditions, so every measurement succeeds"
         entry.at.child("name").warn(message, "add a successCondition or a failureCondition", rule="nothing-judged")
 

@@ -87,6 +87,11 @@ _COMPARISON: Final = {
     "tolerance": number("How much worse the new revision may be, as a fraction of the median. Default: 0.25."),
     "confidence": number("The statistical confidence that is required to fail the metric. Default: 0.98."),
 }
+_SEQUENTIAL_TEST: Final = {
+    "acceptableRate": number("The error rate of a good build, as a fraction: 0.01 means 1%."),
+    "unacceptableRate": number("The error rate that must fail the metric, as a fraction."),
+    "falseAlarmRate": number("The share of good builds that may fail, if errors are independent. Default: 0.01."),
+}
 _METRIC_SETTINGS: Final = {
     "onNoData": one_of("How to count a measurement without data.", OnNoData),
     "minSamples": integer("The number of measurements that must return data. Default: 1, or 0 with onNoData: pass."),
@@ -94,6 +99,7 @@ _METRIC_SETTINGS: Final = {
     "errorBackoffSeconds": number("The delay after a provider error, which doubles with each error. Default: 10."),
     "errorTotalSeconds": number("Retries stop after this many seconds of provider errors. Default: 300."),
     "comparison": object_of("Measures the new and the active revision, and compares the results.", _COMPARISON),
+    "sequentialTest": object_of("Judges the numbers of errors and requests, instead of a threshold.", _SEQUENTIAL_TEST),
 }
 _LOCAL: Final = {
     "command": list_of("The command that starts a replica, if the container has no command.", string()),

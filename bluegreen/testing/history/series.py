@@ -1,0 +1,40 @@
+"""The recorded values of one metric."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from attrs import field, frozen
+
+
+@frozen
+class TimeSeries:
+    """The samples of one time series.
+
+    - `name`: the CSV column's heading, or the series' labels as text.
+    - `times`: seconds since the epoch, strictly increasing. A gap has no entry.
+    - `values`: one for each time. NaN and infinity are kept.
+    - `labels`: the series' labels in Prometheus.
+    - `query`: which of the metric's named queries returned the series, or "" if the metric has one query.
+    """
+
+    name: str
+    times: Sequence[float] = field(repr=False)
+    values: Sequence[float] = field(repr=False)
+    labels: Mapping[str, str] = field(factory=dict[str, str])
+    query: str = ""
+
+
+@frozen
+class MetricHistory:
+    """The recorded series of one metric.
+
+    - `source`: a file's path or a server's address, without secrets.
+    - `notes`: what the user should know about the data, such as repeated timestamps.
+    - `is_list`: whether the real query returns a list. None means unknown, as for a CSV file.
+    """
+
+    series: tuple[TimeSeries, ...]
+    source: str = ""
+    notes: tuple[str, ...] = ()
+    is_list: bool | None = None
