@@ -15,13 +15,15 @@ from typing import Final, TypeAlias
 from attrs import frozen
 
 from bluegreen.core.analysis.measurement import judge
+from bluegreen.core.analysis.sequential import Cusum
 from bluegreen.core.conditions import ConditionError
 from bluegreen.core.conditions.parser import parse
 from bluegreen.core.conditions.syntax_tree import Node, walk
 from bluegreen.core.runs import AnalysisPhase, ResultKind
 from bluegreen.core.snapshot import Key, Outcome
-from bluegreen.core.spec import JSON, Direction, Metric, RevisionId
+from bluegreen.core.spec import JSON, Direction, Metric, RevisionId, SequentialTest
 from bluegreen.testing.simulator.metric_series import BAD, GOOD
+from bluegreen.testing.simulator.result_shapes import as_result
 
 Path: TypeAlias = tuple[str | int, ...]
 
@@ -56,9 +58,35 @@ class SampleResults:
 
 
 def sample_results_of(metric: Metric) -> SampleResults:
-    """Return a passing and a failing result for the metric. The same metric always gets the same results."""
+    """Return a passing and a failing result for the metric. The same metric always gets the same results.
+
+    For a metric with a sequential test, they are counts at the acceptable and at the unacceptable error rate, with
+    enough requests for a verdict. One such measurement does not fail, but four in a row do.
+    """
+    if metric.sequential_test is not None:
+        return _sample_counts(metric, metric.sequential_test)
     direction = metric.comparison.direction if metric.comparison else None
     return _find_samples(metric.success_condition, metric.failure_condition, metric.both, direction)
+
+
+def _sample_counts(metric: Metric, test: SequentialTest) -> SampleResults:
+    """Return example counts for a sequential test. Other fields get values that pass the metric's conditions."""
+    cusum = Cusum.of(test, metric.wanted)
+    needed = max(cusum.requests_needed(metric.wanted) or 1, math.ceil(min(cusum.cap, 1e12)))
+    passing = _find_samples(metric.success_condition, metric.failure_condition, False, None).good
+    others = passing if isinstance(passing, dict) else {}
+
+    def result(rate: float, requests: int) -> JSON:
+        counts = {"errors": rate * requests, "requests": requests}
+        if others.keys() & {"count", "success"}:
+            counts = {"count": requests, "success": 1 - rate}
+        return {**others, **as_result(metric, counts)}
+
+    round_number = 10 ** len(str(needed))
+    for rate, requests in itertools.product((test.acceptable_rate, 0.0), (round_number, round_number * 1000)):
+        if judge(metric, Outcome(_KEY, _AT, _AT, result(rate, requests))).phase is AnalysisPhase.SUCCESSFUL:
+            return SampleResults(result(rate, requests), result(test.unacceptable_rate, requests))
+    return SampleResults(None, result(test.unacceptable_rate, round_number))
 
 
 @lru_cache(maxsize=1024)
