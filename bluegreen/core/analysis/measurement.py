@@ -9,6 +9,7 @@ from typing import assert_never
 from attrs import evolve, frozen
 
 from bluegreen.core.analysis.counts import Counts, counts_of
+from bluegreen.core.analysis.job_results import overriding_verdict, without_ignored_conditions
 from bluegreen.core.conditions import ConditionError, Fault, Program, compiled
 from bluegreen.core.json_values import brief, decoded, not_finite
 from bluegreen.core.runs import AnalysisPhase, ResultKind
@@ -57,7 +58,19 @@ def judge(metric: Metric, outcome: Outcome) -> Judged:
 
     For a metric with a sequential test, a measurement without requests has no data. The test itself depends on earlier
     measurements, so it is not part of this verdict.
+
+    The outcome of a Job or a command can override the conditions. The module `job_results` has those rules.
     """
+    metric = without_ignored_conditions(metric, outcome)
+    judged = _judge_with_counts(metric, outcome)
+    if override := overriding_verdict(metric, outcome, judged.phase):
+        phase, why = override
+        counts = None if phase is AnalysisPhase.ERROR else judged.counts
+        return evolve(_judged_value(phase, ResultKind.VALUE, why), counts=counts)
+    return judged
+
+
+def _judge_with_counts(metric: Metric, outcome: Outcome) -> Judged:
     if metric.sequential_test is None or outcome.error or outcome.no_data or _is_empty(outcome.value):
         return _judge_value(metric, outcome)
     try:

@@ -45,7 +45,8 @@ class JobResult:
     """The result of a Job.
 
     `error` is empty on success, and `log` is the end of the newest pod's log. `prevented` is True if the Job could
-    not run and was stopped.
+    not run and was stopped. `exit_code` is 0 on success. Otherwise it is that of the container that failed in the
+    newest pod, or None if there is no such container.
     """
 
     started_at: datetime
@@ -53,6 +54,7 @@ class JobResult:
     error: str = ""
     prevented: bool = False
     log: str = ""
+    exit_code: int | None = None
 
 
 class JobWatcher:
@@ -154,17 +156,18 @@ class JobWatcher:
         times = job["status"].get("startTime") or job["metadata"]["creationTimestamp"], end["lastTransitionTime"]
         started_at, finished_at = (datetime.fromisoformat(timestamp) for timestamp in times)
         pod = await self._newest_pod(name)
-        container, why = _failed_container(pod) if pod else ("", "")
+        container, why, code = _failed_container(pod) if pod else ("", "", None)
         log = await self._log(pod, container) if pod else ""
         _, problem = self._stuck.get(name, (0, ""))  # not removed: a repeated call must return the same result
         if end["type"] == "Complete":
-            return JobResult(started_at, finished_at, log=log)
+            return JobResult(started_at, finished_at, log=log, exit_code=0)
         stopped = _stop_reason(job)  # Kubernetes 1.22 counts its deleted pods as failed, and gives that as the reason
         if not stopped and end.get("reason") != "DeadlineExceeded":
-            return JobResult(started_at, finished_at, why or f"{end.get('reason')}: {end.get('message')}", log=log)
+            why = why or f"{end.get('reason')}: {end.get('message')}"
+            return JobResult(started_at, finished_at, why, log=log, exit_code=code)
         limit = f"the Job did not finish within {job['spec'].get('activeDeadlineSeconds')} s (activeDeadlineSeconds)"
         why = stopped or ": ".join(filter(None, (limit, problem)))
-        return JobResult(started_at, finished_at, why, bool(stopped or problem), log)
+        return JobResult(started_at, finished_at, why, bool(stopped or problem), log, code)
 
     async def _newest_pod(self, job: str) -> Object | None:
         pods, _ = await self._api.list(POD, self._namespace, labels=f"{JOB_NAME}={job}")
@@ -225,17 +228,17 @@ def _start_problem(pod: Object) -> tuple[str, float]:
     return "", 0
 
 
-def _failed_container(pod: Object) -> tuple[str, str]:
-    """Return the name of the container that failed, and the reason. Either may be empty."""
+def _failed_container(pod: Object) -> tuple[str, str, int | None]:
+    """Return the name of the container that failed, the reason and the exit code. Each may be empty or None."""
     for container in _container_statuses(pod):
         terminated = (
             container.get("state", {}).get("terminated") or container.get("lastState", {}).get("terminated") or {}
         )
         if code := terminated.get("exitCode"):
             why = terminated.get("reason") or "Error"
-            return container["name"], f"exit code {code}" + (f" ({why})" if why != "Error" else "")
+            return container["name"], f"exit code {code}" + (f" ({why})" if why != "Error" else ""), code
     status = pod.get("status", {})
-    return "", ": ".join(filter(None, (status.get("reason"), status.get("message"))))  # evicted, for instance
+    return "", ": ".join(filter(None, (status.get("reason"), status.get("message")))), None  # evicted, for instance
 
 
 def _container_statuses(pod: Object) -> Iterator[Object]:

@@ -53,7 +53,8 @@ class JobMetric(_JobQueries):
     """A `MetricProvider` that runs a Job and returns its result.
 
     The result is a map: `job` (its name), `succeeded` and `failed` (both false if it could not run), `why` it did not
-    succeed, and `log` (the end of its newest pod's log). If the last log line is a JSON object, its fields are added.
+    succeed, `exitCode` (None if unknown), and `log` (the end of its newest pod's log). If the last log line is a JSON
+    object, its fields are added.
 
     Every measurement creates a new Job. If the measurement is cancelled, the Job is deleted. After a crash, the Job
     stops at its deadline and is deleted after its TTL. `find_run` is an optional function that looks up the
@@ -144,10 +145,13 @@ def job_in(value: JSON) -> str:
 
 
 def _result(result: JobResult, name: str) -> JSON:
+    printed = _json_at_end(result.log)
     return {
         "job": name,
         "why": result.error,
-        **{name: value for name, value in _json_at_end(result.log).items() if name not in ("job", "why")},
+        **{key: value for key, value in printed.items() if key not in ("job", "why")},
+        # A wrapper script may complete and print the exit code of its test. That code must not be replaced with 0.
+        "exitCode": result.exit_code if result.error else printed.get("exitCode", result.exit_code),
         "succeeded": not result.error,
         "failed": bool(result.error) and not result.prevented,
         "log": log_tail(result.log),
