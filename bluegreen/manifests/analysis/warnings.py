@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from bluegreen.core.conditions import compiled
 from bluegreen.core.spec import BlueGreen
 from bluegreen.core.spec.check import PRE_ANALYSIS
+from bluegreen.manifests.analysis.job_conditions import warn_of_job_conditions
 from bluegreen.manifests.analysis.metric import ResolvedMetric
 from bluegreen.manifests.analysis.provider import FUNCTION
 from bluegreen.manifests.analysis.resolution import ResolvedAnalysis
@@ -46,6 +47,7 @@ def warn_of_metrics(resolved: ResolvedAnalysis) -> None:
         _warn_function_provider(entry)
         _warn_failure_limit(entry)
         _warn_conditions(entry)
+        warn_of_job_conditions(entry)
 
 
 def _warn_all_dry_run(declared: DeclaredAnalysis, resolved: ResolvedAnalysis) -> None:
