@@ -1,37 +1,25 @@
-"""Finds example values that make a metric pass or fail, so that the simulator can fake good and bad releases.
-
-It tries candidate values against the metric's success and failure conditions.
-"""
+"""Finds example values that make a metric pass or fail, so that the simulator can fake good and bad releases."""
 
 from __future__ import annotations
 
 import itertools
 import math
-from collections.abc import Iterator, Mapping
-from datetime import UTC, datetime
 from functools import lru_cache
-from typing import Final, TypeAlias
+from typing import Final
 
 from attrs import frozen
 
+from bluegreen.core.analysis.comparison import needed
 from bluegreen.core.analysis.measurement import judge
 from bluegreen.core.analysis.sequential import Cusum
-from bluegreen.core.conditions import ConditionError
-from bluegreen.core.conditions.parser import parse
-from bluegreen.core.conditions.syntax_tree import Node, walk
-from bluegreen.core.runs import AnalysisPhase, ResultKind
-from bluegreen.core.snapshot import Key, Outcome
-from bluegreen.core.spec import JSON, Direction, Metric, RevisionId, SequentialTest
+from bluegreen.core.runs import AnalysisPhase
+from bluegreen.core.spec import JSON, Comparison, Direction, Metric, SequentialTest
 from bluegreen.testing.simulator.metric_series import BAD, GOOD
 from bluegreen.testing.simulator.result_shapes import as_result
+from bluegreen.testing.simulator.sample_search import SampleSearch, outcome_with
 
-Path: TypeAlias = tuple[str | int, ...]
-
-TRIES_MAX: Final = 4000
-"""The maximum number of candidate results to try for one metric."""
-_AT: Final = datetime(2026, 1, 1, tzinfo=UTC)
-_KEY: Final = Key(RevisionId(""), 0, "")
-_COMMON_VALUES: Final = (1.0, 0.0, 100.0, 1e6, -1.0, True, False, "")
+_RANGE_PROVIDERS: Final = ("graphite", "influxdb")
+"""The providers that return the points of a time range in one measurement."""
 
 
 @frozen
@@ -65,15 +53,16 @@ def sample_results_of(metric: Metric) -> SampleResults:
     """
     if metric.sequential_test is not None:
         return _sample_counts(metric, metric.sequential_test)
-    direction = metric.comparison.direction if metric.comparison else None
-    return _find_samples(metric.success_condition, metric.failure_condition, metric.both, direction)
+    if metric.comparison is not None:
+        return _compared_samples(metric, metric.comparison)
+    return SampleResults(*_find_samples(metric))
 
 
 def _sample_counts(metric: Metric, test: SequentialTest) -> SampleResults:
     """Return example counts for a sequential test. Other fields get values that pass the metric's conditions."""
     cusum = Cusum.of(test, metric.wanted)
-    needed = max(cusum.requests_needed(metric.wanted) or 1, math.ceil(min(cusum.cap, 1e12)))
-    passing = _find_samples(metric.success_condition, metric.failure_condition, False, None).good
+    enough = max(cusum.requests_needed(metric.wanted) or 1, math.ceil(min(cusum.cap, 1e12)))
+    passing = _find_samples(metric)[0]
     others = passing if isinstance(passing, dict) else {}
 
     def result(rate: float, requests: int) -> JSON:
@@ -82,135 +71,41 @@ def _sample_counts(metric: Metric, test: SequentialTest) -> SampleResults:
             counts = {"count": requests, "success": 1 - rate}
         return {**others, **as_result(metric, counts)}
 
-    round_number = 10 ** len(str(needed))
+    round_number = 10 ** len(str(enough))
     for rate, requests in itertools.product((test.acceptable_rate, 0.0), (round_number, round_number * 1000)):
-        if judge(metric, Outcome(_KEY, _AT, _AT, result(rate, requests))).phase is AnalysisPhase.SUCCESSFUL:
+        if judge(metric, outcome_with(result(rate, requests))).phase is AnalysisPhase.SUCCESSFUL:
             return SampleResults(result(rate, requests), result(test.unacceptable_rate, requests))
     return SampleResults(None, result(test.unacceptable_rate, round_number))
 
 
+def _compared_samples(metric: Metric, comparison: Comparison) -> SampleResults:
+    """Return example results for a comparison. In the failing one, the preview is far worse than the active side."""
+    good, bad = _find_samples(metric)
+    if metric.success_condition or metric.failure_condition:
+        samples = SampleResults(good, bad)
+    else:
+        worse = 0.0 if comparison.direction is Direction.LOWER else 100.0 * max(1.0, comparison.tolerance)
+        samples = SampleResults({"preview": 10.0, "active": 10.0}, {"preview": worse, "active": 10.0})
+    if metric.provider not in _RANGE_PROVIDERS and "rangeQuery" not in metric.query:
+        return samples
+    points = needed(comparison.confidence)
+    return SampleResults(_with_points(samples.good, points), _with_points(samples.bad, points))
+
+
+def _with_points(result: JSON, points: int) -> JSON:
+    """Repeat each revision's value, as a query over a time range would."""
+    if not isinstance(result, dict):
+        return result
+    return {side: (value if isinstance(value, list) else [value]) * points for side, value in result.items()}
+
+
+def _find_samples(metric: Metric) -> tuple[JSON, JSON]:
+    return _searched(metric.provider, metric.success_condition, metric.failure_condition, metric.both)
+
+
 @lru_cache(maxsize=1024)
-def _find_samples(success: str, failure: str, both: bool, direction: Direction | None) -> SampleResults:
-    metric = Metric("tried", "none", {}, success, failure)
-    by_phase: dict[AnalysisPhase, JSON] = {}
-    if not (success or failure):
-        return _without_conditions(both, direction)
-    for result in itertools.islice(_candidate_results((success, failure), both), TRIES_MAX):
-        measurement = judge(metric, Outcome(_KEY, _AT, _AT, result))
-        if measurement.came is ResultKind.VALUE:
-            by_phase.setdefault(measurement.phase, result)
-        if {AnalysisPhase.SUCCESSFUL, AnalysisPhase.FAILED} <= by_phase.keys():
-            break
-    return SampleResults(by_phase.get(AnalysisPhase.SUCCESSFUL), by_phase.get(AnalysisPhase.FAILED))
-
-
-def _without_conditions(both: bool, direction: Direction | None) -> SampleResults:
-    """Return example results for a metric that has no success or failure condition.
-
-    Any value passes such a metric, so there is normally no failing example. The exception is a metric that measures
-    both revisions (`both`) and compares them, where `direction` says whether higher or lower is worse. In its failing
-    example, the preview's value is far worse than the active revision's.
-    """
-    if not both:
-        return SampleResults(1.0)
-    worse = 0.0 if direction is Direction.LOWER else 100.0
-    same: JSON = {"preview": 10.0, "active": 10.0}
-    return SampleResults(same, {**same, "preview": worse} if direction else None)
-
-
-def _candidate_results(sources: tuple[str, ...], both: bool) -> Iterator[JSON]:
-    """Yield made-up metric results, among which the simulator looks for one that passes and one that fails.
-
-    `sources` are the metric's success and failure conditions. Each result has the fields that they read, with numbers
-    close to their thresholds. `both` means that the metric measures two revisions, so each result has the keys
-    `preview` and `active`.
-    """
-    nodes = [node for source in sources if source for node in _nodes(source)]
-    unique_paths = {path for node in nodes if (path := _result_path(node)) is not None}
-    paths: list[Path] = sorted(unique_paths, key=str)
-    leaves: list[Path] = [leaf for leaf in paths if not any(_is_below(other, leaf) for other in paths)] or [()]
-    shapes: list[list[Path]] = [leaves, [(0,)]] if leaves == [()] and not both else [leaves]
-    values = _candidate_values(nodes, few=len(leaves) > 2)
-    for shape in shapes:
-        for chosen in itertools.product(values, repeat=min(len(shape), 4)):
-            result: JSON = None
-            for index, path in enumerate(shape):
-                result = _with_value_at(result, path, chosen[index] if index < len(chosen) else values[0])
-            yield {"preview": None, "active": None, **result} if both and isinstance(result, dict) else result
-
-
-def _is_below(path: Path, other: Path) -> bool:
-    return path != other and path[: len(other)] == other
-
-
-def _nodes(source: str) -> list[Node]:
-    try:
-        return list(walk(parse(source, ("result", "labels"))))
-    except ConditionError:
-        return []
-
-
-def _result_path(node: Node) -> Path | None:
-    """Return the keys through which an expression reads the metric result, or None if it does not read it.
-
-    For example, `result.errors[0]` gives `("errors", 0)`. A loop over a list counts as reading its first item.
-    """
-    if node.op == "name":
-        return () if node.value == "result" else None
-    if node.op == "loop":
-        list_path = _result_path(node.args[0])
-        return (*list_path, 0) if list_path is not None else None
-    if node.op == "call" and node.value == "default":  # its first argument is the value that may be missing
-        return _result_path(node.args[0])
-    is_lookup = node.op == "index" or (node.op == "call" and node.value == "lookup")
-    if not is_lookup and node.op not in ("field", "has"):
-        return None
-    parent = _result_path(node.args[0])
-    if parent is None:
-        return None
-    key = node.value if not is_lookup else node.args[1].value if node.args[1].op == "literal" else 0
-    return (*parent, key if isinstance(key, str | int) else 0)
-
-
-def _candidate_values(nodes: list[Node], *, few: bool) -> list[JSON]:
-    """Return values that are likely to make a metric condition pass or fail. `nodes` is the parsed condition.
-
-    The constants in the condition come first, with numbers just above and below them. Common values such as 0 and 1
-    follow. If `few` is set, fewer of the common values are included.
-    """
-    literals: list[JSON] = []
-    subscripts = [node.args[1] for node in nodes if node.op == "index" or node.value == "lookup"]
-    for node in nodes:
-        if node.op != "literal" or node.value is None or any(node is subscript for subscript in subscripts):
-            continue
-        if isinstance(node.value, bool | str):
-            literals.append(node.value)
-        elif isinstance(node.value, int | float):
-            is_ratio = 0 < node.value < 1  # probably a share of requests, so nearby values stay between 0 and 1
-            delta = min(node.value, 1 - node.value) / 2 if is_ratio else max(abs(node.value) * 0.1, 0.01)
-            literals += [node.value + delta, node.value - delta, float(node.value)]
-    common = _COMMON_VALUES[:4] if few else _COMMON_VALUES
-    values = [*literals, *common]
-    return [
-        value
-        for index, value in enumerate(values)
-        if (type(value), value) not in [(type(earlier), earlier) for earlier in values[:index]]
-    ]
-
-
-def _with_value_at(result: JSON, path: Path, value: JSON) -> JSON:
-    """Return a copy of the JSON data `result` with `value` set at `path`, a sequence of keys and list indexes."""
-    if not path:
-        return value
-    first = path[0]
-    rest = path[1:]
-    if isinstance(first, int):
-        items = list(result) if isinstance(result, list) else []
-        items += [None] * (first + 1 - len(items))
-        items[first] = _with_value_at(items[first], rest, value)
-        return [item if item is not None else value for item in items]
-    fields = dict(result) if isinstance(result, Mapping) else {}
-    return {**fields, first: _with_value_at(fields.get(first), rest, value)}
+def _searched(provider: str, success: str, failure: str, both: bool) -> tuple[JSON, JSON]:
+    return SampleSearch(provider, success, failure, both).results()
 
 
 def _interpolate(good: JSON, bad: JSON, share: float) -> JSON:
