@@ -8,12 +8,13 @@
 external system is called. The same rollout and assumptions always give the same answers. A duration in an answer is the
 worst case among the simulated scenarios, and the answer names that scenario.
 
-See `questions` (grouped into gates, traffic and progress), `families` (the scenarios), `scenario`, `declaration` (facts
-that need no simulation), `report` and `verify`.
+See `questions` (grouped by subject), `families` (the scenarios), `scenario`, `declaration` (facts that
+need no simulation), `assumed_metrics` (what metrics measure), `report` and `verify`.
 """
 
 from __future__ import annotations
 
+from bluegreen.testing.verification.assumed_metrics import MetricValues
 from bluegreen.testing.verification.assumptions import Assumptions
 from bluegreen.testing.verification.report import Answer, ExampleScenario, Report, Verdict
 from bluegreen.testing.verification.scenario import Scenario
@@ -23,6 +24,7 @@ __all__ = [
     "Answer",
     "Assumptions",
     "ExampleScenario",
+    "MetricValues",
     "Report",
     "Scenario",
     "Verdict",

@@ -5,17 +5,56 @@ Examples are the startup time of a replica, a human's reaction time, and the len
 
 from __future__ import annotations
 
+import json
+import shlex
 from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime
 from typing import Any, Final
 
 from attrs import evolve, field, fields, frozen
 
+from bluegreen.core.spec import JSON
 from bluegreen.manifests import UnitError, duration_s
 from bluegreen.testing.simulator.engine_process import START
 from bluegreen.testing.verification.phrases import span
 
 NEVER: Final = "never"
+
+
+def _plain_values(values: Mapping[str, JSON]) -> Mapping[str, JSON]:
+    """Return a copy of the good or bad values. Raises `ValueError` for one that a provider could not return."""
+    copied = dict[str, JSON]()
+    for key, value in values.items():
+        try:
+            copied[key] = json.loads(json.dumps(value, allow_nan=False))
+        except (TypeError, ValueError, RecursionError):
+            copied[key] = None
+        if copied[key] in (None, {}):
+            raise ValueError(f"the value for {key} must be a finite number, a string, a boolean, a list or a map")
+    return copied
+
+
+def parse_values(option: str, texts: Iterable[str]) -> dict[str, JSON]:
+    """Parse the `METRIC=VALUE` arguments of --good or --bad. A value that is not JSON is a string."""
+    values = dict[str, JSON]()
+    for text in texts:
+        key, _, value = text.partition("=")
+        if not key or not value:
+            raise ValueError(f"{option} {text}: write METRIC=VALUE or METRIC.FIELD=VALUE, as in {option} errors=0.05")
+        if key in values:
+            raise ValueError(f"{option} {text}: {key} already has a value; give only one")
+        try:
+            values[key] = json.loads(value)
+        except (ValueError, RecursionError):
+            values[key] = _number_or_text(value)
+    return values
+
+
+def _number_or_text(value: str) -> float | str:
+    try:
+        return float(value)  # such as .05, which is not JSON
+    except ValueError:
+        return value
 
 
 @frozen
@@ -28,6 +67,10 @@ class Assumptions:
     `told` holds the names of the assumptions that the user set explicitly, even if to the default value. `fitted` holds
     the names of defaults that were shortened, because every release would otherwise have hit one of the rollout's
     timeouts.
+
+    `good` and `bad` hold what metrics measure for a good and for a bad revision, in their own units. A key is `METRIC`
+    or `METRIC.FIELD`, as in `bad={"errors": 0.08, "load.p99": 900}`. Other metrics get values that are derived from
+    their conditions.
     """
 
     ready_s: float = field(default=30.0, metadata={"help": "time until a new replica is available"})
@@ -58,14 +101,18 @@ class Assumptions:
     )
     told: frozenset[str] = field(default=frozenset(), eq=False, repr=False, kw_only=True)
     fitted: frozenset[str] = field(default=frozenset(), eq=False, repr=False, kw_only=True)
+    good: Mapping[str, JSON] = field(factory=dict[str, JSON], converter=_plain_values, hash=False, kw_only=True)
+    bad: Mapping[str, JSON] = field(factory=dict[str, JSON], converter=_plain_values, hash=False, kw_only=True)
 
     @staticmethod
-    def of(*texts: str) -> Assumptions:
+    def of(*texts: str, good: Mapping[str, JSON] | None = None, bad: Mapping[str, JSON] | None = None) -> Assumptions:
         """Return the default assumptions, overridden by strings such as `ready=60s,detect=2m`.
+
+        `good` and `bad` are the values of metrics for a good and for a bad revision, as in `bad={"errors": 0.08}`.
 
         Raises `ValueError` if a name or a value is invalid.
         """
-        assumptions = Assumptions()
+        assumptions = Assumptions(good=good or {}, bad=bad or {})
         for name, value in _parse_pairs(texts):
             changed: dict[str, Any] = {
                 _attribute_name(name): _parse_value(name, value),
@@ -113,12 +160,17 @@ class Assumptions:
 
     @property
     def flags(self) -> str:
-        """The `--assume` option that reproduces these assumptions, with a leading space. Empty for the defaults."""
+        """The options that reproduce these assumptions, each with a leading space. Empty for the defaults."""
         defaults = Assumptions()
         overrides = [
             f"{name}={self.written(name)}" for name in _DESCRIPTIONS if self.written(name) != defaults.written(name)
         ]
-        return f" --assume {','.join(overrides)}" if overrides else ""
+        values = [
+            f" --{kind} {shlex.quote(f'{key}={json.dumps(value)}')}"
+            for kind, given in (("good", self.good), ("bad", self.bad))
+            for key, value in given.items()
+        ]
+        return (f" --assume {','.join(overrides)}" if overrides else "") + "".join(values)
 
 
 _DESCRIPTIONS: Final = {

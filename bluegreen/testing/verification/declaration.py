@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from attrs import evolve, frozen
 
+from bluegreen.core.analysis.job_results import JOB
 from bluegreen.core.gates import ManualGate
 from bluegreen.core.spec import Metric, OnNoData, Rollout
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 from bluegreen.metrics.fields import Fields
 from bluegreen.metrics.load.plan import LoadPlan, plan_of
+from bluegreen.testing.simulator import sample_results_of
 from bluegreen.testing.simulator.simulation import PATIENCE_S, long_enough_s
 from bluegreen.testing.verification.assumptions import Assumptions
 
@@ -22,10 +24,15 @@ SLACK_S = 120.0
 
 @frozen
 class DeclaredMetric:
-    """A metric and the analysis that declares it. `where` is `prePromotionAnalysis` or `postPromotionAnalysis`."""
+    """A metric and the analysis that declares it. `where` is `prePromotionAnalysis` or `postPromotionAnalysis`.
+
+    `key` is the metric's name in a simulation. It differs from the declared name only if the other analysis has a
+    metric with the same name that reads its result differently.
+    """
 
     where: str
     metric: Metric
+    key: str
 
     @property
     def passes_without_data(self) -> bool:
@@ -36,19 +43,44 @@ class DeclaredMetric:
     def one_success_is_enough(self) -> bool:
         """Whether one successful measurement passes the metric, because its failure limit can never be exceeded."""
         metric = self.metric
-        return metric.failure_limit >= metric.wanted and not metric.consecutive_success_limit
+        unlimited = self.uses_failure_limit and metric.failure_limit >= metric.wanted
+        return unlimited and not (metric.consecutive_success_limit or metric.comparison or metric.sequential_test)
+
+    @property
+    def uses_failure_limit(self) -> bool:
+        """Whether `failureLimit` matters. It needs several measurements, and conditions that can fail one of them."""
+        metric = self.metric
+        has_conditions = bool(metric.success_condition or metric.failure_condition)
+        return metric.wanted > 1 and metric.failure_limit > 0 and (has_conditions or metric.provider == JOB)
 
 
 def declared_metrics(rollout: Rollout) -> list[DeclaredMetric]:
     """Return the metrics of the rollout's pre-promotion analysis, followed by those of its post-promotion analysis."""
     strategy = rollout.strategy
-    analyses = ((PRE_ANALYSIS, strategy.pre_promotion_analysis), (POST_ANALYSIS, strategy.post_promotion_analysis))
-    return [DeclaredMetric(where, metric) for where, analysis in analyses if analysis for metric in analysis.metrics]
+    before = strategy.pre_promotion_analysis.metrics if strategy.pre_promotion_analysis else ()
+    after = strategy.post_promotion_analysis.metrics if strategy.post_promotion_analysis else ()
+    earlier = {metric.name: _reading(metric) for metric in before}
+    declared = [DeclaredMetric(PRE_ANALYSIS, metric, metric.name) for metric in before]
+    for metric in after:
+        differs = metric.name in earlier and earlier[metric.name] != _reading(metric)
+        declared.append(DeclaredMetric(POST_ANALYSIS, metric, f"{metric.name} (post)" if differs else metric.name))
+    return declared
 
 
-def deciding_metrics(rollout: Rollout) -> list[DeclaredMetric]:
-    """Return the rollout's metrics that can fail a release, that is, all except those marked `dryRun`."""
-    return [declared for declared in declared_metrics(rollout) if not declared.metric.dry_run]
+def _reading(metric: Metric) -> tuple[object, ...]:
+    """Return the settings from which the simulated results of a metric follow."""
+    load = load_of(metric)
+    return metric.provider, sample_results_of(metric), metric.dry_run, load and (load.requests, load.duration_s)
+
+
+def with_distinct_metrics(rollout: Rollout) -> Rollout:
+    """Return the rollout with each metric named by its `key`, because the simulator looks up results by name."""
+    analysis = rollout.strategy.post_promotion_analysis
+    if analysis is None:
+        return rollout
+    after = [declared for declared in declared_metrics(rollout) if declared.where == POST_ANALYSIS]
+    renamed = evolve(analysis, metrics=tuple(evolve(declared.metric, name=declared.key) for declared in after))
+    return evolve(rollout, strategy=evolve(rollout.strategy, post_promotion_analysis=renamed))
 
 
 def load_of(metric: Metric) -> LoadPlan | None:

@@ -31,8 +31,9 @@ from bluegreen.testing.simulator import (
     step,
 )
 from bluegreen.testing.verification import declaration
+from bluegreen.testing.verification.assumed_metrics import AssumedMetric, assumed_metrics
 from bluegreen.testing.verification.assumptions import Assumptions
-from bluegreen.testing.verification.phrases import span
+from bluegreen.testing.verification.phrases import listed, span
 from bluegreen.testing.verification.scenario import ReleaseOutcome, Scenario
 
 NEXT = "next"
@@ -107,19 +108,43 @@ class FirstFamily(_Family):
 
     def _measured(self) -> Iterator[Scenario]:
         """Yield the scenarios that apply only if the rollout has metrics, such as missing data or bad metric values."""
+        metrics = assumed_metrics(self.rollout, self.assumptions)
         for name, story, silence in SILENCES:
-            yield Scenario(name, story, self.build(metrics=steady(silence), live_metrics=steady(silence)))
+            yield from self._silent(name, story, silence, metrics)
         if len(self.rollout.strategy.analyses) == 2:
-            silent = self.build(live_metrics=steady(Silence.NO_DATA))
-            yield Scenario("no-data-when-live", "is good, but has no metric data once it is live", silent)
+            story = "is good, but has no metric data once it is live"
+            yield from self._silent("no-data-when-live", story, Silence.NO_DATA, metrics, only_live=True)
         bad = self.build(metrics=steady(1.0), live_metrics=steady(1.0))
         yield Scenario("bad-from-the-start", "has bad metrics from the start", bad)
+        for name in dict.fromkeys(assumed.metric.name for assumed in metrics if assumed.bad_given):
+            others = frozenset(assumed.declared.key for assumed in metrics if assumed.metric.name != name)
+            yield Scenario(f"only-{name}-is-bad", f"has the bad value in metric {name} only", bad, spared=others)
         command = Ask(self.assumptions.ready_s + 5, "promote-full")
         story = "has bad metrics from the start, and an operator runs promote --full"
         yield Scenario("promoted-fully", story, bad, (command,))
         if any(declaration.load_of(metric) for metric in self.rollout.strategy.metrics):
             story = "is good, but its preview cannot handle the load test"
             yield Scenario("preview-overloaded", story, self.build(metrics=steady(1.0)))
+
+    def _silent(
+        self, name: str, story: str, silence: Silence, metrics: list[AssumedMetric], *, only_live: bool = False
+    ) -> Iterator[Scenario]:
+        """Yield the scenario in which metrics have no usable value, unless that cannot happen to any that decides.
+
+        Metrics to which it cannot happen stay good. For example, a Job always has a result, and a string is never NaN.
+        """
+        concerned = [assumed for assumed in metrics if not only_live or assumed.declared.where == POST_ANALYSIS]
+        silent = [assumed for assumed in concerned if assumed.can_have(silence)]
+        if all(assumed.metric.dry_run for assumed in silent):
+            return
+        if len(silent) == len(concerned):
+            build = self.build(metrics=steady() if only_live else steady(silence), live_metrics=steady(silence))
+        else:
+            values = {assumed.declared.key: silence for assumed in silent}
+            build = self.build(values={} if only_live else values, live_values=values, bad_after_s=NEVER)
+            names = listed([*dict.fromkeys(assumed.metric.name for assumed in silent)])
+            story += f" (this can happen only to {names})"
+        yield Scenario(name, story, build)
 
 
 @frozen

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from enum import StrEnum
 
-from attrs import asdict, frozen
+from attrs import asdict, field, frozen
 
 from bluegreen.core.spec import JSON, Rollout
+from bluegreen.testing.verification.assumed_metrics import AssumedMetric, MetricValues, assumed_metrics
 from bluegreen.testing.verification.assumptions import Assumptions
 from bluegreen.testing.verification.phrases import counted
 from bluegreen.testing.verification.scenario import ReleaseOutcome, Scenario
@@ -26,6 +27,15 @@ _TITLES = {
     "Does the preview carry the load that it is checked with?": "Can the preview handle its load test?",
     "How long can layers differ?": "How long can routers point to different revisions?",
 }
+_METRIC_KEYS = {
+    "name": "metric",
+    "analysis": "analysis",
+    "good": "good",
+    "bad": "bad",
+    "goodGiven": "good_given",
+    "badGiven": "bad_given",
+}
+"""The attributes of `MetricValues`, by their JSON keys."""
 
 
 class Verdict(StrEnum):
@@ -82,7 +92,8 @@ class Answer:
 class Report:
     """The result of verifying one rollout's policy: a list of findings (`answers`), most severe first.
 
-    `scenarios` is the number of simulated scenarios, and `took_s` is how long they took, in seconds.
+    `scenarios` is the number of simulated scenarios, and `took_s` is how long they took, in seconds. `metrics` has the
+    good and the bad value that were simulated for each metric.
     """
 
     rollout: str
@@ -90,6 +101,7 @@ class Report:
     answers: tuple[Answer, ...]
     scenarios: int
     took_s: float
+    metrics: tuple[MetricValues, ...] = field(default=(), hash=False)
 
     def of(self, verdict: Verdict) -> list[Answer]:
         """Return the report's findings that have this severity: FAULT, WARNING or OK."""
@@ -108,6 +120,7 @@ class Report:
             "scenarios": self.scenarios,
             "seconds": round(self.took_s, 1),
             "assumptions": {name: value for name, value, _ in self.assumptions.rows()},
+            "metrics": [{key: getattr(values, name) for key, name in _METRIC_KEYS.items()} for values in self.metrics],
             "answers": [_answer_to_json(answer) for answer in self.answers],
         }
 
@@ -116,7 +129,14 @@ class Report:
         """Build a report from the output of `data()`, for example after loading it from a JSON document."""
         assumed = [f"{name}={value}" for name, value in data["assumptions"].items() if value != "unknown"]
         answers = tuple(_answer_from_json(answer) for answer in data["answers"])
-        return Report(data["rollout"], Assumptions.of(*assumed), answers, data["scenarios"], data["seconds"])
+        metrics = tuple(
+            MetricValues(**{name: entry[key] for key, name in _METRIC_KEYS.items()})
+            for entry in data.get("metrics", ())
+        )
+        good = {values.metric: values.good for values in metrics if values.good_given}
+        bad = {values.metric: values.bad for values in metrics if values.bad_given}
+        assumptions = Assumptions.of(*assumed, good=good, bad=bad)
+        return Report(data["rollout"], assumptions, answers, data["scenarios"], data["seconds"], metrics)
 
 
 def _answer_to_json(answer: Answer) -> dict[str, JSON]:
@@ -163,6 +183,16 @@ class Evidence:
     def starting_with(self, prefix: str) -> list[ScenarioResult]:
         """Return the results whose scenario names start with `prefix`, in the order they were simulated."""
         return [result for name, result in self.results.items() if name.startswith(prefix)]
+
+    @property
+    def metrics(self) -> list[AssumedMetric]:
+        """The rollout's metrics, with the results that they have for a good and for a bad revision."""
+        return assumed_metrics(self.rollout, self.assumptions)
+
+    @property
+    def deciding(self) -> list[AssumedMetric]:
+        """The metrics that can fail a release, that is, all except those marked `dryRun`."""
+        return [assumed for assumed in self.metrics if not assumed.metric.dry_run]
 
     @property
     def good(self) -> ReleaseOutcome:

@@ -11,10 +11,27 @@ from bluegreen.core.gates import ManualGate, Stage
 from bluegreen.core.record import Paused, Phase, Progressing, Promoting
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.testing import invariants
-from bluegreen.testing.simulator import Ask, Build, Faults, Happening, LayerBehaviour, SimulatedWorld, simulate
+from bluegreen.testing.simulator import (
+    Ask,
+    Build,
+    Faults,
+    Happening,
+    LayerBehaviour,
+    SampleResults,
+    SimulatedWorld,
+    simulate,
+)
 from bluegreen.testing.trace import Trace, Truth
+from bluegreen.testing.verification.assumed_metrics import assumed_metrics
 from bluegreen.testing.verification.assumptions import Assumptions
-from bluegreen.testing.verification.declaration import fitting, horizon_s, measurement_s, promotes_after_s, too_slow
+from bluegreen.testing.verification.declaration import (
+    fitting,
+    horizon_s,
+    measurement_s,
+    promotes_after_s,
+    too_slow,
+    with_distinct_metrics,
+)
 from bluegreen.testing.verification.phrases import FOREVER, span
 
 
@@ -37,6 +54,8 @@ class Scenario:
     """Seconds to keep simulating after the last event. None means long enough for every duration in the spec."""
     finishes: bool = True
     """Whether the release must have settled by the end of the simulation."""
+    spared: frozenset[str] = frozenset()
+    """The metrics that stay good although `build` has bad metrics."""
 
     def play(self, rollout: Rollout, assumptions: Assumptions) -> Trace:
         """Simulate the scenario and return its trace (the log of events). The result is deterministic."""
@@ -46,7 +65,7 @@ class Scenario:
         ]
         approvals = [Ask(promotes_after_s(assumptions), f"approve {name}") for name in manual_gates if self.attended]
         for_s = horizon_s(rollout, assumptions) if self.for_s is None else self.for_s
-        resumed = evolve(rollout, paused=False)  # A paused rollout is verified as if it had been resumed.
+        resumed = evolve(with_distinct_metrics(rollout), paused=False)  # A paused rollout is verified as if resumed.
         faults = Faults((*self.happenings, *approvals))
         return simulate(resumed, self.world(rollout, assumptions), faults, for_s=for_s)
 
@@ -69,6 +88,7 @@ class Scenario:
             router.name: LayerBehaviour(assumptions.converge_s, probed=router.probe is not None)
             for router in rollout.policy.routers
         }
+        metrics = {assumed.declared.key: assumed for assumed in assumed_metrics(rollout, assumptions)}
         return SimulatedWorld.of(
             rollout,
             self.build,
@@ -77,7 +97,11 @@ class Scenario:
             promotes_after_s=promotes_after_s(assumptions) if self.attended else None,
             measure_s=assumptions.measure_s,
             begins_at=None if assumptions.guessed("begins") else assumptions.begins,
-            measures={metric.name: measurement_s(metric, assumptions) for metric in rollout.strategy.metrics},
+            measures={key: measurement_s(assumed.metric, assumptions) for key, assumed in metrics.items()},
+            samples={
+                key: SampleResults(assumed.good) if key in self.spared else assumed.samples
+                for key, assumed in metrics.items()
+            },
         )
 
 

@@ -11,6 +11,7 @@ from contextlib import contextmanager, suppress
 
 from bluegreen.core.spec import Rollout
 from bluegreen.manifests import UnitError, duration_s
+from bluegreen.testing.verification.assumed_metrics import assumed_metrics
 from bluegreen.testing.verification.assumptions import Assumptions
 from bluegreen.testing.verification.declaration import fitting
 from bluegreen.testing.verification.families import FirstFamily, SecondFamily
@@ -37,23 +38,26 @@ def verify(
     """Simulate releases of a rollout under many failures, and return a report on the weaknesses of its policy.
 
     The scenarios include faulty application versions, slow manual promotions and outages. `assumptions` supplies the
-    timings that the manifest does not state. `progress` is called after each scenario.
+    timings that the manifest does not state, and what metrics measure for a good and for a bad revision. Thresholds are
+    checked only against those values. `progress` is called after each scenario.
 
     A few dozen releases are simulated, using up to `processes` processes. No external system is called. The same
     rollout and assumptions always give the same answers. A rollout with zero replicas is not simulated, and is reported
     on from its spec alone.
 
-    Raises `ValueError` if the simulated rollout does not become Healthy with its current pod template.
+    Raises `ValueError` if a good or bad value fits no metric, or if the simulated rollout does not become Healthy with
+    its current pod template.
     """
     began_s = time.monotonic()
     assumed = fitting(rollout, assumptions or Assumptions())
+    metrics = tuple(metric.values for metric in assumed_metrics(rollout, assumed))
     if not rollout.replicas:
-        return Report(rollout.name, assumed, (no_replicas_answer(),), 0, time.monotonic() - began_s)
+        return Report(rollout.name, assumed, (no_replicas_answer(),), 0, time.monotonic() - began_s, metrics)
     with _executor(rollout, processes) as executor:
         evidence = _Simulations(rollout, assumed, executor, progress or (lambda done, total, name: None)).run()
     unsorted = [answer for question in QUESTIONS for answer in question(evidence)]
-    answers = tuple(sorted(unsorted, key=lambda answer: list(Verdict).index(answer.verdict)))
-    return Report(rollout.name, assumed, answers, len(evidence.results), time.monotonic() - began_s)
+    answers = tuple(sorted(dict.fromkeys(unsorted), key=lambda answer: list(Verdict).index(answer.verdict)))
+    return Report(rollout.name, assumed, answers, len(evidence.results), time.monotonic() - began_s, metrics)
 
 
 def scenarios(rollout: Rollout, assumptions: Assumptions | None = None) -> dict[str, Scenario]:

@@ -9,13 +9,14 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from bluegreen.testing.verification.questions import gates, progress, traffic
+from bluegreen.testing.verification.questions import gates, progress, thresholds, traffic
 from bluegreen.testing.verification.report import Answer, Evidence
 
 QUESTIONS: Final[tuple[Callable[[Evidence], Iterator[Answer]], ...]] = (
     progress.check_stuck,
     gates.check_no_data,
-    gates.check_bad_metrics,
+    thresholds.check_good_values,
+    thresholds.check_bad_metrics,
     traffic.check_bad_build_duration,
     traffic.check_rollback_time,
     traffic.check_retention,

@@ -13,6 +13,7 @@ from bluegreen.testing.invariants import INVARIANTS
 from bluegreen.testing.verification.assumptions import LONGEST_S
 from bluegreen.testing.verification.declaration import limits_of, load_of, too_slow
 from bluegreen.testing.verification.phrases import counted, listed, span, with_verb
+from bluegreen.testing.verification.questions.thresholds import is_searched_completely, rejects_good
 from bluegreen.testing.verification.report import (
     FROM_MANIFEST,
     Answer,
@@ -104,7 +105,12 @@ def no_replicas_answer() -> Answer:
 def _good_build(evidence: Evidence) -> Iterator[Answer]:
     good = evidence.results["good"]
     last = evidence.good.last
-    if evidence.good.healthy_at_s is None and not too_slow(evidence.rollout, evidence.assumptions):
+    # These causes have their own findings. A search that found no passing value may just have missed it.
+    explained = too_slow(evidence.rollout, evidence.assumptions) or any(
+        rejects_good(assumed) or (assumed.good is None and not is_searched_completely(assumed.metric))
+        for assumed in evidence.deciding
+    )
+    if evidence.good.healthy_at_s is None and not explained:
         phase = f"{last.phase} ({last.reason})" if last.reason else last.phase
         message = (
             f"Even a healthy revision is never promoted: the release ends in phase {phase}. "

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from bluegreen.core.spec.check import POST_ANALYSIS
 from bluegreen.testing.simulator import Ask
 from bluegreen.testing.verification.phrases import FOREVER, span, with_verb
 from bluegreen.testing.verification.report import (
@@ -76,10 +77,12 @@ def _longer_than_tolerated(evidence: Evidence, worst: ScenarioResult, family: li
         f"A revision whose metrics turn bad {_detection_time(evidence)} stays live {how_long}, but the limit set with "
         f"--assume tolerate is {span(tolerated_s)}."
     )
-    remedy = (
-        "make postPromotionAnalysis fail sooner with a shorter interval or a lower failureLimit, or raise the limit "
-        "with --assume tolerate=TIME"
-    )
+    after = [assumed.declared for assumed in evidence.deciding if assumed.declared.where == POST_ANALYSIS]
+    lower = " or a lower failureLimit" if any(declared.uses_failure_limit for declared in after) else ""
+    change = f"make postPromotionAnalysis fail sooner with a shorter interval{lower}"
+    if worst.outcome.keeps_traffic:
+        change = "make postPromotionAnalysis detect the problem" if after else "add a postPromotionAnalysis"
+    remedy = f"{change}, or raise the limit with --assume tolerate=TIME"
     yield BAD_BUILD.fault("live-too-long", message, remedy, worst, describe_evidence(family))
 
 
@@ -105,6 +108,8 @@ def _never_detected(evidence: Evidence, baseline: ScenarioResult) -> Answer:
         f"postPromotionAnalysis does not detect the problem.{window}"
     )
     remedy = "raise the `count` or `interval` of the analysis's metrics, so that the analysis runs for longer"
+    if (at_once := evidence.get("bad-after-0s")) and at_once.outcome.keeps_traffic:
+        remedy = "make sure that a metric of postPromotionAnalysis fails with its bad value and is not a dry run"
     return BAD_BUILD.warning("nothing-would-notice", message, remedy, baseline)
 
 
