@@ -3,10 +3,10 @@
 All except `conformance` are simulations with no external I/O. In them, a "world" is the simulated environment
 (replicas, routers and metrics), a "build" is a simulated application version, and a "trace" is the log of one run.
 
-    world = SimulatedWorld.of(rollout, Build("v2", live_metrics=step(120)))
+    world = SimulatedWorld.of(rollout, Build("v2", values={"errors": 0.05}))
     trace = simulate(rollout, world)
     invariants.check(trace)
-    assert trace.live(world.bad) <= timedelta(minutes=2), trace
+    assert trace.live("v2") <= timedelta(minutes=2), trace
 
 Which tool to use
     See what happens when a build is released              `simulator`, or `bluegreen simulate`

@@ -14,6 +14,8 @@ import pytest
 
 RunInVirtualTime: TypeAlias = Callable[[Coroutine[Any, Any, Any]], Any]
 """The type of the `virtual_time` fixture: a function that runs a coroutine to completion and returns its result."""
+_NO_FAULTY_BUILD = "no build is faulty, so"
+"""The start of the warning that a `Trace` logs for a level that may have been meant as a real value."""
 
 
 @pytest.fixture(scope="session")
@@ -41,18 +43,28 @@ def pytest_runtest_makereport(
     return report
 
 
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """List the passed tests that measured a faulty build's time although no build was faulty, and say why."""
+    for report in terminalreporter.stats.get("passed", ()):
+        notes = [line for line in getattr(report, "caplog", "").splitlines() if _NO_FAULTY_BUILD in line]
+        if notes:
+            terminalreporter.line(f"{report.nodeid}: {notes[0][notes[0].index(_NO_FAULTY_BUILD) :]}", yellow=True)
+
+
 def _named_traces(failure: pytest.ExceptionInfo[BaseException]) -> Iterator[tuple[str, str]]:
-    """Yield (variable name, timeline text) for each simulation `Trace` that a test's failure message mentions.
+    """Yield (variable name, timeline text) for each `Trace` or `OutcomeRates` that a test's failure message mentions.
 
     Traces are found among the local variables in the traceback. Each is yielded only once.
     """
-    recorder = sys.modules.get("bluegreen.testing.trace.recorder")
-    if recorder is None:
+    if "bluegreen.testing.trace.recorder" not in sys.modules:
         return
+    from bluegreen.testing.simulator import OutcomeRates
+    from bluegreen.testing.trace import Trace
+
     message = str(failure.value)
     seen = set[int]()
     for entry in failure.traceback:
         for name, value in entry.locals.items():
-            if isinstance(value, recorder.Trace) and id(value) not in seen and repr(value) in message:
+            if isinstance(value, Trace | OutcomeRates) and id(value) not in seen and repr(value) in message:
                 seen.add(id(value))
                 yield name, str(value)

@@ -14,6 +14,7 @@ from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, checking_command, manifest_option
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
+from bluegreen.core.json_values import encoded
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import CommandError
 
@@ -33,8 +34,30 @@ LIST = "list"
     show_default=True,
     help=f"Failure to simulate, such as bad-after-2m, never-ready+crash or random. `{LIST}` prints all scenarios.",
 )
-@click.option("--seed", type=int, default=0, show_default=True, help="Seed for the scenario's random choices.")
+@click.option("--seed", type=int, default=0, show_default=True, help="Seed for random choices and values.")
 @click.option("--begins", metavar="TIME", help="Simulated start time, such as 2026-12-24T23:30 (UTC).")
+@click.option(
+    "--value",
+    "values",
+    multiple=True,
+    metavar="METRIC=VALUE",
+    help="What a metric measures for the new revision, in its own units: a number, a CSV file, Noise(MEAN, DEVIATION), "
+    "Errors(RATE, REQUESTS_PER_S) or StepChange(BEFORE, AFTER, AT_S). Can be repeated.",
+)
+@click.option(
+    "--live-value",
+    "live_values",
+    multiple=True,
+    metavar="METRIC=VALUE",
+    help="Like --value, once the new revision has live traffic.",
+)
+@click.option(
+    "--stable-value",
+    "stable_values",
+    multiple=True,
+    metavar="METRIC=VALUE",
+    help="Like --value, for the stable revision.",
+)
 @checking_command
 async def simulate(
     common: CommonOptions,
@@ -44,6 +67,9 @@ async def simulate(
     scenario: str,
     seed: int,
     begins: str | None,
+    values: tuple[str, ...],
+    live_values: tuple[str, ...],
+    stable_values: tuple[str, ...],
 ) -> Exit:
     """Simulate one release and print a timeline of phases, traffic and replicas.
 
@@ -51,12 +77,12 @@ async def simulate(
     manifest's template is live under the name `stable`. A revision named `next` is then released. The same seed gives
     the same output. See docs/reference/verify.md.
 
-    Example: bluegreen simulate -f shop.yaml --scenario bad-after-2m --seed 7
+    Example: bluegreen simulate -f shop.yaml --value errors=0.05 --scenario crash --seed 7
     """
     from bluegreen.testing import invariants
     from bluegreen.testing.simulator import NotHealthy, scenarios
     from bluegreen.testing.simulator import simulate as run_simulation
-    from bluegreen.testing.trace.timeline import timeline_lines, timeline_rows
+    from bluegreen.testing.trace.timeline import timeline_rows
     from bluegreen.testing.verification.assumptions import moment
 
     if scenario == LIST:
@@ -65,6 +91,7 @@ async def simulate(
         return Exit.OK
     rollout = _rollout(common, files, name)
     world, faults = scenarios.scenario(scenario, rollout, seed)
+    world = _with_values(rollout, evolve(world, seed=seed), values, live_values, stable_values)
     try:
         world = evolve(world, begins_at=moment(begins)) if begins else world
     except ValueError as error:
@@ -75,13 +102,13 @@ async def simulate(
         raise CommandError(str(error)) from error
     violations = list(invariants.violations(trace))
     if screen.output is OutputFormat.TEXT:
-        lines = timeline_lines(trace.since_release, trace.names, trace.begins_at)
-        for line in (*lines, "", *_result_lines(trace, world), *violations):
+        for line in (str(trace).removeprefix("\n"), "", *_result_lines(trace, world), *violations):
             click.echo(line)
     else:
         inputs: dict[str, JSON] = {"rollout": rollout.name, "scenario": scenario, "seed": seed}
         rows = [row.data() for row in timeline_rows(trace.since_release, trace.names)]
-        screen.data({**inputs, **_result(trace, world), "violations": violations, "rows": rows})
+        details = {"violations": violations, "rows": rows, "measured": _measured(trace)}
+        screen.data({**inputs, **_result(trace, world), **details})
     return Exit.INTERNAL if violations else Exit.OK
 
 
@@ -95,6 +122,24 @@ def _rollout(common: CommonOptions, files: Sequence[str], name: str | None) -> R
     raise CommandError(f"select one rollout in {', '.join(files)} with --name; choose from: {declared}")
 
 
+def _with_values(
+    rollout: Rollout, world: SimulatedWorld, values: Sequence[str], live: Sequence[str], stable: Sequence[str]
+) -> SimulatedWorld:
+    """Return the world with the values from the command line. Raises `CommandError` if they do not fit the rollout."""
+    from bluegreen.testing.simulator.value_draws import validate_values
+    from bluegreen.testing.simulator.value_syntax import parse_values
+
+    release = world.releases[0]
+    try:
+        build = evolve(release.build, values=parse_values(values), live_values=parse_values(live))
+        stable_build = evolve(world.stable, values=parse_values(stable))
+        world = evolve(world, releases=(evolve(release, build=build),), stable=stable_build)
+        validate_values(rollout, world)
+    except ValueError as error:
+        raise CommandError(str(error)) from error
+    return world
+
+
 def _result(trace: Trace, world: SimulatedWorld) -> dict[str, JSON]:
     """Return the result of a simulated release (`trace`) as JSON values, with durations in seconds."""
     from bluegreen.testing.trace.timeline import with_names
@@ -106,10 +151,23 @@ def _result(trace: Trace, world: SimulatedWorld) -> dict[str, JSON]:
         "message": with_names(trace.phase.message if trace.phase else "", trace.names),
         "promoted": [trace.names.get(promotion.revision, promotion.revision) for promotion in trace.promotions],
         "live_s": trace.live(released).total_seconds(),
-        "bad_live_s": trace.bad_live.total_seconds(),
+        "bad_live_s": None if trace.unknown_fault else trace.bad_live.total_seconds(),
         "dark_s": trace.downtime.total_seconds(),
         "rollback_s": rollback_time.total_seconds() if rollback_time is not None else None,
     }
+
+
+def _measured(trace: Trace) -> list[JSON]:
+    """Return the measured values as JSON, with times in seconds since the start of the release."""
+    began_s = trace.since_release[0].at_s
+    return [
+        {"at": round(at_s - began_s, 6), "revision": build, "metric": metric, "value": encoded(_plain(value))}
+        for at_s, build, metric, value in trace.measured
+    ]
+
+
+def _plain(value: JSON) -> JSON:
+    return str(value) if isinstance(value, str) else value  # a `Silence` is a string, which YAML cannot write
 
 
 def _result_lines(trace: Trace, world: SimulatedWorld) -> Iterator[str]:

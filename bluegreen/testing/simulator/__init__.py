@@ -2,11 +2,11 @@
 
 A `Build` is an application version with scripted behaviour. The "world" is the simulated environment.
 
-    world = SimulatedWorld.of(rollout, Build("v2", live_metrics=step(120)))
+    world = SimulatedWorld.of(rollout, Build("v2", live_values={"errors": StepChange(0.01, 0.2, 120)}))
     trace = simulate(rollout, world, Faults((Crash(30),)))
 
-In this example, v2's metrics turn bad after 120 s of live traffic, and the engine crashes after 30 s. The result,
-`trace`, is a log of everything that happened.
+In this example, v2's error ratio rises from 1% to 20% after 120 s of live traffic, and the engine crashes after 30 s.
+The result, `trace`, is a log of everything that happened.
 
 `SimulatedWorld` and `Faults` are plain data, which Hypothesis can generate and shrink (`bluegreen.testing.strategies`).
 No external system is called, and the same arguments produce the same trace.
@@ -18,6 +18,11 @@ Modules
     fault_proxy            sits between one engine and its backend, so that faults can affect the engine's calls
     engine_process         an engine that can be killed
     simulated_providers    simulated metrics and hooks
+    metric_values          a build's values in each metric's units; `value_draws` checks and measures them
+    metric_series          a build's level from good to bad, for metrics without values
+    result_shapes          puts numbers into the shape that a metric's conditions read
+    rates                  repeats a release with different random values
+    value_syntax           values as `bluegreen simulate` accepts them
     sample_results         finds passing and failing results for a metric
     scenarios              the named scenarios of `bluegreen simulate`
 """
@@ -52,6 +57,8 @@ from bluegreen.testing.simulator.faults import (
 )
 from bluegreen.testing.simulator.harness import NotHealthy
 from bluegreen.testing.simulator.metric_series import Piece, Series, Silence, flapping, ramp, spike, steady, step
+from bluegreen.testing.simulator.metric_values import Errors, Noise, Recorded, StepChange
+from bluegreen.testing.simulator.rates import OutcomeRates, outcome_rates
 from bluegreen.testing.simulator.sample_results import SampleResults, sample_results_of
 from bluegreen.testing.simulator.simulation import simulate
 from bluegreen.testing.simulator.world_spec import Build, LayerBehaviour, ScheduledRelease, SimulatedWorld
@@ -62,18 +69,22 @@ __all__ = [
     "Build",
     "Crash",
     "DeleteElsewhere",
+    "Errors",
     "Faults",
     "Happening",
     "LayerBehaviour",
     "Lose",
     "LoseRecord",
     "MisfitFaults",
+    "Noise",
     "NotHealthy",
+    "OutcomeRates",
     "Partition",
     "Piece",
     "PodsFail",
     "PointElsewhere",
     "Quota",
+    "Recorded",
     "Refuse",
     "RepeatedOutcomes",
     "SampleResults",
@@ -86,8 +97,10 @@ __all__ = [
     "SlowWrites",
     "StaleLooks",
     "Stall",
+    "StepChange",
     "Twin",
     "flapping",
+    "outcome_rates",
     "ramp",
     "sample_results_of",
     "simulate",

@@ -82,16 +82,25 @@ class Series:
     @property
     def bad(self) -> bool:
         """Whether the simulated metric ever reaches its worst level, at which it fails every condition."""
-        return any(piece.says == BAD or piece.per_s > 0 for piece in self.pieces)
+        return any(
+            piece.per_s > 0 or (not isinstance(piece.says, Silence) and piece.says >= BAD) for piece in self.pieces
+        )
 
 
 def steady(says: Reading = GOOD) -> Series:
-    """Return a simulated metric that stays at the level `says`, from 0 (good) to 1 (bad)."""
+    """Return a simulated metric that stays at the level `says`, from 0 (good) to 1 (bad).
+
+    A level is not in the metric's units. `steady(0.05)` is a value 5% of the way from one that passes the metric's own
+    conditions to one that fails them. For 5% errors, use `Build(values={"errors": 0.05})`.
+    """
     return Series((Piece(0.0, says),))
 
 
 def step(at_s: float, says: Reading = BAD) -> Series:
-    """Return a simulated metric that is good until `at_s` seconds, then jumps to the level `says` (default: bad)."""
+    """Return a simulated metric that is good until `at_s` seconds, then jumps to the level `says` (default: bad).
+
+    A level is not in the metric's units. For real values, use `StepChange`.
+    """
     return Series((Piece(at_s, says),))
 
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import math
+from collections import Counter
 from collections.abc import Mapping
 
-from attrs import define, evolve, field
+from attrs import Factory, define, evolve, field
 
 from bluegreen.backends.memory import NEVER, World
 from bluegreen.core.snapshot import Key, Outcome
@@ -14,9 +15,26 @@ from bluegreen.core.spec import JSON, Analysis, Metric, RevisionId, Rollout
 from bluegreen.errors import BackendError
 from bluegreen.ports import NoData
 from bluegreen.testing.simulator.engine_process import START
-from bluegreen.testing.simulator.metric_series import Reading, Silence
+from bluegreen.testing.simulator.metric_series import BAD, GOOD, Reading, Series, Silence
 from bluegreen.testing.simulator.sample_results import SampleResults, sample_results_of, with_numbers
-from bluegreen.testing.simulator.world_spec import SimulatedWorld
+from bluegreen.testing.simulator.value_draws import measured
+from bluegreen.testing.simulator.world_spec import Build, SimulatedWorld
+from bluegreen.testing.trace.measured_values import MeasuredValue
+
+_PRE = "prePromotionAnalysis"
+_POST = "postPromotionAnalysis"
+
+
+def analyses_of(rollout: Rollout) -> dict[str, Analysis]:
+    """Return the rollout's analyses in the order in which they run, by the names of their gates."""
+    analyses = {_PRE: rollout.strategy.pre_promotion_analysis, _POST: rollout.strategy.post_promotion_analysis}
+    return {name: analysis for name, analysis in analyses.items() if analysis}
+
+
+def partial_levels(build: Build) -> list[float]:
+    """Return the build's levels other than 0 and 1, which may have been meant as values in a metric's units."""
+    pieces = (*build.metrics.pieces, *(build.live_metrics or Series()).pieces)
+    return [piece.says for piece in pieces if not isinstance(piece.says, Silence) and piece.says not in (GOOD, BAD)]
 
 
 def with_simulated_queries(rollout: Rollout) -> Rollout:
@@ -26,17 +44,16 @@ def with_simulated_queries(rollout: Rollout) -> Rollout:
     engine's decisions are unchanged.
     """
 
-    def query(metric: Metric) -> Metric:
+    def query(metric: Metric, gate: str) -> Metric:
         revision = {"revision": "{{revision}}"} if metric.both else {}  # which of the two revisions is measured
-        return evolve(metric, query={"metric": metric.name, **revision})
+        return evolve(metric, query={"metric": metric.name, "analysis": gate, **revision})
 
-    def simulated(analysis: Analysis | None) -> Analysis | None:
-        return evolve(analysis, metrics=tuple(map(query, analysis.metrics)), args=()) if analysis else None
-
+    analyses = {
+        gate: evolve(analysis, metrics=tuple(query(metric, gate) for metric in analysis.metrics), args=())
+        for gate, analysis in analyses_of(rollout).items()
+    }
     strategy = evolve(
-        rollout.strategy,
-        pre_promotion_analysis=simulated(rollout.strategy.pre_promotion_analysis),
-        post_promotion_analysis=simulated(rollout.strategy.post_promotion_analysis),
+        rollout.strategy, pre_promotion_analysis=analyses.get(_PRE), post_promotion_analysis=analyses.get(_POST)
     )
     hooks = tuple(evolve(hook, options={"name": hook.name}, secrets={}) for hook in rollout.policy.hooks)
     return evolve(rollout, strategy=strategy, policy=evolve(rollout.policy, hooks=hooks))
@@ -51,6 +68,9 @@ class SimulatedProviders:
 
     - `metric_results`: the exact value that a metric returns, or a `Silence` to make it return no value.
     - `hook_results`: what a hook does, which is `succeeds`, `fails` or `never ends`.
+
+    `declared` is the rollout with its real queries. `taken` counts the measurements of real values by build and
+    metric, and `measured` lists the results that a failed test shows.
     """
 
     rollout: Rollout
@@ -58,6 +78,10 @@ class SimulatedProviders:
     world: World
     metric_results: dict[str, JSON | Silence] = field(factory=dict[str, JSON])
     hook_results: dict[str, str] = field(factory=dict[str, str])
+    declared: Rollout | None = None
+    taken: Counter[tuple[str, str]] = field(factory=Counter[tuple[str, str]])
+    measured: list[MeasuredValue] = field(factory=list[MeasuredValue])
+    _builds: dict[RevisionId, Build] = field(default=Factory(lambda self: self.spec.builds, takes_self=True))
     _available_at: dict[RevisionId, float] = field(factory=dict[RevisionId, float])
     _live_at: dict[RevisionId, float] = field(factory=dict[RevisionId, float])
     _started: dict[Key, tuple[float, str]] = field(factory=dict[Key, tuple[float, str]])
@@ -81,7 +105,8 @@ class SimulatedProviders:
     def turned_bad(self) -> dict[RevisionId, float]:
         """Return the simulated time, in seconds, at which each revision became faulty. Good revisions are omitted.
 
-        A revision becomes faulty when its metrics reach their worst level or its replicas die.
+        A revision becomes faulty when its metrics reach their worst level, when its replicas die, or after its
+        `bad_after_s`.
         """
         bad_since = dict[RevisionId, float]()
         for revision, build in self.spec.builds.items():
@@ -94,6 +119,8 @@ class SimulatedProviders:
                 candidates.append(available_s + before_s)
             if after_s is not None:
                 candidates.append(live_s + after_s)
+            if build.bad_after_s is not None:
+                candidates.append(live_s + build.bad_after_s)
             if min(candidates) <= self.world.time():
                 bad_since[revision] = min(candidates)
         return bad_since
@@ -103,42 +130,72 @@ class SimulatedProviders:
     async def measure(self, query: Mapping[str, JSON]) -> JSON | NoData:
         """Return a simulated value for the metric query.
 
-        The query must come from a rollout rewritten by `with_simulated_queries`. If the metric compares the new
-        revision with the stable one, the stable revision always gets a passing value.
+        The query must come from a rollout rewritten by `with_simulated_queries`.
         """
-        metric = next(candidate for candidate in self.rollout.strategy.metrics if candidate.name == query["metric"])
-        await asyncio.sleep(self.spec.measures.get(metric.name, self.spec.measure_s))
-        samples = self.spec.samples.get(metric.name) or sample_results_of(metric)
+        await asyncio.sleep(self.takes_s(query))
+        self.update()
         record = self.world.record
-        revision = query.get("revision")
-        is_stable = metric.both and record is not None and revision == record.stable
+        is_stable = "revision" in query and record is not None and query["revision"] == record.stable
+        revision = query.get("revision") or (record.current if record else None)
+        return self.result(query, revision, is_stable, asyncio.get_running_loop().time())
+
+    def takes_s(self, query: Mapping[str, JSON]) -> float:
+        """Return the seconds that a measurement takes."""
+        return self.spec.measures.get(query["metric"], self.spec.measure_s)
+
+    def result(
+        self, query: Mapping[str, JSON], revision: RevisionId | None, is_stable: bool, now_s: float
+    ) -> JSON | NoData:
+        """Return what a measurement of `revision` finds at the simulated time `now_s`.
+
+        `is_stable` marks the stable side of a metric that measures both revisions. That side passes, unless it has real
+        values. Raises `BackendError` to simulate an outage.
+        """
+        metrics = analyses_of(self.declared or self.rollout)[query["analysis"]].metrics
+        metric = next(candidate for candidate in metrics if candidate.name == query["metric"])
         override = self.metric_results.get(metric.name, _NOT_SET)
         if override is not _NOT_SET and not isinstance(override, Silence) and not is_stable:
             return override
-        badness = override if isinstance(override, Silence) else self._badness(revision)
-        if isinstance(badness, Silence):
-            return _result_without_value(badness, samples, metric)
-        result = samples.at(0.0 if is_stable else badness)
+        build = self._builds.get(revision) if revision else None
+        if isinstance(override, Silence):
+            result = override
+        elif build is None or revision is None:
+            result = self._at_level(metric, GOOD, is_stable)
+        else:
+            result = self._measure_build(metric, build, revision, is_stable, now_s)
+        return _result_without_value(result, self._samples(metric), metric) if isinstance(result, Silence) else result
+
+    def _measure_build(
+        self, metric: Metric, build: Build, revision: RevisionId, is_stable: bool, now_s: float
+    ) -> JSON | Silence:
+        age_s = now_s - self._available_at.get(revision, now_s)
+        live_s = now_s - self._live_at.get(revision, NEVER)
+        is_live = live_s >= 0
+        level = build.live_metrics.at(live_s) if is_live and build.live_metrics else build.metrics.at(age_s)
+        values, since_s = build.values, age_s
+        if is_live and metric.name in build.live_values:
+            values, since_s = build.live_values, live_s
+        if metric.name in values and not isinstance(level, Silence):
+            self.taken[build.name, metric.name] += 1
+            seed = f"{self.spec.seed}/{build.name}/{metric.name}/{self.taken[build.name, metric.name]}"
+            result = measured(metric, values[metric.name], since_s, seed)
+        else:
+            result = self._at_level(metric, level, is_stable)
+        if build.values or build.live_values or partial_levels(build):
+            self.measured.append(MeasuredValue(now_s, build.name, metric.name, result))
+        return result
+
+    def _at_level(self, metric: Metric, level: Reading, is_stable: bool) -> JSON | Silence:
+        """Return a made-up result between one that passes the metric (`level` 0) and one that fails it (`level` 1)."""
+        if isinstance(level, Silence):
+            return level
+        result = self._samples(metric).at(GOOD if is_stable else level)
         if metric.both and isinstance(result, dict):
             return result["active" if is_stable else "preview"]
         return result
 
-    def _badness(self, revision: RevisionId | None) -> Reading:
-        """Return how bad the revision's simulated metrics are now, from 0 (good) to 1 (bad).
-
-        The result is a `Silence` instead if the measurement should yield no usable value, such as no data or an error.
-        It depends on how long the revision has been available, or has had live traffic. If `revision` is None, the
-        revision being released is used.
-        """
-        revision = revision or (self.world.record.current if self.world.record else None)
-        build = self.spec.builds.get(revision) if revision else None
-        if build is None or revision is None:
-            return 0.0
-        self.update()
-        now_s = asyncio.get_running_loop().time()
-        if build.live_metrics is None or revision not in self._live_at:
-            return build.metrics.at(now_s - self._available_at.get(revision, now_s))
-        return build.live_metrics.at(now_s - self._live_at[revision])
+    def _samples(self, metric: Metric) -> SampleResults:
+        return self.spec.samples.get(metric.name) or sample_results_of(metric)
 
     # Hooks.
 

@@ -16,8 +16,9 @@ from bluegreen.testing.simulator.fault_injection import FaultInjector
 from bluegreen.testing.simulator.fault_validation import validate_faults
 from bluegreen.testing.simulator.faults import NO_FAULTS, Crash, Faults, Happening, LoseRecord, waits_for_call
 from bluegreen.testing.simulator.harness import Harness
-from bluegreen.testing.simulator.simulated_providers import SimulatedProviders, with_simulated_queries
-from bluegreen.testing.simulator.world_spec import ScheduledRelease, SimulatedWorld
+from bluegreen.testing.simulator.simulated_providers import SimulatedProviders, partial_levels, with_simulated_queries
+from bluegreen.testing.simulator.value_draws import validate_values
+from bluegreen.testing.simulator.world_spec import ScheduledRelease, SimulatedWorld, unknown_fault
 from bluegreen.testing.trace import Trace
 
 LONGEST_S = 86_400.0
@@ -41,14 +42,34 @@ def simulate(
 
     Raises `MisfitFaults` if one of the `faults` could never occur, for example because it names an unknown router.
     Raises `NotHealthy` if the rollout's own template does not become Healthy.
+    Raises `ValueError` if a build's values do not fit the rollout's metrics, for example because of an unknown name.
     """
-    spec = world or SimulatedWorld.of(rollout)
-    validate_faults(faults, rollout, spec)
+    return simulate_with_providers(rollout, world or SimulatedWorld.of(rollout), faults, for_s)[0]
 
-    async def main() -> Trace:
-        return await _Simulation(with_simulated_queries(rollout), spec, faults).run(for_s)
+
+def simulate_with_providers(
+    rollout: Rollout, spec: SimulatedWorld, faults: Faults = NO_FAULTS, for_s: float | None = None
+) -> tuple[Trace, SimulatedProviders]:
+    """Run `simulate`, and also return its providers, which know when each build became available and live."""
+    validate_faults(faults, rollout, spec)
+    validate_values(rollout, spec)
+
+    async def main() -> tuple[Trace, SimulatedProviders]:
+        simulation = _Simulation(rollout, spec, faults)
+        return await simulation.run(for_s), simulation.providers
 
     return virtual_time.run(main())
+
+
+def _level_note(spec: SimulatedWorld) -> str:
+    """Return a note if a build has a level such as `steady(0.05)`, which is easily mistaken for a real value."""
+    for release in spec.releases:
+        if (levels := partial_levels(release.build)) and not spec.samples:
+            return (
+                f"build {release.build.name} has the level {levels[0]:g} on a scale from 0 (good) to 1 (bad), which is "
+                f"not a value in a metric's units; for that, use Build(values={{METRIC: {levels[0]:g}}})"
+            )
+    return ""
 
 
 def long_enough_s(rollout: Rollout) -> float:
@@ -77,13 +98,17 @@ def _analysis_s(analysis: Analysis) -> float:
 class _Simulation:
     """A single simulation run, bound to one event loop."""
 
-    def __init__(self, rollout: Rollout, spec: SimulatedWorld, faults: Faults) -> None:
+    def __init__(self, declared: Rollout, spec: SimulatedWorld, faults: Faults) -> None:
+        rollout = with_simulated_queries(declared)
         self.rollout = rollout
         self.spec = spec
         self.faults = faults
         world = World(rollout)
-        self.providers = SimulatedProviders(rollout, spec, world)
+        self.providers = SimulatedProviders(rollout, spec, world, declared=declared)
         trace = Trace(world, begins_at=spec.begins_at)
+        trace.measured = self.providers.measured
+        trace.level_note = _level_note(spec)
+        trace.unknown_fault = next(filter(None, (unknown_fault(release.build) for release in spec.releases)), "")
         self.harness = Harness(rollout, world, metrics=self.providers.by_name, hooks=self.providers, trace=trace)
         self.injector = FaultInjector(self.harness, spec)
         self.approver = _Approver(self.harness, 0.0)

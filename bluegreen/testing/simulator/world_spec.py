@@ -14,6 +14,7 @@ from attrs import evolve, field, frozen
 from bluegreen.backends.memory import NEVER, revision_of
 from bluegreen.core.spec import JSON, RevisionId, Rollout
 from bluegreen.testing.simulator.metric_series import Series, steady
+from bluegreen.testing.simulator.metric_values import Value
 from bluegreen.testing.simulator.sample_results import SampleResults
 
 BUILD_LABEL: Final = "bluegreen.dev/build"
@@ -27,8 +28,15 @@ class Build:
     - `ready_after_s`: seconds until a replica is ready. With `NEVER`, it never becomes ready.
     - `dies_after_s`: seconds for which a replica stays ready before it fails permanently.
     - `gives_up_after_s`: seconds without a ready replica until the revision reports that it cannot start.
-    - `metrics`: the metric readings, timed from when the first replica is available.
-    - `live_metrics`: the readings that replace `metrics` once this version has live traffic, timed from that point.
+    - `values`: what each metric measures, by metric name and in the metric's own units, as in `{"errors": 0.05}`. A
+      value is a constant, `Noise`, `Errors`, `StepChange` or `Recorded`, or a map of those for a result with several
+      fields. It is timed from when the first replica is available.
+    - `live_values`: values that replace those in `values` once this version has live traffic, timed from that point.
+    - `bad_after_s`: seconds of live traffic after which you count this version as faulty, or `NEVER`. The simulator
+      cannot tell that from real values, so `world.bad` and `trace.bad_live` need it for a version that has them.
+    - `metrics`: for metrics without values, a level from 0 (passes the metric's own conditions) to 1 (fails them),
+      timed from when the first replica is available. A `Silence` here applies to metrics with values too.
+    - `live_metrics`: the levels that replace `metrics` once this version has live traffic, timed from that point.
       With None, `metrics` stays in effect.
     - `hooks_fail`: True if every hook fails for this version, or the names of the hooks that fail.
     - `hook_s`: seconds that each hook takes. With `NEVER`, hooks never finish. With None, the simulation's default
@@ -46,6 +54,21 @@ class Build:
     hook_s: float | None = None
     gives_up_after_s: float = NEVER
     needs_traffic: bool = False
+    values: Mapping[str, Value] = field(factory=dict[str, Value], hash=False)
+    live_values: Mapping[str, Value] = field(factory=dict[str, Value], hash=False)
+    bad_after_s: float | None = None
+
+    def __attrs_post_init__(self) -> None:
+        """Raise an error if levels and real values are mixed up, or if `bad_after_s` is not a duration."""
+        if any(isinstance(levels, Mapping | int | float) for levels in (self.metrics, self.live_metrics)):
+            raise TypeError(
+                f"build {self.name}: `metrics` and `live_metrics` take a level such as steady(1); "
+                "put real values in `values` or `live_values`, by metric name"
+            )
+        if not all(isinstance(values, Mapping) for values in (self.values, self.live_values)):
+            raise TypeError(f'build {self.name}: give values by metric name, as in values={{"errors": 0.05}}')
+        if self.bad_after_s is not None and not self.bad_after_s >= 0:
+            raise ValueError(f"build {self.name}: bad_after_s must be 0 or more, not {self.bad_after_s}")
 
     def fails(self, hook: str) -> bool:
         """Return True if the hook with this name is set to fail when this application version is released."""
@@ -53,9 +76,26 @@ class Build:
 
     @property
     def bad(self) -> bool:
-        """Whether this application version has bad metrics, failing hooks or failing pods, and should not stay live."""
+        """Whether this application version has bad metrics, failing hooks or failing pods, and should not stay live.
+
+        Raises `ValueError` if that depends on real values, and `bad_after_s` is not set.
+        """
         measured = self.metrics.bad or (self.live_metrics is not None and self.live_metrics.bad)
-        return measured or bool(self.hooks_fail) or self.ready_after_s == NEVER or self.dies_after_s < NEVER
+        if measured or self.hooks_fail or self.ready_after_s == NEVER or self.dies_after_s < NEVER:
+            return True
+        if problem := unknown_fault(self):
+            raise ValueError(problem)
+        return self.bad_after_s is not None and self.bad_after_s < NEVER
+
+
+def unknown_fault(build: Build) -> str:
+    """Return an error message if only the user can say whether the build's values are faulty, and has not said it."""
+    if build.bad_after_s is not None or not (build.values or build.live_values):
+        return ""
+    return (
+        f"build {build.name} has real values, and the simulator cannot tell whether they are acceptable; set "
+        f'bad_after_s on the build (0 if it is faulty at once, NEVER if it is good), or use trace.live("{build.name}")'
+    )
 
 
 @frozen
@@ -93,6 +133,8 @@ class SimulatedWorld:
       timeline shows wall-clock times.
     - `samples`: example values that pass and fail a metric's conditions, by metric name. Set this for a metric if the
       simulator cannot derive such values from the conditions.
+    - `stable`: the initial version. Give it values for each metric that compares the two revisions.
+    - `seed`: the seed of the random values, `Noise` and `Errors`.
     """
 
     template: Mapping[str, JSON]
@@ -105,6 +147,7 @@ class SimulatedWorld:
     measures: Mapping[str, float] = field(factory=dict[str, float])
     hook_s: float = 1.0
     begins_at: datetime | None = None
+    seed: int = 0
 
     def __attrs_post_init__(self) -> None:
         """Raise `ValueError` if two different `Build` objects share a name, which would give them one revision ID."""
@@ -154,7 +197,10 @@ class SimulatedWorld:
 
     @property
     def bad(self) -> RevisionId | None:
-        """The revision ID of the first faulty application version that is released, or None if none is faulty."""
+        """The revision ID of the first faulty application version that is released, or None if none is faulty.
+
+        Raises `ValueError` for a version that has real values but no `bad_after_s`.
+        """
         return next((self.revision(release.build) for release in self.releases if release.build.bad), None)
 
 

@@ -30,6 +30,7 @@ from bluegreen.testing.strategies.invalid import NearValid, near_valid_manifests
 from bluegreen.testing.strategies.manifests import manifest, manifests
 from bluegreen.testing.strategies.policies import gates, hooks, policies, routers
 from bluegreen.testing.strategies.rollouts import rollouts, templates
+from bluegreen.testing.strategies.values import builds_with, errors_between, values_between
 from bluegreen.testing.strategies.worlds import BADNESS, LASTING, bad_builds, good_builds, series, worlds
 
 __all__ = [
@@ -38,8 +39,10 @@ __all__ = [
     "NearValid",
     "analyses",
     "bad_builds",
+    "builds_with",
     "commands",
     "comparisons",
+    "errors_between",
     "fault_plans",
     "gates",
     "good_builds",
@@ -54,5 +57,6 @@ __all__ = [
     "routers",
     "series",
     "templates",
+    "values_between",
     "worlds",
 ]

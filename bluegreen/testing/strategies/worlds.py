@@ -12,7 +12,7 @@ from bluegreen.backends.memory import NEVER
 from bluegreen.core.spec import HookPoint, Rollout
 from bluegreen.testing.simulator.metric_series import BAD, Piece, Series, Silence, flapping, ramp, spike, steady, step
 from bluegreen.testing.simulator.world_spec import Build, LayerBehaviour, ScheduledRelease, SimulatedWorld
-from bluegreen.testing.strategies.common import first, seconds
+from bluegreen.testing.strategies.common import as_strategy, first, seconds
 
 NAMES: Final = ("next", "later", "latest")
 """The names of the application versions that a simulation releases, in order. The initial one is named `stable`."""
@@ -136,6 +136,8 @@ def worlds(
     within_s: float = 60.0,
     people: bool = True,
     readiness_gates: bool = False,
+    builds: st.SearchStrategy[Build] | None = None,
+    stable: Build | st.SearchStrategy[Build] | None = None,
 ) -> st.SearchStrategy[SimulatedWorld]:
     """Return a Hypothesis strategy for simulated environments (`SimulatedWorld`) in which to run this rollout.
 
@@ -151,6 +153,9 @@ def worlds(
     promotes a paused release. With `readiness_gates=True`, a build's replicas may become ready only once a route
     selects them.
 
+    For real values, pass a strategy such as `builds_with(...)` as `builds`. It replaces `bad`, `kinds` and `within_s`,
+    and the world's seed is drawn too. `stable` is the initial version, or a strategy for it.
+
     When a test fails, Hypothesis shrinks the example towards the simplest case: one build whose metrics are bad from
     the start, and routers without a propagation delay.
 
@@ -159,19 +164,28 @@ def worlds(
     if not 1 <= releases <= len(NAMES):
         raise ValueError(f"releases must be from 1 to {len(NAMES)}, not {releases}")
     detectable = tuple(kind for kind in kinds if kind != "hooks fail" or _has_hooks(rollout))
-    builds = [_build(name, bad, index, detectable, within_s) for index, name in enumerate(NAMES[:releases])]
+    released = [
+        _build(name, bad, index, detectable, within_s) if builds is None else _renamed(builds, name)
+        for index, name in enumerate(NAMES[:releases])
+    ]
     if readiness_gates:
-        builds = [st.builds(evolve, build, needs_traffic=st.booleans()) for build in builds]
+        released = [st.builds(evolve, build, needs_traffic=st.booleans()) for build in released]
+    initial = st.builds(Build, st.just("stable"), first(1.0, 0.0, 5.0))
     layers = [router.name for router in rollout.policy.routers]
     return _worlds(
         rollout,
-        builds,
-        stable=st.builds(Build, st.just("stable"), first(1.0, 0.0, 5.0)),
+        released,
+        stable=initial if stable is None else _renamed(as_strategy(stable), "stable"),
         layers=st.dictionaries(st.sampled_from(layers), _router_behaviours(), max_size=len(layers)),
         promotes_after_s=first(60.0, 5.0, 0.0, 600.0, None) if people else st.none(),
         measure_s=first(0.5, 0.0, 3.0),
         hook_s=first(1.0, 0.0, 10.0),
+        seed=st.just(0) if builds is None else st.integers(0, 10_000),
     )
+
+
+def _renamed(builds: st.SearchStrategy[Build], name: str) -> st.SearchStrategy[Build]:
+    return builds.map(lambda build: evolve(build, name=name))
 
 
 @st.composite

@@ -14,6 +14,7 @@ Modules
     events      the data types of a trace
     recorder    the `Trace` class
     queries     queries for testing policies, such as time with live traffic, promotions and phases
+    measured_values  the results of simulated measurements, which `str(trace)` lists
     timeline    formats moments as text; `str(trace)` returns the timeline
 """
 

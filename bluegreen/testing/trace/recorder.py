@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import logging
 from bisect import bisect_left
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime, timedelta
 
 from bluegreen import deprecated_names
@@ -13,8 +14,11 @@ from bluegreen.core.spec import RevisionId
 from bluegreen.engine.events import Acted, Decided, Event, SnapshotTaken
 from bluegreen.testing.trace import queries
 from bluegreen.testing.trace.events import Landed, Moment, TraceEvent, TrueLayer, TrueRevision, Truth, Turn
+from bluegreen.testing.trace.measured_values import MeasuredValue, measured_lines
 from bluegreen.testing.trace.queries import Promotion
 from bluegreen.testing.trace.timeline import format_clock, format_moment, timeline_lines
+
+log = logging.getLogger("bluegreen.testing")
 
 
 @deprecated_names.members(dark="downtime", calm="end_faults")
@@ -41,6 +45,12 @@ class Trace:
         """The display name of each revision."""
         self.turned_bad: Mapping[RevisionId, float] = {}
         """The simulated time, in seconds, at which each faulty revision's metrics became bad or its replicas died."""
+        self.measured: Sequence[MeasuredValue] = ()
+        """The measurements of builds that have real values, or levels that may have been meant as such."""
+        self.level_note = ""
+        """A note that a build's level may have been meant as a real value, or an empty string."""
+        self.unknown_fault = ""
+        """The reason why `turned_bad` may be incomplete, or an empty string."""
         self.listeners: list[Callable[[Moment], None]] = []
         """Callbacks that receive each new trace entry. They must be fast and must not change the simulated state."""
         self._world = world
@@ -49,14 +59,16 @@ class Trace:
         """The simulated time and the backend's change count at the last read. Used to skip reading unchanged state."""
 
     def __str__(self) -> str:
-        """Return the trace as a table of events over time.
+        """Return the trace as a table of events over time, followed by the measured values of builds that have any.
 
         It starts with a newline, so that the table stays aligned when it is printed after `AssertionError:`.
         """
         lines = (
             timeline_lines(self.since_release, self.names, self.begins_at) if self.moments else ("nothing happened",)
         )
-        return "\n" + "\n".join(lines)
+        details = list(measured_lines(self.measured, self.since_release[0].at_s)) if self.measured else []
+        details += [f"Note: {self.level_note}"] if self.level_note else []
+        return "\n" + "\n".join([*lines, *([""] if details else []), *details])
 
     def __repr__(self) -> str:
         if not self.moments:
@@ -131,6 +143,8 @@ class Trace:
 
         `revision` may also be a display name such as `v2`. Raises `ValueError` if the trace has no such revision.
         """
+        if revision is None:
+            self._warn_of_levels()
         by_name = {name: revision_id for revision_id, name in self.names.items()}
         target = None if revision is None else by_name.get(revision, RevisionId(revision))
         recorded = {id for moment in self.moments for id in moment.truth.revisions} if target not in self.names else ()
@@ -140,7 +154,14 @@ class Trace:
 
     @property
     def bad_live(self) -> timedelta:
-        """The total time for which revisions had live traffic after their metrics became bad or their pods died."""
+        """The total time for which revisions had live traffic after their metrics became bad or their pods died.
+
+        Raises `ValueError` if a build has real values but no `bad_after_s`.
+        """
+        if self.unknown_fault:
+            raise ValueError(self.unknown_fault)
+        if not self.turned_bad:
+            self._warn_of_levels()
         durations = (
             queries.live(self.since_release, revision, since_s=since_s) for revision, since_s in self.turned_bad.items()
         )
@@ -202,6 +223,11 @@ class Trace:
         position = next(index for index, (line_number, _) in enumerate(lines) if line_number == number)
         excerpt = lines[max(position - before, 0) : position + after]
         return "\n".join(("> " if line_number == number else "  ") + line for line_number, line in excerpt)
+
+    def _warn_of_levels(self) -> None:
+        # This is logged, because `warnings.warn` would fail existing tests that treat warnings as errors.
+        if self.level_note:
+            log.warning("no build is faulty, so the time that a faulty build was live is 0: %s", self.level_note)
 
     def _add(self, who: str, event: TraceEvent) -> None:
         moment = Moment(len(self.moments), self._world.time(), who, event, self._read_truth())
