@@ -152,3 +152,33 @@ async def test_a_scalar_becomes_a_number(tmp_path: Path) -> None:
         words = await measuring.outcome("prometheus", {"address": url, "query": '"words"'})
         assert "type string" in words.error
         assert not words.retry
+
+
+async def test_named_queries_give_a_map_of_what_each_query_gives(server: str, measuring: Measuring) -> None:
+    queries = {"success": "sort_desc(shop_success)", "zero": "shop_zero", "none": "shop_nothing"}
+    outcome = await measuring.outcome("prometheus", {"address": server, "queries": queries})
+    assert (outcome.value, outcome.no_data) == ({"success": [0.99, 0.97], "zero": [0.0], "none": []}, False)
+    assert [labels["path"] for labels in outcome.labels["success"]] == ["/", "/buy"]
+    assert outcome.labels["none"] == []
+
+
+async def test_named_queries_have_no_data_if_all_are_empty(server: str, measuring: Measuring) -> None:
+    outcome = await measuring.outcome("prometheus", {"address": server, "queries": {"a": "nothing", "b": "nothing"}})
+    assert (outcome.value, outcome.no_data) == ({"a": [], "b": []}, True)
+
+
+@pytest.mark.parametrize("fields", [{}, {"rangeQuery": {"start": "now - 2s", "end": "now", "step": "1s"}}])
+async def test_named_queries_are_evaluated_at_the_same_instant(
+    server: str, measuring: Measuring, fields: dict[str, Any]
+) -> None:
+    queries = {f"clock{index}": "vector(time())" for index in range(20)}
+    value = await measuring.value("prometheus", {"address": server, "queries": queries, **fields})
+    assert len(value) == 20
+    assert len({tuple(times) for times in value.values()}) == 1
+
+
+async def test_a_named_query_that_fails_is_an_error_with_its_name(server: str, measuring: Measuring) -> None:
+    queries = {"requests": "shop_one", "errors": "sum(shop_success"}
+    outcome = await measuring.outcome("prometheus", {"address": server, "queries": queries})
+    assert outcome.error.startswith("query errors: 127.0.0.1")
+    assert outcome.value is None

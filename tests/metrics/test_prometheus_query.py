@@ -96,6 +96,13 @@ def test_a_time_that_is_far_too_long_is_refused_at_once(said: str) -> None:
     [
         ({"query": "up"}, "address: required field is missing"),
         ({**GOOD, "query": " "}, "query: expected a string"),
+        ({**GOOD, "query": None}, "query: required field is missing (add query or queries. Argo's CRDs drop queries"),
+        ({**GOOD, "query": None, "queries": {}}, "query: required field is missing"),
+        ({**GOOD, "queries": {"a": "up"}}, "queries: query and queries are both set"),
+        ({**GOOD, "query": None, "queries": ["up"]}, "queries: expected a mapping of 1 to 20 names"),
+        ({**GOOD, "query": None, "queries": dict.fromkeys(map(str, range(21)), "up")}, "queries: expected a mapping"),
+        ({**GOOD, "query": None, "queries": {"errors": 5}}, "queries.errors: expected a string"),
+        ({**GOOD, "query": None, "queries": {"errors": None}}, "queries.errors: required field is missing"),
         ({**GOOD, "query": "up \ud800"}, "query: expected a string of valid Unicode, without unpaired surrogates"),
         ({**GOOD, "adress": "x"}, "adress: unknown field (did you mean address?)"),
         ({**GOOD, "address": "prometheus:9090"}, "address: expected an http or https URL"),

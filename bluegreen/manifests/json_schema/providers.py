@@ -20,7 +20,12 @@ _LOOK_BACK: Final = {"interval": "How far back to read. Default: 5m."}
 PROVIDER_TYPES: Final = {
     "prometheus": options_of(
         "Runs a PromQL query.",
-        {"query": "The PromQL expression.", "rangeQuery": "Makes it a range query, as {start, end, step}.", **_SERVER},
+        {
+            "query": "The PromQL expression.",
+            "queries": "Several PromQL expressions by name, instead of query. On Argo's CRDs, use the plugin form.",
+            "rangeQuery": "Makes it a range query, as {start, end, step}.",
+            **_SERVER,
+        },
     ),
     "web": options_of(
         "Calls an HTTP endpoint.",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import re
 import time
@@ -17,8 +18,10 @@ from bluegreen.metrics import promql
 from bluegreen.metrics.context import Context
 from bluegreen.metrics.fields import Fields, parse_query
 from bluegreen.metrics.http import Access, HttpProvider, HttpRequest, Reply, parsing
+from bluegreen.metrics.http.failures import place_of
 from bluegreen.metrics.prometheus.times import duration, moment
 from bluegreen.ports import NoData, Reading
+from bluegreen.ports.options import MISSING
 
 __all__ = ["Prometheus", "duration", "moment"]
 
@@ -27,6 +30,8 @@ TIMEOUT_S: Final = 30.0
 """Default request timeout, in seconds. It is the same as Argo's."""
 ADDRESS_VARIABLE: Final = "ARGO_ROLLOUTS_PROMETHEUS_ADDRESS"
 """The environment variable with the default server address. Argo uses the same one."""
+QUERIES_MAX: Final = 20
+"""Maximum number of named queries in one metric."""
 _QUERY_WARNING: Final = re.compile(r"PromQL (?:warning|info)\b|[0-9]+ more (?:warning|info) annotations")
 """Matches warnings about the query itself. Any other warning means that a data source did not respond."""
 _NO_PARTIAL_RESPONSE: Final = {"partial_response": "false", "deny_partial_response": "1"}
@@ -44,8 +49,11 @@ class _Range:
 
 @frozen
 class _PrometheusQuery:
+    """A metric's parsed fields. Either `query` or `queries`, which maps names to PromQL, is empty."""
+
     address: URL
     query: str
+    queries: Mapping[str, str]
     range: _Range | None
     timeout_s: float
     access: Access
@@ -55,7 +63,8 @@ class Prometheus(HttpProvider):
     """The `prometheus` metric provider. It accepts Argo Rollouts' fields, except `sigv4` and `google` authentication.
 
     An instant vector is returned as a list of numbers, a range vector (matrix) as one flat list of all its samples,
-    and a scalar as a number. The labels of each series are returned together with the values.
+    and a scalar as a number. The labels of each series are returned together with the values. With
+    `queries`, the result and the labels are maps from each query's name to these.
     """
 
     def __init__(self, context: Context) -> None:
@@ -63,16 +72,32 @@ class Prometheus(HttpProvider):
         self._strict = set[URL]()  # endpoints that reject unknown parameters
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON | NoData | Reading:
-        """Run one query. Return `NoData([])` if it matches no series.
+        """Run the query, or all named queries for the same instant. Return `NoData` if no series matches.
 
-        Raises `BackendError` or `PermanentBackendError` if the query fails. A partial response is a `BackendError`.
+        Raises `BackendError` or `PermanentBackendError` if a query fails. A partial response is a `BackendError`.
         """
         parsed = parse_query("prometheus", query, self.read_query)
-        form = {"query": parsed.query}
-        path = "query"
-        if parsed.range is not None:
-            form |= _range_params(parsed.range, time.time())
-            path = "query_range"
+        times = {} if parsed.range is None else _range_params(parsed.range, time.time())
+        if not parsed.queries:
+            return await self._run(parsed, {"query": parsed.query, **times})
+        times = times or {"time": f"{await self._server_time(parsed):.3f}"}
+        runs = (self._run(parsed, {"query": text, **times}) for text in parsed.queries.values())
+        return _combined(dict(zip(parsed.queries, await asyncio.gather(*runs, return_exceptions=True), strict=True)))
+
+    async def _server_time(self, parsed: _PrometheusQuery) -> float:
+        """Return the Unix time at which the server evaluates an instant query now.
+
+        The local clock may differ from the server's. VictoriaMetrics also moves each query for a recent time back to
+        its own latest complete instant, which changes from one request to the next.
+        """
+        match (await self._run(parsed, {"query": "time()"})).result:
+            case float(seconds) | [float(seconds)]:
+                return seconds
+            case _:
+                raise BackendError(f"{place_of(parsed.address)} did not return its time for the query time()")
+
+    async def _run(self, parsed: _PrometheusQuery, form: dict[str, str]) -> NoData | Reading:
+        path = "query" if parsed.range is None else "query_range"
         url = parsed.address / "api/v1" / path
         extra_parameters = {} if url in self._strict else _NO_PARTIAL_RESPONSE
         reply = await self._send(parsed, url, form | extra_parameters)
@@ -94,8 +119,11 @@ class Prometheus(HttpProvider):
     def gives_list(query: Mapping[str, JSON]) -> bool:
         """Return True if the query is certain to return a list of values, and not a single number.
 
-        That is the case for a range query, and for a PromQL expression that cannot evaluate to a scalar.
+        That is the case for a range query, and for a PromQL expression that cannot evaluate to a scalar. Named queries
+        return a map.
         """
+        if query.get("queries"):
+            return False
         return bool(query.get("rangeQuery")) or promql.gives_list(str(query.get("query") or ""))
 
     @staticmethod
@@ -104,13 +132,49 @@ class Prometheus(HttpProvider):
         range_fields = fields.mapping("rangeQuery")
         parsed = _PrometheusQuery(
             fields.address("address", variable=ADDRESS_VARIABLE),
-            fields.any_text("query", wanted=True),
+            *_expressions(fields),
             None if range_fields is None else _range(range_fields),
             fields.limit_s("timeout", TIMEOUT_S),
             Access.of(fields),
         )
         fields.refuse_unknown()
         return parsed
+
+
+def _expressions(fields: Fields) -> tuple[str, dict[str, str]]:
+    """Read the fields `query` and `queries`, exactly one of which must be set."""
+    queries = fields.json("queries")
+    if queries in (None, {}):
+        if fields.json("query") is None:
+            remedy = (
+                "add query or queries. Argo's CRDs drop queries, unless it is under plugin: {bluegreen/prometheus: ...}"
+            )
+            fields.wrong(MISSING, remedy, "query")
+            return "", {}
+        return fields.any_text("query", wanted=True), {}
+    if fields.any_text("query"):
+        fields.wrong("query and queries are both set", "remove one of them", "queries")
+    if not isinstance(queries, Mapping) or len(queries) > QUERIES_MAX:
+        remedy = "for example, {errors: PROMQL, requests: PROMQL}"
+        fields.wrong(f"expected a mapping of 1 to {QUERIES_MAX} names to PromQL expressions", remedy, "queries")
+        return "", {}
+    section = fields.section("queries")
+    return "", {name: section.any_text(name, wanted=True) for name in queries if section is not None}
+
+
+def _combined(answers: Mapping[str, NoData | Reading | BaseException]) -> NoData | Reading:
+    """Combine the results of named queries into one map. If any failed, raise the first error with the query's name."""
+    results = dict[str, JSON]()
+    labels = dict[str, JSON]()
+    for name, answer in answers.items():
+        if isinstance(answer, BaseException):
+            if isinstance(answer, BackendError):
+                answer.args = (f"query {name}: {answer.args[0]}", *answer.args[1:])
+            raise answer
+        results[name] = answer.result
+        labels[name] = answer.labels if isinstance(answer, Reading) else []
+    is_empty = all(isinstance(answer, NoData) for answer in answers.values())
+    return NoData(results) if is_empty else Reading(results, labels)
 
 
 def _range(fields: Fields) -> _Range:
