@@ -1,0 +1,132 @@
+"""Reads the past results of a Prometheus query with range queries."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import AsyncIterator, Mapping
+from typing import Any, Final
+
+from attrs import frozen
+
+from bluegreen.core.spec import JSON
+from bluegreen.errors import BackendError, PermanentBackendError
+from bluegreen.io.http_client import HttpFailure, HttpFailureKind
+from bluegreen.metrics.context import Context
+from bluegreen.metrics.fields import parse_query
+from bluegreen.metrics.http import Reply, parsing
+from bluegreen.metrics.prometheus import _NO_PARTIAL_RESPONSE, Prometheus, _check_complete, _refuses_parameters
+
+RANGE_POINTS_MAX: Final = 11_000
+"""The number of points of each series that Prometheus accepts in one range query."""
+_TOO_MUCH: Final = re.compile(
+    r"too many (?:samples|points)|exceeded maximum resolution|time range exceeds|max(?:Samples|Points)Per|"
+    r"max(?:imum)?[- ](?:number of )?(?:samples|chunks)|(?:samples|chunks) limit|timed out in expression",
+    re.IGNORECASE,
+)
+"""Matches the errors of Prometheus and compatible servers that a shorter range avoids."""
+
+
+@frozen
+class RangePart:
+    """The result of one range query.
+
+    `steps` is the number of times at which the query was evaluated. `series` has the labels and the (time, value)
+    points of each series.
+    """
+
+    steps: int
+    series: list[tuple[dict[str, str], list[tuple[float, float]]]]
+
+
+class PrometheusHistory(Prometheus):
+    """A client for the past results of one metric, with the same settings and errors as the `prometheus` provider.
+
+    `query` is the metric's configuration, without placeholders. Raises `PermanentBackendError` if it is invalid.
+    """
+
+    def __init__(self, context: Context, query: Mapping[str, JSON]) -> None:
+        self.settings = parse_query("prometheus", query, self.read_query)
+        super().__init__(context)
+
+    async def result_type(self, expression: str, time_ms: int) -> str:
+        """Return the type of the expression's result in an instant query: scalar, vector, matrix or string.
+
+        A range query does not show it, because it always returns a matrix.
+        """
+        reply = await self._reply("query", {"query": expression, "time": f"{time_ms / 1000:.3f}"})
+        data = _data(reply)
+        with parsing(reply, "Prometheus"):
+            return str(data["resultType"])
+
+    async def parts(self, expression: str, times_ms: range) -> AsyncIterator[RangePart]:
+        """Evaluate the expression at each of these epoch times, and yield the results in order.
+
+        A range that is too large for the server or for the HTTP client is halved until it fits.
+        """
+        size = RANGE_POINTS_MAX
+        while times_ms:
+            part = times_ms[:size]
+            reply = await self._range_reply(expression, part)
+            if reply is None:
+                size = len(part) // 2
+                continue
+            yield RangePart(len(part), _matrix(reply))
+            times_ms = times_ms[len(part) :]
+
+    async def _range_reply(self, expression: str, times_ms: range) -> Reply | None:
+        """Send one range query. Return None if the range is too large, and can be split."""
+        form = {
+            "query": expression,
+            "start": f"{times_ms[0] / 1000:.3f}",
+            "end": f"{times_ms[-1] / 1000:.3f}",
+            "step": f"{times_ms.step}ms" if times_ms.step % 1000 else str(times_ms.step // 1000),
+        }
+        can_split = len(times_ms) > 1
+        try:
+            reply = await self._reply("query_range", form)
+        except PermanentBackendError as error:
+            failure = error.__context__
+            if can_split and isinstance(failure, HttpFailure) and failure.kind is HttpFailureKind.TOO_LARGE:
+                return None
+            raise
+        return None if can_split and not reply.ok and _TOO_MUCH.search(reply.text) else reply
+
+    async def _reply(self, path: str, form: dict[str, str]) -> Reply:
+        url = self.settings.address / "api/v1" / path
+        if url not in self._strict:
+            # Without `nocache`, VictoriaMetrics moves the times to multiples of the step.
+            reply = await self._send(self.settings, url, form | _NO_PARTIAL_RESPONSE | {"nocache": "1"})
+            if not _refuses_parameters(reply):
+                return reply
+        reply = await self._send(self.settings, url, form)
+        if reply.ok:
+            self._strict.add(url)
+        return reply
+
+
+def _data(reply: Reply) -> Any:
+    """Return the `data` of a response. Raises `BackendError` if the response is a failure or is partial."""
+    document = reply.json() if reply.ok else None
+    if not isinstance(document, dict) or document.get("status") != "success":
+        raise reply.refused()
+    _check_complete(document, reply)
+    return document.get("data")
+
+
+def _matrix(reply: Reply) -> list[tuple[dict[str, str], list[tuple[float, float]]]]:
+    data = _data(reply)
+    with parsing(reply, "Prometheus"):
+        if data["resultType"] != "matrix" or not isinstance(data["result"], list):
+            raise BackendError(f"{reply.place} did not return a matrix for a range query")
+        if any("histograms" in series for series in data["result"]):
+            raise PermanentBackendError(
+                "the query returns native histograms, which conditions cannot evaluate",
+                remedy="make the query return a number, for example with histogram_quantile(0.99, ...)",
+            )
+        return [
+            (
+                {name: str(value) for name, value in series["metric"].items()},
+                [(float(time), float(value)) for time, value in series["values"]],
+            )
+            for series in data["result"]
+        ]

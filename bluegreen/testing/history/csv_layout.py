@@ -1,0 +1,247 @@
+"""Finds the delimiter, the header and the meaning of each column of a CSV file."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from datetime import tzinfo
+from itertools import islice
+from typing import Final
+
+from attrs import evolve, frozen
+
+from bluegreen.testing.history.csv_numbers import is_missing, is_number
+from bluegreen.testing.history.csv_rows import CsvProblem, CsvText, Row, shown
+from bluegreen.testing.history.csv_times import is_clock, is_date, is_epoch, zone_named
+from bluegreen.testing.history.series import SERIES_MAX
+
+_HEAD_ROWS: Final = 200
+"""The number of rows at the start of a file from which its layout is inferred."""
+_DELIMITERS: Final = "\t;,| "
+_TIME_HEADING: Final = re.compile(r"[_@]?(?:time(?:.?stamps?)?|date(?:.?time)?|ts|epoch|unix.?time)(?:[\s_(\[].*)?")
+_CLOUDWATCH_HEADINGS: Final = ("id", "full label", "label")
+_LABEL_HEADINGS: Final = ("series", "metric", "name", "label", "instance", "pod", "host", "code", "status_code")
+_INDEX_HEADINGS: Final = ("", "#", "id", "index", "row", "no", "no.", "table", "unnamed: 0")
+_EXAMPLE: Final = "write rows like 2024-01-31T10:00:00Z,0.25"
+
+
+@frozen
+class CsvLayout:
+    """The structure of a CSV file. Columns are numbered from 0.
+
+    - `header`: the heading of each column. It is empty if the file has no header.
+    - `first_line`: the line at which the data starts.
+    - `time`: the columns that together hold the time, such as a date and a time of day.
+    - `labels`: the columns that name a row's series.
+    - `zone`: the time zone that the heading of the time column names.
+    """
+
+    text: CsvText
+    delimiter: str
+    header: list[str]
+    width: int
+    first_line: int
+    time: tuple[int, ...] = ()
+    values: tuple[int, ...] = ()
+    labels: tuple[int, ...] = ()
+    zone: tzinfo | None = None
+    notes: tuple[str, ...] = ()
+
+    def rows(self) -> Iterator[Row]:
+        """Yield the rows of data. Raises `CsvProblem` for a row with too few or too many cells."""
+        for line, cells in self.text.rows(self.delimiter):
+            if line < self.first_line or (self.header and cells[: self.width] == self.header):
+                continue
+            if len(cells) < self.width:
+                message = f"expected {self.width} cells, found {len(cells)}"
+                raise CsvProblem(line, message, "complete or remove the row; a missing value is an empty cell")
+            if any(cells[self.width :]):
+                message = f"expected {self.width} cells, found {len(_trimmed(cells))}"
+                raise CsvProblem(line, message, f"put quotes around a cell that contains {self.delimiter!r}")
+            yield line, cells
+
+    def time_of(self, cells: Sequence[str]) -> str:
+        """Return the text of a row's time."""
+        return cells[self.time[0]] if len(self.time) == 1 else " ".join(cells[column] for column in self.time).strip()
+
+    def heading(self, column: int) -> str:
+        """Return a column's heading, or its number if it has none."""
+        return (self.header[column] if self.header else "") or f"column {column + 1}"
+
+
+def layout_of(text: CsvText) -> CsvLayout:
+    """Infer a file's layout. Raises `CsvProblem` if it has no times or no values."""
+    delimiter, head = _delimiter(text)
+    first, column = _first_sample(head) or _first_under_heading(head)
+    while first and _starts_like_time(head[first - 1][1], column):
+        first -= 1  # this row has no value or is invalid, but it is not a header
+    header = _header(head[:first], column)
+    cells = _trimmed(head[header][1]) if header is not None else []
+    start = first if header is None else header + 1
+    layout = CsvLayout(text, delimiter, cells, max(len(cells) or len(head[first][1]), column + 1), head[start][0])
+    if layout.width > 2 * SERIES_MAX:
+        raise CsvProblem(layout.first_line, f"the file has more than {SERIES_MAX:,} series", "export fewer series")
+    layout = evolve(layout, notes=tuple(_preamble_notes(head[: first if header is None else header])))
+    sample = [cells for _, cells in islice(layout.rows(), _HEAD_ROWS)]
+    if not sample:
+        raise CsvProblem(layout.first_line, "the file has no data", _EXAMPLE)
+    return _with_values(_with_time(layout, sample, column), sample)
+
+
+def _trimmed(cells: list[str]) -> list[str]:
+    return cells[: max((index + 1 for index, cell in enumerate(cells) if cell), default=0)]
+
+
+def _delimiter(text: CsvText) -> tuple[str, list[Row]]:
+    """Return the delimiter that gives the first row with a time and a number, and the first rows."""
+    heads = dict[str, list[Row]]()
+    problems = dict[str, CsvProblem]()
+    for delimiter in text.declared_delimiter() or _DELIMITERS:
+        heads[delimiter] = []
+        try:
+            heads[delimiter].extend(islice(text.rows(delimiter), _HEAD_ROWS))
+        except CsvProblem as problem:
+            problems[delimiter] = problem
+
+    def rank(delimiter: str) -> tuple[int, int]:
+        head = heads[delimiter]
+        if delimiter != " " and (sample := _first_sample(head)):
+            return 0, head[sample[0]][0]
+        if any(len(cells) > 1 and any(map(_is_time_heading, cells)) for _, cells in head) and delimiter != " ":
+            return 1, 0
+        return (2, 0) if _first_sample(head) else (3, 0)
+
+    best = min(heads, key=rank)
+    if best in problems:
+        raise problems[best]
+    return best, heads[best]
+
+
+def _is_time_heading(cell: str) -> bool:
+    return _TIME_HEADING.fullmatch(cell.lower()) is not None
+
+
+def _first_sample(head: list[Row]) -> tuple[int, int] | None:
+    """Return the index of the first row with a time and a number, and the column of the time."""
+    for index, (_, cells) in enumerate(head):
+        column = next((at for test in (is_date, is_epoch) for at, cell in enumerate(cells) if test(cell)), None)
+        if column is not None and any(is_number(cell) for at, cell in enumerate(cells) if at != column):
+            return index, column
+    return None
+
+
+def _first_under_heading(head: list[Row]) -> tuple[int, int]:
+    """Return the row and column at which the times should start, in a file whose first rows have no valid sample."""
+    for index, (_, cells) in enumerate(head):
+        for column, cell in enumerate(cells):
+            if len(cells) > 1 and (is_date(cell) or is_epoch(cell)):
+                return index, column
+    for index, (_, cells) in enumerate(head[:-1]):
+        for column, cell in enumerate(cells):
+            if len(cells) > 1 and _is_time_heading(cell):
+                return index + 1, column
+    if not head:
+        raise CsvProblem(0, "the file has no data", _EXAMPLE)
+    line, cells = next((row for row in head if row[1][0][:1].isdigit()), head[0])
+    raise CsvProblem(line, f"expected rows with a time and a value, found {shown(' '.join(cells))}", _EXAMPLE)
+
+
+def _starts_like_time(cells: list[str], column: int) -> bool:
+    cell = cells[column] if column < len(cells) else ""
+    return is_date(cell) or (cell[:1].isdigit() and any(is_number(other) for other in cells))
+
+
+def _header(preamble: list[Row], column: int) -> int | None:
+    """Return the index of the header among the rows before the data, or None if they are only titles."""
+    for index in reversed(range(len(preamble))):
+        cells = _trimmed(preamble[index][1])
+        if len(cells) > max(column, 1) and (
+            _is_time_heading(cells[column]) or cells[column].lower() in _CLOUDWATCH_HEADINGS
+        ):
+            return index
+    return len(preamble) - 1 if preamble and len(_trimmed(preamble[-1][1])) > 1 else None
+
+
+def _preamble_notes(preamble: list[Row]) -> Iterator[str]:
+    titles = list[int]()
+    for line, cells in preamble:
+        kind = cells[0].lower()
+        if kind == "statuscode" and (statuses := set(cells[1:]) - {"Complete", ""}):
+            yield f"CloudWatch reported the status {shown(min(statuses))} in line {line}, so data may be missing"
+        elif kind not in (*_CLOUDWATCH_HEADINGS, "statuscode", "messages"):
+            titles.append(line)
+    if titles:
+        lines = f"line {titles[0]} was" if len(titles) == 1 else f"lines {titles[0]} to {titles[-1]} were"
+        yield f"{lines} skipped as a title"
+
+
+def _with_time(layout: CsvLayout, sample: list[list[str]], column: int) -> CsvLayout:
+    """Choose the time column, and add the columns that continue it: the time of day, AM or PM, and the zone."""
+    cells = sample[0]
+    headed = [at for at, heading in enumerate(layout.header) if _is_time_heading(heading) and _is_time(cells[at])]
+    column = max(headed, key=lambda at: ":" in cells[at] or is_epoch(cells[at]), default=column)
+    columns = [column]
+    if is_date(cells[column]) and ":" not in cells[column]:
+        columns += [at for at in range(layout.width) if is_clock(cells[at])][:1]
+    for at in range(columns[-1] + 1, min(layout.width, columns[-1] + 3)):
+        is_suffix = cells[at].upper() in ("AM", "PM") or (
+            zone_named(cells[at]) and (not is_number(cells[at]) or re.fullmatch(r"\+[0-9]{4}|-0[0-9]{3}", cells[at]))
+        )
+        if not is_suffix or not is_date(" ".join(cells[part] for part in (*columns, at))):
+            break
+        columns.append(at)
+    words = [word for at in columns for word in re.split(r"[\s()\[\]]+", layout.heading(at))[1:] if word]
+    zone = next(filter(None, map(zone_named, words)), None)
+    return evolve(layout, time=tuple(columns), zone=zone)
+
+
+def _is_time(cell: str) -> bool:
+    return is_date(cell) or is_epoch(cell)
+
+
+def _with_values(layout: CsvLayout, sample: list[list[str]]) -> CsvLayout:
+    """Divide the other columns into values, labels and ignored columns."""
+    values = list[int]()
+    texts = list[int]()
+    times = list[int]()
+    for column in (column for column in range(layout.width) if column not in layout.time):
+        cells = [row[column] for row in sample if not is_missing(row[column])]
+        if cells and (is_date(cells[0]) or (_is_time_heading(layout.heading(column)) and is_epoch(cells[0]))):
+            times.append(column)
+        else:
+            has_values = not cells or any(map(is_number, cells))
+            (values if has_values else texts).append(column)
+    if not values:
+        cell = next((row[column] for column in texts[-1:] for row in sample if not is_missing(row[column])), "")
+        message = f"no column has numbers: found {shown(cell)}" if cell else "no column has numbers"
+        raise CsvProblem(layout.first_line, message, _EXAMPLE)
+    if any(values[0] < column < values[-1] for column in times):
+        message = "the series have separate time columns"
+        raise CsvProblem(layout.first_line, message, "export the series joined by time, or one series to a file")
+    headings = [heading.lower() for heading in layout.header] or ["?"] * layout.width
+    labels = [column for column in (*texts, *values[:-1]) if headings[column] in _LABEL_HEADINGS]
+    indexes = [column for column in values[:-1] if headings[column] in _INDEX_HEADINGS and column < layout.time[0]]
+    labels += _distinguishing(layout, [column for column in texts if column not in labels], labels)
+    ignored = sorted({*times, *indexes, *texts} - {*labels})
+    notes = [f"ignored, as they hold no values: {names_of(map(layout.heading, ignored))}"] if ignored else []
+    values = [column for column in values if column not in (*labels, *indexes)]
+    return evolve(layout, values=tuple(values), labels=tuple(sorted(labels)), notes=(*layout.notes, *notes))
+
+
+def _distinguishing(layout: CsvLayout, texts: list[int], labels: list[int]) -> list[int]:
+    """Return the text columns that tell apart rows with the same time. The others are remarks, not series names."""
+    columns = set[int]()
+    first_texts = dict[tuple[str, ...], list[str]]()
+    for _, cells in layout.rows() if texts else ():
+        key = (layout.time_of(cells), *(cells[column] for column in labels))
+        first = first_texts.setdefault(key, [cells[column] for column in texts])
+        columns.update(at for at, text in zip(texts, first, strict=True) if text and cells[at] not in (text, ""))
+        if len(columns) == len(texts):
+            break
+    return sorted(columns)
+
+
+def names_of(names: Iterator[str]) -> str:
+    """List the first few names for a note."""
+    first = [shown(name) for name in islice(names, 6)]
+    return ", ".join(first[:5]) + (" and others" if len(first) > 5 else "")

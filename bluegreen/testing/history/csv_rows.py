@@ -1,0 +1,165 @@
+"""Decodes a CSV file, and splits it into rows."""
+
+from __future__ import annotations
+
+import codecs
+import csv
+import io
+import re
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import Final, TypeAlias
+
+from attrs import field, frozen
+
+FILE_MAX: Final = 256 * 1024 * 1024
+"""Maximum size of a CSV file, in bytes."""
+_SHOWN_MAX: Final = 40
+_SEPARATOR_LINE: Final = re.compile(r'"?sep=(.)"?[,;\t]*\s*', re.IGNORECASE)
+_COMMENT: Final = re.compile(r" *(?:#(?![,;\t|])|//)")
+_TIME_OF_A_ROW: Final = re.compile(r"[0-9]{9}|[0-9]:[0-9]{2}|[0-9]{4}-[0-9]{2}")
+
+Row: TypeAlias = tuple[int, list[str]]
+"""The number of a row's first line, and the row's cells without surrounding spaces."""
+
+
+class CsvProblem(Exception):
+    """A fault in a CSV file. `line` is 0 if it concerns the whole file. `read_csv` adds the file's name."""
+
+    def __init__(self, line: int, message: str, remedy: str) -> None:
+        super().__init__(message)
+        self.line = line
+        self.remedy = remedy
+
+
+def shown(cell: str) -> str:
+    """Quote a cell for a message, shortened and without control characters."""
+    return repr(cell if len(cell) <= _SHOWN_MAX else f"{cell[:_SHOWN_MAX]}…")
+
+
+@frozen
+class CsvText:
+    """The content of a CSV file, which can be read several times."""
+
+    content: bytes = field(repr=False)
+    encoding: str
+
+    @classmethod
+    def read(cls, path: Path) -> CsvText:
+        """Read a file and detect its encoding. Raises `CsvProblem` if it is unreadable, too large or not text."""
+        content = io.BytesIO()
+        try:
+            with path.open("rb") as file:
+                while content.tell() <= FILE_MAX and (block := file.read(1024 * 1024)):
+                    content.write(block)
+        except (OSError, ValueError) as error:
+            reason = getattr(error, "strerror", None) or "invalid path"
+            raise CsvProblem(0, f"cannot read the file: {reason}", "check the path") from None
+        if content.tell() > FILE_MAX:
+            message = f"the file is larger than {FILE_MAX // 2**20} MiB"
+            raise CsvProblem(0, message, "export a shorter period or fewer series")
+        return cls(content.getvalue(), _encoding(content.getvalue()))
+
+    def declared_delimiter(self) -> str:
+        """Return the delimiter that a first line such as `sep=;` declares, or "" if there is no such line."""
+        match = _SEPARATOR_LINE.fullmatch(next(self._lines(), ""))
+        return match[1] if match and match[1] not in '"\r' else ""
+
+    def rows(self, delimiter: str) -> Iterator[Row]:
+        """Yield the rows, without comments and empty rows. Raises `CsvProblem` for a quote that is not closed."""
+        lines = (
+            "" if _COMMENT.match(line) or _SEPARATOR_LINE.fullmatch(line) else line.lstrip("\ufeff")
+            for line in self._lines()
+        )
+        rows = _split(lines, delimiter)
+        return _aws_rows(rows) if delimiter == "\t" else rows
+
+    def _lines(self) -> Iterator[str]:
+        with io.TextIOWrapper(io.BytesIO(self.content), self.encoding) as lines:
+            for line in lines:
+                yield line.rstrip("\x1a")  # some Windows programs end a file with this character
+
+
+def _encoding(content: bytes) -> str:
+    if content.startswith((b"PK\x03\x04", b"\xd0\xcf\x11\xe0", b"\x1f\x8b")):
+        raise CsvProblem(0, "the file is a workbook or an archive, not text", "unpack it, or save it as CSV")
+    start = content[:200]
+    if start.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        candidates = ["utf-16"]
+    elif start.count(0) > len(start) // 4:
+        candidates = ["utf-16-le" if start[1::2].count(0) > start[::2].count(0) else "utf-16-be"]
+    else:
+        candidates = ["utf-8-sig"] if start.startswith(codecs.BOM_UTF8) else ["utf-8", "cp1252"]
+    line = 1
+    for encoding in candidates:
+        try:
+            text = content.decode(encoding)
+        except UnicodeDecodeError as error:
+            line = error.object[: error.start].count(b"\n") + 1
+            continue
+        if "\0" not in text:
+            return encoding
+        line = text.count("\n", 0, text.index("\0")) + 1
+    raise CsvProblem(line, "the file is not text in UTF-8, UTF-16 or Windows-1252", "save it as CSV in UTF-8")
+
+
+def _split(lines: Iterable[str], delimiter: str) -> Iterator[Row]:
+    reader = csv.reader(lines, delimiter=delimiter, skipinitialspace=True)
+    line = 1
+    try:
+        for cells in reader:
+            if reader.line_num > line and any(_TIME_OF_A_ROW.search(cell.partition("\n")[2]) for cell in cells):
+                break  # a quoted cell has swallowed the rows that follow it
+            stripped = [cell.strip() for cell in cells]
+            if any(stripped):
+                yield line, stripped
+            line = reader.line_num + 1
+        else:
+            return
+    except csv.Error:
+        pass
+    raise CsvProblem(line, "a quote is not closed, or a cell is too long", "close or remove the quote")
+
+
+def _aws_rows(rows: Iterator[Row]) -> Iterator[Row]:
+    """Rewrite the text output of `aws cloudwatch` so that each sample is one row. Other rows are unchanged.
+
+    `get-metric-data` prints all times of a series, and then all its values. `get-metric-statistics` prints percentiles
+    on a line of their own.
+    """
+    held: Row | None = None
+    for line, cells in rows:
+        if cells[0] == "METRICDATARESULTS":
+            yield line, ["Series", "Time", "Value"]
+            yield from _metric_data_rows((line, cells), rows)
+        elif cells[0] == "EXTENDEDSTATISTICS" and held:
+            held[1].extend(cells[1:])
+        else:
+            if held:
+                yield held
+            held = (line, cells) if cells[0] == "DATAPOINTS" else None
+            if not held:
+                yield line, cells
+    if held:
+        yield held
+
+
+def _metric_data_rows(first: Row, rows: Iterator[Row]) -> Iterator[Row]:
+    remedy = "save the whole output of aws cloudwatch get-metric-data --output text"
+    name = " ".join(first[1][1:3])
+    times = list[Row]()
+    used = 0
+    for line, cells in rows:
+        if cells[0] == "TIMESTAMPS" and len(cells) == 2:
+            times.append((line, cells))
+        elif cells[0] == "VALUES" and len(cells) == 2 and used < len(times):
+            yield line, [name, times[used][1][1], cells[1]]
+            used += 1
+        elif cells[0] == "METRICDATARESULTS":
+            if used < len(times):
+                break
+            name = " ".join(cells[1:3])
+        else:
+            raise CsvProblem(line, f"unexpected {shown(' '.join(cells))} in the output of get-metric-data", remedy)
+    if used < len(times):
+        raise CsvProblem(times[used][0], "this time has no value", remedy)
