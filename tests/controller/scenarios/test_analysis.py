@@ -119,7 +119,9 @@ async def test_a_job_decides_the_release_by_how_it_ends(world: World, result: st
     pod = {"metadata": {"annotations": {"test.bluegreen.dev/result": result}}}
     work = {"restartPolicy": "Never", "containers": [{"name": "test", "image": "test"}]}
     job = {"spec": {"backoffLimit": 0, "template": {**pod, "spec": work}}}
-    await world.make(ANALYSIS_TEMPLATE, "measured", spec={"metrics": [{"name": "job", "provider": {"job": job}}]})
+    condition = "result != nil" if result == "failure" else 'result == "Succeeded"'  # Argo ignores both
+    metrics = [{"name": "job", "successCondition": condition, "provider": {"job": job}}]
+    await world.make(ANALYSIS_TEMPLATE, "measured", spec={"metrics": metrics})
     shop = await world.deploy(strategy={"prePromotionAnalysis": MEASURED})
     await shop.release("v2")
     await shop.becomes(ends)

@@ -84,6 +84,21 @@ async def test_a_job_is_judged_as_argo_judges_it(
     assert words in why
 
 
+async def test_the_result_has_the_exit_code_and_a_failed_job_fails(api: Api, caches: Informers, namespace: str) -> None:
+    queries = (
+        job("true"),
+        job("""echo '{"exitCode": 7}'"""),
+        job("""echo '{"exitCode": 0, "succeeded": true, "failed": false}'; exit 4"""),
+        job("exec sleep 600", activeDeadlineSeconds=1),
+    )
+    results = await asyncio.gather(*map(JobMetric(api, caches, rollout_in(namespace)).measure, queries))
+    assert [result["exitCode"] for result in results[:3]] == [0, 7, 4]
+    assert results[3]["exitCode"] != 0  # None, unless the pod is still there with the code of its signal
+    assert [judged(result, "result.exitCode == 0")[0] for result in results[:3]] == ["Successful", "Failed", "Failed"]
+    assert [judged(result, "true")[0] for result in results[:3]] == ["Successful", "Successful", "Failed"]
+    assert judged(results[3], "true")[0] is not AnalysisPhase.SUCCESSFUL
+
+
 async def test_load_is_sent_from_inside_and_judged(api: Api, caches: Informers, namespace: str) -> None:
     """By the very load provider, in a Job beside the Service."""
 
