@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Collection
 from datetime import datetime
 from pathlib import Path
 
@@ -13,11 +14,13 @@ from rich.tree import Tree
 
 from bluegreen.backends import memory
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.options import CommonOptions, manifest_option, reconciling_command, timeout_option
+from bluegreen.cli.options import KUBERNETES, CommonOptions, manifest_option, reconciling_command, timeout_option
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.render import add_measurements
 from bluegreen.cli.output.screen import Screen
 from bluegreen.core import analysis
+from bluegreen.core.analysis.job_results import JOB
+from bluegreen.core.json_values import printable
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.spec import Analysis, BlueGreen, RevisionId, Rollout
 from bluegreen.deployment.stores.secrets import check_secrets, secrets_in
@@ -26,7 +29,7 @@ from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.tasks import Tasks
 from bluegreen.errors import CommandError
 from bluegreen.metrics import Context, Providers
-from bluegreen.ports import Backend
+from bluegreen.ports import MetricProvider, Secrets
 from bluegreen.views.analysis import new_measurements, run_data
 
 NO_REVISION = RevisionId("")
@@ -55,8 +58,10 @@ async def analysisrun(
 
     The exit code is 0 if the result is Successful, 3 if it is Failed or Error, and 4 if it is Inconclusive.
 
-    Some analyses work only during a release: those that use `podTemplateHashValue`, compare two revisions, or run a
-    Kubernetes Job.
+    With --backend kubernetes, Job metrics run in that cluster. Secrets are then read from the cluster too, unless
+    --secrets is given.
+
+    Some analyses work only during a release: those that use `podTemplateHashValue`, or compare two revisions.
 
     Example: bluegreen create analysisrun -f template.yaml --arg app=shop
     """
@@ -64,7 +69,6 @@ async def analysisrun(
 
     declared = read_analysis(files[0], _parse_arguments(args), *files[1:])
     name = "-".join(declared.templates) or Path(files[0]).stem
-    await check_secrets((arg.secret for arg in declared.args), common.secrets, name)
     with StopSignal(timeout_s) as stop:
         run = await run_analysis(declared, name, common, screen, stop)
     if screen.output is OutputFormat.TEXT:
@@ -75,20 +79,29 @@ async def analysisrun(
 
 
 async def run_analysis(
-    declared: Analysis, name: str, common: CommonOptions, screen: Screen, stop: StopSignal
+    declared: Analysis,
+    name: str,
+    common: CommonOptions,
+    screen: Screen,
+    stop: StopSignal,
+    namespaces: Collection[str] = (),
 ) -> AnalysisRun:
     """Take measurements until the analysis has a verdict. A stop signal ends the run without a verdict.
 
-    Raises `CommandError` if the analysis needs data that only a release provides.
+    `namespaces` are those that the templates name. Raises `CommandError` if the analysis needs data that only a
+    release provides, or needs a cluster and has none.
     """
     _check_needs_no_release(declared)
-    providers = Providers(Context(rollout=name))
+    own, secrets = await _connect(declared, name, common, namespaces)
+    providers = Providers(Context(rollout=name), own)
     outcome_ready = asyncio.Event()
     clock = Clock()
-    backend = _backend(name, providers, common)
+    # Nothing is released, so the workloads and routers are in-memory fakes.
+    backend = memory.backend_for(memory.World(Rollout(name, BlueGreen(name))), metrics=providers, secrets=secrets)
     run = AnalysisRun(name, NO_REVISION, 0, clock.now(), definition=analysis.definition_of(declared))
     try:
         async with Tasks(backend, clock, lambda _outcome: outcome_ready.set()) as tasks:
+            tasks.on_obstacle = lambda: _print_obstacles(tasks, screen)
             while True:
                 outcome_ready.clear()
                 outcomes = tasks.outcomes()
@@ -97,7 +110,7 @@ async def run_analysis(
                 tasks.acknowledge(outcomes)
                 run = progress.run
                 for line in new_measurements(before, run):
-                    screen.echo(f"{datetime.now().astimezone():%H:%M:%S} {line}")
+                    _print_line(line, screen)
                 if run.phase.is_terminal:
                     return run
                 if stop.received is not None:
@@ -115,14 +128,44 @@ async def run_analysis(
         await providers.close()
 
 
-def _backend(name: str, providers: Providers, common: CommonOptions) -> Backend:
-    """Return a backend for running an analysis on its own, without a release.
+async def _connect(
+    declared: Analysis, name: str, common: CommonOptions, namespaces: Collection[str]
+) -> tuple[dict[str, MetricProvider], Secrets | None]:
+    """Return the metric providers that need a cluster, and the reader for secrets. Check that the secrets exist.
 
-    Its metric providers and secrets are real. Its workloads and routers are in-memory fakes, because nothing is
-    released.
+    The cluster is contacted only if the analysis needs it. `common.closing` closes the connection.
     """
-    world = memory.World(Rollout(name, BlueGreen(name)))
-    return memory.backend_for(world, metrics=providers, secrets=secrets_in(common.secrets))
+    refs = [arg.secret for arg in declared.args if arg.secret]
+    jobs = [metric for metric in declared.metrics if metric.provider == JOB]
+    if common.backend != KUBERNETES or not (jobs or (refs and not common.secrets)):
+        if required := [metric.name for metric in jobs if not metric.dry_run]:
+            raise CommandError(f"metric {required[0]} runs a Job, which needs a cluster: add --backend kubernetes")
+        await check_secrets(refs, common.secrets, name)
+        return {}, secrets_in(common.secrets)
+    from bluegreen.backends.kubernetes.jobs import JobMetric  # The Kubernetes client takes 0.5 s to import.
+    from bluegreen.backends.kubernetes.secrets import KubernetesSecrets
+    from bluegreen.deployment.stores.cluster import DEFAULT, ClusterRolloutStore
+
+    namespace, *others = sorted(set(namespaces) - {"", DEFAULT}) or [DEFAULT]
+    if others:
+        raise CommandError(f"the templates are in namespaces {namespace} and {others[0]}: run them separately")
+    store = ClusterRolloutStore(common.closing, common.context, common.namespace)
+    rollout = await store.with_namespace(Rollout(name, BlueGreen(name), namespace=namespace))
+    connection = await store.connection()
+    secrets = secrets_in(common.secrets) or KubernetesSecrets(connection.api, rollout.namespace)
+    for ref in refs:
+        await secrets.read(ref.name, ref.key)
+    return {JOB: JobMetric(connection.api, connection.caches, rollout)}, secrets
+
+
+def _print_obstacles(tasks: Tasks, screen: Screen) -> None:
+    """Print why measurements are blocked. A Job whose pod cannot start would otherwise be silent for minutes."""
+    for obstacle in tasks.obstacles():
+        _print_line(printable(obstacle.error), screen)
+
+
+def _print_line(line: str, screen: Screen) -> None:
+    screen.echo(f"{datetime.now().astimezone():%H:%M:%S} {line}")
 
 
 def _check_needs_no_release(declared: Analysis) -> None:
