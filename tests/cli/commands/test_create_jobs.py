@@ -81,7 +81,7 @@ def test_a_failed_job_fails_the_command(start, namespace, tmp_path) -> None:
 @pytest.mark.cluster
 def test_secrets_are_read_from_the_cluster_and_never_printed(start, cluster, namespace, tmp_path) -> None:
     env = [{"name": "TOKEN", "valueFrom": {"secretKeyRef": {"name": "ci", "key": "token"}}}]
-    leaking = metric("up", job("echo token correct-horse", env=env)) | {"consecutiveErrorLimit": 0}
+    leaking = metric("up", job("printf correct-%s horse", env=env)) | {"consecutiveErrorLimit": 0}
     options = ("-f", template(tmp_path, leaking), "-n", namespace, "-o", "json")
     assert f"there is no Secret {namespace}/ci" in finished(start(*options), Exit.BACKEND)
     assert jobs_in(cluster, namespace) == []

@@ -10,6 +10,7 @@ import pytest
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_RUN, ANALYSIS_TEMPLATE, INSTANCE, SECRET
+from tests.backends.kubernetes.jobs.support import job
 from tests.cluster.cluster import Cluster
 from tests.cluster.skipping import skipping
 from tests.controller.measured import USER, allow, is_over, measured, minded, run_when
@@ -67,6 +68,23 @@ async def test_a_run_that_is_terminated_is_no_success(world: World) -> None:
         await begin(world, "next", service.metric("next", count=2, interval="2s"))
         await run_when(world, "next", is_over)
         assert len(service.asked) == asked + 2, "nothing more was measured for the one that was ended"
+
+
+async def test_a_job_is_judged_with_the_permissions_of_the_controller(
+    api: Api, cluster: Cluster, namespace: str
+) -> None:
+    apart = World(api, namespace, "")
+    await allow(apart)
+    cases = {
+        "broken": ("exit 1", "result != nil", "Failed"),
+        "scalar": ("true", "result >= 99", "Successful"),
+        "tolerated": ("exit 5", "result.succeeded || result.exitCode == 5", "Successful"),
+    }
+    async with minded(cluster, apart):
+        for name, (script, condition, _) in cases.items():
+            await begin(apart, name, {"name": "up", "successCondition": condition, "provider": {"job": job(script)}})
+        for name, (_, _, phase) in cases.items():
+            assert (await run_when(apart, name, is_over))["status"]["phase"] == phase
 
 
 async def test_a_bad_run_harms_no_other(world: World) -> None:
