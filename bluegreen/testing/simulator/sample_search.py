@@ -103,7 +103,7 @@ class SampleSearch:
 
     def _passing_without_data(self) -> JSON:
         """Return an empty list if that passes, as it does for a query of firing alerts. Otherwise return None."""
-        is_read = (_LENGTH,) in self._candidates
+        is_read = (_LENGTH,) in self._candidates and not self._metric.both
         return [] if is_read and judge(self._metric, outcome_with([])).phase is AnalysisPhase.SUCCESSFUL else None
 
     def _first(self, choices: Iterable[_Choice], phase: AnalysisPhase) -> _Choice | None:

@@ -30,6 +30,18 @@ CONDITIONS = [
     ("", "result[0] > 5"),
     ("result[0] > 0.95", "result[0] < 0.9"),
     ("result.preview[0] < result.active[0] * 1.2", ""),
+    ("result.preview < 200 && result.preview <= result.active", ""),
+    ('"db" in result && "cache" in result', ""),
+    ('len(result) >= 3 && none(result, # == "down")', ""),
+    ('result contains "db" && result contains "cache"', ""),
+    ('result matches "^2[0-9]{2}$"', ""),
+    ('result == ["a", "b"]', ""),
+    ("len(result) > 0", ""),
+    ("len(result.errors) == 0", ""),
+    ("sum(result) < 5", ""),
+    ("let value = result[0]; value > 100 && value < 101", ""),
+    ('all(result.checks, {.status == "UP" && .ms < 30})', ""),
+    ('result.a == "x" && result.b && result.c < 3 && result.d > 7 && result.e != "bad" && result.f == 200', ""),
 ]
 
 
@@ -48,6 +60,22 @@ def test_the_good_one_succeeds_and_the_bad_one_fails(success: str, failure: str)
 )
 def test_what_nothing_can_fail_or_pass_is_told(success: str, left: str) -> None:
     assert getattr(sample_results_of(Metric("it", "web", {}, success)), left) is None
+
+
+@pytest.mark.parametrize(
+    ("success", "good", "bad"),
+    [('result == "ok"', "ok", "other"), ("!result.down", {"down": False}, {"down": True}), ("result <= 0", 0, 0.01)],
+)
+def test_the_samples_are_values_that_the_provider_could_return(success: str, good: object, bad: object) -> None:
+    assert repr(sample_results_of(Metric("it", "web", {}, success)).bad) == repr(bad)
+    assert sample_results_of(Metric("it", "web", {}, success)).good == good
+
+
+@pytest.mark.parametrize("success", ["", "result != nil", 'result == "Succeeded"', "result.exitCode == 0"])
+def test_the_good_job_completes_and_the_bad_job_fails(success: str) -> None:
+    found = sample_results_of(Metric("it", "job", {}, success))
+    assert found.good == {"succeeded": True, "failed": False, "exitCode": 0}
+    assert found.bad == {"succeeded": False, "failed": True, "exitCode": 1}
 
 
 def test_what_lies_about_a_share_is_a_share() -> None:

@@ -1,6 +1,7 @@
 """`bluegreen verify` as it is typed: what it prints, where, and how it ends."""
 
 import json
+from pathlib import Path
 
 import pytest
 from click.testing import CliRunner, Result
@@ -22,17 +23,18 @@ def typed(*words: str) -> Result:
     return CliRunner().invoke(verify, words)
 
 
-def test_it_prints_its_assumptions_first_then_the_worst_answer_and_ends_with_3() -> None:
-    done = typed("-f", WRONG, "--processes", "1", "--assume", "ready=20s")
+def test_the_verdict_comes_first_then_the_findings_by_severity_and_a_fault_exits_with_3() -> None:
+    done = typed("-f", WRONG, "--processes", "1", "--assume", "ready=20s", "--bad", "errors=0.08")
     assert done.exit_code == Exit.DEGRADED
     lines = done.stdout.splitlines()
-    assert lines[0].startswith("Assumptions (override with --assume")
-    assert lines[1].split()[0] == "ready=20s"
-    first = next(line for line in lines if line.startswith(("FAULT", "WARNING", "ok")))
-    assert first == "FAULT    Is the previous revision kept long enough for a rollback?"
-    replay = next(line for line in lines if "replay:" in line)
-    assert replay.strip() == f"replay: bluegreen verify -f {WRONG} --assume ready=20s --scenario bad-after-30s"
-    assert lines[-1].startswith("shop: 1 fault, ")
+    assert lines[0].startswith("shop: 1 fault, ")
+    headings = [line for line in lines if line.startswith(("FAULT", "WARNING", "ok"))]
+    assert headings == ["FAULT    no-way-back", "WARNING  nothing-would-notice"]
+    (replay,) = (line.strip() for line in lines if "replay:" in line)
+    options = "--assume ready=20s --bad errors=0.08"
+    assert replay == f"replay: bluegreen verify -f {WRONG} {options} --scenario bad-after-30s"
+    assert "  errors: good 0.005 (assumed), bad 0.08 (given)" in lines
+    assert len(lines) < 20
 
 
 @pytest.fixture(scope="module")
@@ -49,11 +51,35 @@ def test_warnings_alone_end_with_0_unless_they_are_to_count(
     done = typed("-f", WRONG, "--processes", "1", "--assume", ",".join(WARNED), "-o", "json", *strict)
     assert done.exit_code == code, done.output
     data = json.loads(done.stdout)  # the data alone: people's words are on standard error
-    assert "Assumptions (override with --assume" in done.stderr
+    assert done.stderr.startswith("shop: 0 faults, ")
     (report,) = data["rollouts"]
     assert report["verdict"] == "warning"
     assert report["assumptions"]["detect"] == "4s"
     assert Report.from_data(report).data() == report
+
+
+def test_verbose_output_adds_the_passed_checks_and_the_timings_and_asks_each_question_once(
+    warned: Report, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(verification, "verify", lambda *_, **__: warned)
+    short = typed("-f", WRONG).stdout
+    verbose = typed("-f", WRONG, "-v").stdout
+    assert verbose.splitlines()[0] == short.splitlines()[0]
+    for answer in warned.answers:
+        assert verbose.count(answer.says) == 1
+        assert verbose.count(answer.title) <= 1
+        assert (answer.says in short) == (answer.verdict != "ok")
+    assert "detect=4s" in verbose
+    assert "detect=4s" not in short
+
+
+def test_values_and_scenarios_apply_only_to_the_rollouts_that_have_them(tmp_path: Path) -> None:
+    other = tmp_path / "cart.yaml"
+    other.write_text(Path(WRONG).read_text().replace("shop", "cart").replace("errors", "failures"))
+    done = typed("-f", WRONG, "-f", str(other), "--bad", "failures=0.002", "--scenario", "only-failures-is-bad")
+    assert done.exit_code == Exit.OK, done.output
+    assert done.stdout.startswith("cart, only-failures-is-bad: ")
+    assert "Degraded" not in done.stdout
 
 
 def test_a_scenario_is_played_moment_by_moment_and_always_the_same() -> None:
@@ -68,6 +94,10 @@ def test_a_scenario_is_played_moment_by_moment_and_always_the_same() -> None:
     ("words", "said"),
     [
         (("--assume", "redy=60s"), "unknown assumption 'redy'; choose from: ready, detect, promote"),
+        (("--bad", "erors=1"), "bad value for an unknown metric 'erors'; choose from: errors"),
+        (("--good", "errors"), "--good errors: write METRIC=VALUE"),
+        (("--good", "errors=1", "--good", "errors=2"), "errors already has a value"),
+        (("--good", "errors=1%"), "shop: good value of metric errors: expected a number"),
         (("--scenario", "sunny"), "unknown scenario 'sunny' for this rollout; choose from: good, never-ready"),
     ],
 )

@@ -1,0 +1,107 @@
+"""`verify` finds a planted mistake for each kind of finding, and reports it once."""
+
+import pytest
+from attrs import evolve
+
+from bluegreen.core.spec import Hook, HookPoint, OnDeadline, OnFailure, OnHookFailure, OnNoData, RouterSpec
+from bluegreen.testing.verification import Assumptions, Verdict
+from tests.testing.verification.analyses import ERRORS, JOB, SEQUENTIAL, faults, findings, metric, only, rollout_with
+from tests.testing.verification.test_verify_page import rows
+
+GATED = rollout_with([JOB])
+LONG = evolve(ERRORS, count=5)
+BLIND = evolve(ERRORS, on_no_data=OnNoData.PASS)
+LOAD = metric("load", "result.success > 0.99", query={"rate": 80, "duration": "10s"})
+SMALL_PREVIEW = rollout_with([LOAD], preview_replica_count=1)
+
+
+def with_policy(**fields):
+    return evolve(GATED, policy=evolve(GATED.policy, **fields))
+
+
+def with_hook(**fields):
+    return with_policy(hooks=(Hook("smoke", HookPoint.BEFORE_PROMOTION, "command", **fields),))
+
+
+def case(rollout, *scenarios, assume="", **values):
+    return rollout, scenarios, Assumptions.of(assume, **values)
+
+
+FAULTS = {
+    "paused": case(evolve(GATED, paused=True)),
+    "too-slow": case(evolve(GATED, progress_deadline_seconds=20), assume="ready=20s"),
+    "never-promoted": case(rollout_with([metric("prometheus", "result[0] < 0.01 && result[0] > 0.05")])),
+    "gate-without-deadline": case(with_hook(on_deadline=OnDeadline.HOLD)),
+    "no-progress-deadline": case(evolve(GATED, progress_deadline_seconds=900), "never-ready", assume="patience=1m"),
+    "no-data": case(
+        rollout_with([evolve(BLIND, success_condition="isNaN(result[0]) || result[0] < 0.05")]), "no-data", "nan"
+    ),
+    "promotes-what-is-bad": case(rollout_with([evolve(JOB, dry_run=True)]), "no-data", "nan", "errors"),
+    "forgives-everything": case(rollout_with([evolve(JOB, count=2, failure_limit=2)]), "good-once"),
+    "cannot-fail": case(rollout_with([metric("prometheus")])),
+    "accepts-bad-value": case(rollout_with([evolve(ERRORS, success_condition="result[0] < 5")]), bad={"errors": 0.08}),
+    "rejects-good-value": case(rollout_with([ERRORS]), good={"errors": 0.06}),
+    "live-too-long": case(rollout_with([], [SEQUENTIAL]), "bad-after-0s", assume="detect=0s,tolerate=10s"),
+    "no-way-back": case(rollout_with([JOB], scale_down_delay_seconds=0), "bad-after-30s"),
+    "preview-too-small": case(SMALL_PREVIEW, assume="capacity=50"),
+}
+WARNINGS = {
+    "waits-for-a-person": case(rollout_with(auto_promotion_enabled=False), "nobody-comes", assume="promote=1s"),
+    "held-not-aborted": case(evolve(rollout_with(), progress_deadline_abort=False), "never-ready"),
+    "no-verdict": case(rollout_with([ERRORS]), "no-data"),
+    "freezes": case(with_policy(on_failure=OnFailure.FREEZE)),
+    "nothing-measured-before": case(rollout_with([evolve(JOB, dry_run=True)], [ERRORS])),
+    "live-with-no-data": case(rollout_with([], [ERRORS]), "no-data"),
+    "blind-metric": case(rollout_with([JOB, BLIND])),
+    "forgives-much": case(rollout_with([evolve(JOB, count=2, failure_limit=1)])),
+    "cannot-pass": case(rollout_with([metric("web", "abs(result) < 0")])),
+    "nothing-would-notice": case(GATED, "bad-after-30s"),
+    "later-is-not-noticed": case(rollout_with([], [LONG]), "bad-after-30s", "bad-after-2m"),
+    "kept-by-a-fault": case(
+        rollout_with([], [evolve(LONG, count=3)]), "bad-after-20s", "bad-after-20s-crash", assume="detect=20s"
+    ),
+    "retained-too-briefly": case(GATED),
+    "kept-for-good": case(rollout_with(abort_scale_down_delay_seconds=0)),
+    "no-history": case(evolve(rollout_with(), revision_history_limit=0)),
+    "no-gate": case(rollout_with()),
+    "skipped-by-time": case(with_hook(on_deadline=OnDeadline.CONTINUE)),
+    "failure-ignored": case(with_hook(on_failure=OnHookFailure.CONTINUE)),
+    "dry-run": case(rollout_with([JOB, evolve(ERRORS, dry_run=True)])),
+    "skipped-without-data": case(rollout_with([evolve(ERRORS, on_no_data=OnNoData.SKIP)])),
+    "preview-smaller": case(SMALL_PREVIEW),
+    "no-probe": case(with_policy(routers=(RouterSpec(), RouterSpec("service", "edge")))),
+}
+
+
+def test_every_finding_on_the_page_has_a_planted_mistake():
+    others = {"no-replicas", "invariant-broken"}  # one needs no simulation, and the other needs a bug in the engine
+    assert {*FAULTS, *WARNINGS, *others} == {finding for finding, _ in rows("Findings")}
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("finding", FAULTS)
+def test_a_planted_fault_is_the_only_fault(finding):
+    rollout, scenarios, assumptions = FAULTS[finding]
+    assert faults(findings(rollout, *scenarios, assumptions=assumptions)) == [finding]
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("finding", WARNINGS)
+def test_a_planted_risk_is_a_warning(finding):
+    rollout, scenarios, assumptions = WARNINGS[finding]
+    answers = findings(rollout, *scenarios, assumptions=assumptions)
+    assert only(answers, finding).verdict is Verdict.WARNING
+    assert faults(answers) == []
+
+
+@pytest.mark.search
+@pytest.mark.parametrize(
+    ("finding", "remedy"),
+    [
+        ("forgives-everything", "set failureLimit below 2, for example to 0"),
+        ("live-too-long", "fail sooner with a shorter interval, or raise the limit"),
+    ],
+)
+def test_a_remedy_suggests_only_a_failure_limit_that_helps(finding, remedy):
+    rollout, scenarios, assumptions = FAULTS[finding]
+    assert remedy in only(findings(rollout, *scenarios, assumptions=assumptions), finding).remedy
