@@ -191,6 +191,36 @@ RULES: Final = (
         "lower failureLimit",
     ),
     Rule(
+        "ratio-above-one",
+        "conditions, and queries that divide some requests by all requests",
+        "the measured value is a ratio from 0 to 1, but the condition compares it with a number above 1",
+        "write a fraction: 0.05 means 5%",
+    ),
+    Rule(
+        "median-only",
+        "a metric that has a `comparison` and no condition",
+        "the metric compares only medians, so a build that fails badly in a minority of the measurements passes",
+        "add a condition with an absolute limit on result.preview, or use a sequentialTest for errors",
+    ),
+    Rule(
+        "same-data",
+        "the query of a metric that has a `comparison`",
+        "both revisions get the same data, so the comparison always passes",
+        "select the revision in the query with {{{{revision}}}}",
+    ),
+    Rule(
+        "overlapping-windows",
+        "the Prometheus queries of a sequential test, and the metric's `interval`",
+        "a query's range is longer than the interval, or it has no range, so requests are counted more than once",
+        "use increase() with a range that equals the interval",
+    ),
+    Rule(
+        "rate-for-count",
+        "the Prometheus queries of a sequential test",
+        "the query gives a rate per second, but the sequential test needs a number of requests",
+        "use increase() instead of rate()",
+    ),
+    Rule(
         "all-dry-run",
         "`dryRun`",
         "every metric is in dry-run mode, so the analysis cannot fail",

@@ -69,7 +69,9 @@ def _metric_fields(metric: Metric) -> Iterator[tuple[str, Any]]:
     """Yield the name and value of each field of `metric` for an AnalysisRun's spec, except those at Argo's default."""
     yield "name", metric.name
     kind = metric.provider if "/" in metric.provider else f"bluegreen/{metric.provider}"
-    yield "provider", {metric.provider: metric.query} if metric.provider in TYPES else {"plugin": {kind: metric.query}}
+    is_extended = metric.provider == "prometheus" and "queries" in metric.query  # Argo's CRD would drop that field
+    is_argos = metric.provider in TYPES and not is_extended
+    yield "provider", {metric.provider: metric.query} if is_argos else {"plugin": {kind: metric.query}}
     times = {"interval": metric.interval_seconds, "initialDelay": metric.initial_delay_seconds}
     yield from ((key, f"{seconds:.3f}".rstrip("0").rstrip(".") + "s") for key, seconds in times.items() if seconds)
     optional = {

@@ -11,6 +11,7 @@ requests is therefore scaled down, until about `MEASUREMENTS_TO_FAIL` measuremen
 from __future__ import annotations
 
 import math
+from bisect import bisect_left
 from typing import Final
 
 from attrs import frozen
@@ -85,13 +86,7 @@ class Cusum:
             weight = min(1.0, self.cap / requests)
             return self._detects(measurements * weight * requests, measurements * weight * weight * requests)
 
-        too_few, enough = 0, 1
-        while not is_enough(enough):
-            too_few, enough = enough, enough * 2
-        while enough - too_few > 1:
-            middle = (too_few + enough) // 2
-            too_few, enough = (too_few, middle) if is_enough(middle) else (middle, enough)
-        return enough
+        return 1 + bisect_left(range(1, 2**62), True, key=is_enough)
 
     def _detects(self, weighted_requests: float, squared_weights: float) -> bool:
         return weighted_requests * self.mean - _Z_95 * math.sqrt(squared_weights * self.variance) >= self.limit

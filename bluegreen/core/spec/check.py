@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from bluegreen.core.spec.analysis import Analysis, Metric
 from bluegreen.core.spec.policy import Hook, HookPoint, OnDeadline
+from bluegreen.core.spec.sequential_check import sequential_test_problems
 from bluegreen.errors import Problem
 
 if TYPE_CHECKING:
@@ -169,7 +170,7 @@ def metric_problems(metric: Metric) -> list[Problem]:
     return [
         Problem(path, message, remedy)
         for path, message, remedy in (*_metric_range_problems(metric), *_metric_relation_problems(metric))
-    ]
+    ] + sequential_test_problems(metric)
 
 
 def _metric_range_problems(metric: Metric) -> Iterator[tuple[tuple[str | int, ...], str, str]]:

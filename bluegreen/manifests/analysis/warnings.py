@@ -11,6 +11,7 @@ from bluegreen.core.spec.check import PRE_ANALYSIS
 from bluegreen.manifests.analysis.metric import ResolvedMetric
 from bluegreen.manifests.analysis.provider import FUNCTION
 from bluegreen.manifests.analysis.resolution import ResolvedAnalysis
+from bluegreen.manifests.analysis.statistics import warn_of_statistics
 from bluegreen.manifests.analysis.substitution import placeholder_names
 from bluegreen.manifests.analysis.templates import DeclaredAnalysis
 from bluegreen.manifests.schema.fields import Field
@@ -46,6 +47,7 @@ def warn_of_metrics(resolved: ResolvedAnalysis) -> None:
         _warn_function_provider(entry)
         _warn_failure_limit(entry)
         _warn_conditions(entry)
+        warn_of_statistics(entry)
 
 
 def _warn_all_dry_run(declared: DeclaredAnalysis, resolved: ResolvedAnalysis) -> None:
@@ -78,11 +80,7 @@ def _warn_conditions(entry: ResolvedMetric) -> None:
             if target.value is not None:
                 message = "the condition does not depend on the measured result"
                 target.warn(message, "use the variable `result` in the condition", rule="nothing-judged")
-    if (
-        not metric.success_condition
-        and not metric.failure_condition
-        and not (metric.comparison or metric.sequential_test)
-    ):
+    if not (metric.success_condition or metric.failure_condition or metric.comparison or metric.sequential_test):
         message = "the metric has no conditions, so every measurement succeeds"
         entry.at.child("name").warn(message, "add a successCondition or a failureCondition", rule="nothing-judged")
 

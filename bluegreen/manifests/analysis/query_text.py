@@ -1,0 +1,37 @@
+"""Reads from the text of a PromQL query what lint needs to know about its time range."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+STRING_OR_COMMENT: Final = re.compile(
+    r""""(?:\\.|[^"\\])*+"? | '(?:\\.|[^'\\])*+'? | `[^`]*+`? | \#[^\n]*+""", re.DOTALL | re.VERBOSE
+)
+_RANGE: Final = re.compile(r"\[\s*+((?:[0-9]{1,9}(?:ms|[smhdwy]))++|[0-9]{1,9})\s*+[:\]]")
+_DURATION_PART: Final = re.compile(r"([0-9]+)(ms|[smhdwy]|)")
+_UNIT_S: Final = {"ms": 0.001, "": 1, "s": 1, "m": 60, "h": 3600, "d": 86400, "w": 7 * 86400, "y": 365 * 86400}
+_PER_SECOND: Final = re.compile(r"\bi?rate\s*\(")
+_COUNTER: Final = re.compile(r"_(?:total|count)\b")
+
+
+def longest_range(query: str) -> tuple[float, str] | None:
+    """Return the longest range in the query, in seconds and as written, or None if it has no range."""
+    written = _RANGE.findall(STRING_OR_COMMENT.sub("", query))
+    return max(((_seconds(text), text) for text in written), default=None)
+
+
+def _seconds(duration: str) -> float:
+    return sum(int(number) * _UNIT_S[unit] for number, unit in _DURATION_PART.findall(duration))
+
+
+def is_per_second(query: str) -> bool:
+    """Return True if the query gives a rate per second, and does not multiply it."""
+    code = STRING_OR_COMMENT.sub("", query)
+    return _PER_SECOND.search(code) is not None and "*" not in code
+
+
+def is_cumulative(query: str) -> bool:
+    """Return True if the query gives the value of a counter, which includes all earlier requests."""
+    code = STRING_OR_COMMENT.sub("", query)
+    return _COUNTER.search(code) is not None and not re.search(r"[\[:]|\boffset\b", code)
