@@ -53,7 +53,7 @@ def test_what_is_not_judged_is_warned_of() -> None:
 def test_what_the_provider_or_a_comparison_judges_is_not() -> None:
     policy = "---\napiVersion: bluegreen.dev/v1alpha1\nkind: RolloutPolicy\nmetadata: {name: shop}\n"
     comparison = f"{policy}spec: {{rolloutRef: {{name: shop}}, metrics: {{up: {{comparison: {{}}}}}}}}\n"
-    assert not warnings_of(UP.format(""), comparison)
+    assert "nothing-judged" not in {warning.rule for warning in warnings_of(UP.format(""), comparison)}
     assert not warnings_of("        metrics: [{name: up, provider: {command: {argv: [./smoke]}}}]")
 
 

@@ -646,4 +646,15 @@ spec:
                             0.25.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
                         confidence: {description: 'The statistical confidence that is required to fail the metric. Default:
                             0.98.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                    sequentialTest:
+                      description: Judges the numbers of errors and requests, instead of a threshold.
+                      x-kubernetes-preserve-unknown-fields: true
+                      nullable: true
+                      properties:
+                        acceptableRate: {description: 'The error rate of a good build, as a fraction: 0.01 means 1%.', x-kubernetes-preserve-unknown-fields: true,
+                          nullable: true}
+                        unacceptableRate: {description: 'The error rate that must fail the metric, as a fraction.', x-kubernetes-preserve-unknown-fields: true,
+                          nullable: true}
+                        falseAlarmRate: {description: 'The share of good builds that may fail, if errors are independent.
+                            Default: 0.01.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
           status: {type: object, x-kubernetes-preserve-unknown-fields: true}

@@ -16,6 +16,7 @@ from bluegreen.core.spec.check import metric_problems
 from bluegreen.core.spec.sequential_check import COUNT_MIN
 from tests.support.measuring import ended, measured, phase_of, result_of
 from tests.support.slow_verdicts import Seen
+from tests.support.worlds import START, V2
 
 TEST = SequentialTest(acceptable_rate=0.01, unacceptable_rate=0.05, false_alarm_rate=0.01)
 ERRORS = Metric("errors", "web", count=30, interval_seconds=20, sequential_test=TEST)
@@ -137,14 +138,14 @@ def test_conditions_apply_as_well():
 def test_the_score_survives_a_restart():
     analysis = Analysis((evolve(ERRORS, retention=1),))
     before = ended(analysis, {"errors": [seen(31, 600)] * 2})
-    (restored,) = load_record(dump_record(Record(Progressing(), runs=(before,)))).runs
+    (restored,) = load_record(dump_record(Record(Progressing(V2, START), runs=(before,)))).runs
     *_, last = measured(analysis, {"errors": [seen(31, 600)] * 30}, begin=restored)
     assert (last.run.phase, last.run.metric("errors").taken) == (AnalysisPhase.FAILED, 3)
 
 
 def test_a_record_without_a_sequential_test_has_no_new_field():
     run = ended(Analysis((evolve(ERRORS, sequential_test=None),)), {"errors": [seen(1, 60)]})
-    assert "sequential" not in dump_record(Record(Progressing(), runs=(run,)))
+    assert "sequential" not in dump_record(Record(Progressing(V2, START), runs=(run,)))
 
 
 def test_the_hash_of_an_analysis_is_the_same_as_in_released_versions_unless_it_has_a_sequential_test():
