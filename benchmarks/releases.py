@@ -93,19 +93,15 @@ class Figures:
         )
 
 
-async def _quiet(cluster: ControlPlane, prefix: str) -> Counter[tuple[str, str]]:
-    """Wait until the controller stops sending requests for the namespaces with this prefix, and count its requests."""
+async def _quiet(cluster: ControlPlane, *namespaces: str) -> Counter[tuple[str, str]]:
+    """Wait until the controller stops sending requests for these namespaces, and count its requests."""
+    user = f'"username":"{CONTROLLER_USER}"'
     with (cluster.folder / "audit.log").open() as log:
         log.seek(0, os.SEEK_END)
         await asyncio.sleep(QUIET_S)
-        while any(f'"username":"{CONTROLLER_USER}"' in line and prefix in line for line in log.readlines()):
+        while any(user in line and name in line for line in log.readlines() for name in namespaces):
             await asyncio.sleep(QUIET_S)
-    return Counter(
-        (event["verb"], event["objectRef"]["resource"])
-        for event in cluster.audited()
-        if event["user"]["username"] == CONTROLLER_USER
-        and event.get("objectRef", {}).get("namespace", "").startswith(prefix)
-    )
+    return cluster.asked(CONTROLLER_USER, *namespaces)
 
 
 def _promote_calls(cluster: ControlPlane, namespace: str) -> dict[str, float]:
@@ -183,7 +179,7 @@ async def _measure(cluster: ControlPlane, start: _Start, number: int, rounds: in
             _progress("creating Rollouts")
             await run_limited(deploy(api, space, name) for space in rollouts for name in rollouts[space])
             await _all_healthy(api, rollouts)
-            before = await _quiet(cluster, many)
+            before = await _quiet(cluster, *rollouts)
             cpu_s = program.cpu_s()
             cpu_before = _cluster_cpu_s(cluster)
             for version in versions:
@@ -192,7 +188,7 @@ async def _measure(cluster: ControlPlane, start: _Start, number: int, rounds: in
                 await run_limited(release(api, space, name, version) for space in rollouts for name in rollouts[space])
                 await _all_healthy(api, rollouts)
                 took_s.append(time.monotonic() - began)
-                requests = await _quiet(cluster, many) - before
+                requests = await _quiet(cluster, *rollouts) - before
             cpu_s = program.cpu_s() - cpu_s
             cluster_cpu_s = _cluster_cpu_s(cluster) - cpu_before
             memory_mb = program.memory_mb()

@@ -71,12 +71,12 @@ class Cluster:
         """How often this user has written to a namespace so far, refused writes included, by verb and resource."""
         return Counter({one: count for one, count in self.asked(user, namespace).items() if one[0] not in READS})
 
-    def asked(self, user: str, namespace: str) -> Counter[tuple[str, str]]:
-        """How often this user has asked for anything in a namespace so far, by verb and resource."""
+    def asked(self, user: str, *namespaces: str) -> Counter[tuple[str, str]]:
+        """Count this user's requests in these namespaces so far, by verb and resource."""
         return Counter(
             (event["verb"], event["objectRef"]["resource"])
             for event in self.audited()
-            if event["user"]["username"] == user and event.get("objectRef", {}).get("namespace") == namespace
+            if event["user"]["username"] == user and event.get("objectRef", {}).get("namespace") in namespaces
         )
 
     def audited(self) -> Iterator[Any]:

@@ -82,3 +82,9 @@ def test_its_labels_are_argos_and_whatever_the_rollout_wants_beside_them() -> No
         "annotations": {"why": "because", "rollout.argoproj.io/revision": "4"},
         "ownerReferences": [{**owner, "controller": True, "blockOwnerDeletion": True}],
     }
+
+
+def test_named_prometheus_queries_are_written_as_a_plugin_because_argos_crd_would_drop_them() -> None:
+    query = {"address": "http://prometheus:9090", "queries": {"errors": "a", "requests": "b"}}
+    (metric,) = run_spec(Analysis((Metric("errors", "prometheus", query),)), ABOUT)["metrics"]
+    assert metric["provider"] == {"plugin": {"bluegreen/prometheus": query}}
