@@ -65,12 +65,16 @@ async def analysisrun(
 
     Example: bluegreen create analysisrun -f template.yaml --arg app=shop
     """
-    from bluegreen.manifests import read_analysis
+    from bluegreen.manifests.assemble import assemble_templates
+    from bluegreen.manifests.syntax.files import from_paths
+    from bluegreen.manifests.syntax.problems import ProblemList
 
-    declared = read_analysis(files[0], _parse_arguments(args), *files[1:])
+    problems = ProblemList()
+    sources = from_paths(files, problems)
+    declared, namespaces = assemble_templates(", ".join(files), sources, _parse_arguments(args), problems)
     name = "-".join(declared.templates) or Path(files[0]).stem
     with StopSignal(timeout_s) as stop:
-        run = await run_analysis(declared, name, common, screen, stop)
+        run = await run_analysis(declared, name, common, screen, stop, namespaces)
     if screen.output is OutputFormat.TEXT:
         screen.draw(_render_run(run))
     else:

@@ -101,3 +101,22 @@ def test_a_blocked_job_is_reported_and_ctrl_c_deletes_it(start, cluster, namespa
     process.send_signal(signal.SIGINT)
     finished(process, Exit.INTERRUPTED)
     assert jobs_in(cluster, namespace) == []
+
+
+@pytest.mark.real
+@pytest.mark.cluster
+def test_a_job_runs_in_the_namespace_of_its_template(start, cluster, namespace, tmp_path) -> None:
+    finished(start("-f", template(tmp_path, metric("up", job("true")), namespace=namespace)), Exit.OK)
+    assert len(jobs_in(cluster, namespace)) == 1
+
+
+def test_conflicting_namespaces_are_rejected(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("KUBECONFIG", str(tmp_path / "missing"))
+    staging = template(tmp_path, metric("up", job("true")), namespace="staging")
+    production = template(tmp_path, metric("fast", job("true")), name="load", namespace="production")
+    for options, message in (
+        (["-n", "production"], "in namespace staging, but --namespace is production"),
+        (["-f", production], "the templates are in namespaces production and staging"),
+    ):
+        done = CliRunner().invoke(program, ["create", "analysisrun", "--backend=kubernetes", "-f", staging, *options])
+        assert (done.exit_code, message in done.output) == (Exit.BAD_INPUT, True), done.output
