@@ -49,6 +49,23 @@ def test_that_speaks_of_no_trace():
     trace = simulate(SHOP, SimulatedWorld.of(SHOP, Build("v2", 3600.0)), for_s=60)
     assert len(SHOP.name) == 1
 """
+REAL_UNITS = """
+from bluegreen.testing.simulator import Build, SimulatedWorld, outcome_rates, simulate, steady
+from tests.testing.simulator.policies import error_metric, shop
+
+SHOP = shop(error_metric("result[0] < 0.01", count=2))
+
+def test_a_level_meant_as_a_ratio():
+    world = SimulatedWorld.of(SHOP, Build("v2", live_metrics=steady(0.05)))
+    assert not simulate(SHOP, world).live(world.bad)
+
+def test_a_good_build():
+    assert not simulate(SHOP).bad_live
+
+def test_a_rate():
+    rates = outcome_rates(SHOP, Build("v2", values={"errors": 0.05}), runs=2)
+    assert rates.rolled_back < 0.02, rates
+"""
 LATE = """
 import sys
 
@@ -99,6 +116,15 @@ def test_the_time_line_is_told_of_a_trace_that_the_message_names(tmp_path: Path)
     _, _, line = told.partition("- timeline of trace -")
     assert "time  phase" in line
     assert "Progressing  stable        stable 3/3, v2 0/3  waiting for revision v2 to become available" in line
+
+
+@pytest.mark.search
+def test_the_report_has_measured_values_and_names_a_test_that_passed_because_of_a_level(tmp_path: Path) -> None:
+    report = ran(tmp_path, REAL_UNITS, "--tb=short", "-W", "error").stdout
+    assert "1 failed, 2 passed" in report, report
+    assert "Measured values of errors for v2:" in report.partition("- timeline of rates -")[2]
+    assert "test_a_level_meant_as_a_ratio: no build is faulty" in report
+    assert report.count("no build is faulty") == 1
 
 
 def test_the_plugin_imports_little_before_it_is_asked_for_more(tmp_path: Path) -> None:

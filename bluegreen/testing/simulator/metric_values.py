@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+import logging
 import math
 from bisect import bisect_right
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import pairwise
 from os import PathLike
-from pathlib import Path
 from random import Random
 from statistics import median
 from typing import Final, Literal, TypeAlias, get_args
@@ -23,6 +23,8 @@ A list has one value for each time series, and a map has one for each field of t
 """
 
 ErrorUnit: TypeAlias = Literal["error ratio", "error percent", "success ratio", "success percent", "errors", "requests"]
+
+log = logging.getLogger("bluegreen.testing")
 
 STALE_S: Final = 300.0
 """Seconds for which a recorded sample stays valid, as in Prometheus, unless the recording's usual step is longer."""
@@ -125,15 +127,21 @@ class Recorded:
         _require(self, 0 <= self.skip_s <= length_s, f"skip_s must be within the recording, from 0 to {length_s:g}")
 
     @staticmethod
-    def from_csv(path: str | PathLike[str], column: str | None = None, skip_s: float = 0.0) -> Recorded:
+    def from_csv(
+        path: str | PathLike[str], column: str | None = None, skip_s: float = 0.0, *, timezone: str | None = None
+    ) -> Recorded:
         """Read a series from a CSV file, in any form that `bluegreen backtest` accepts.
 
-        `column` is the heading of the series. Raises `ValueError` if it is unknown, or if it is omitted although the
-        file has several series.
-        """
-        from bluegreen.testing.history import read_csv  # imported on demand, because most simulations read no file
+        `column` is the heading of the series, and `timezone` is the zone of times that have none. Notes on the data,
+        such as a conversion from milliseconds to seconds, are logged as warnings.
 
-        history = read_csv(Path(path))
+        Raises `SpecError` if the file is invalid, and `ValueError` unless `column` selects exactly one series.
+        """
+        from bluegreen.testing.history.csv_file import read_csv  # most simulations read no file
+
+        history = read_csv(path, timezone=timezone)
+        for note in history.notes:
+            log.warning("%s: %s", path, note)
         matches = [series for series in history.series if column in (None, series.name)]
         if len(matches) != 1:
             headings = ", ".join(repr(series.name) for series in history.series)

@@ -9,17 +9,19 @@ example because a deadline cut an analysis short, every run is simulated in full
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import TypeAlias
 
 from attrs import define, evolve, field, frozen
 
 from bluegreen.core.actions import Measure
+from bluegreen.core.analysis.measurement import judge
 from bluegreen.core.analysis.run import RunContext, advance
+from bluegreen.core.caches import LruDict
 from bluegreen.core.json_values import encoded
 from bluegreen.core.record import Degraded
-from bluegreen.core.runs import AnalysisPhase, AnalysisRun
+from bluegreen.core.runs import AnalysisPhase, AnalysisRun, ResultKind
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import Analysis, Rollout
 from bluegreen.errors import BackendError
@@ -70,7 +72,7 @@ def outcome_rates(rollout: Rollout, world: SimulatedWorld | Build, *, runs: int 
     upwards, so the same arguments give the same result. A share near 2% has a standard error of 0.6 points with 500
     runs.
 
-    Raises `ValueError` if the rollout has no analysis, if the build has no values, or as `simulate` does.
+    Raises `ValueError` if the build has no values, or as `simulate` does.
     """
     spec = SimulatedWorld.of(rollout, world) if isinstance(world, Build) else world
     if runs < 1:
@@ -87,6 +89,31 @@ def outcome_rates(rollout: Rollout, world: SimulatedWorld | Build, *, runs: int 
     return OutcomeRates(runs, *shares, examples=releases.examples)
 
 
+class _CachedConditions:
+    """Avoids evaluating conditions again for a value that has passed them, which would take most of the time."""
+
+    def __init__(self, analysis: Analysis) -> None:
+        self._analysis = analysis
+        self._metrics = {metric.name: metric for metric in analysis.metrics}
+        unconditional = (evolve(metric, success_condition="", failure_condition="") for metric in analysis.metrics)
+        self._unconditional = evolve(analysis, metrics=tuple(unconditional))
+        self._passes = LruDict[tuple[str, str], bool](10_000)
+
+    def needed_for(self, outcomes: Sequence[Outcome]) -> Analysis:
+        """Return the analysis, without its conditions if all of these measurements pass them."""
+        return self._unconditional if all(map(self._passed, outcomes)) else self._analysis
+
+    def _passed(self, outcome: Outcome) -> bool:
+        metric = self._metrics.get(outcome.key.metric)
+        if metric is None or metric.both or outcome.error or outcome.no_data:  # two revisions are judged together
+            return False
+        key = metric.name, repr(outcome.value)
+        if key not in self._passes:
+            judged = judge(metric, outcome)
+            self._passes.keep(key, judged.phase is AnalysisPhase.SUCCESSFUL and judged.came is ResultKind.VALUE)
+        return self._passes[key]
+
+
 @define
 class _RepeatedRelease:
     """The releases of one build with different seeds."""
@@ -96,6 +123,7 @@ class _RepeatedRelease:
     examples: dict[str, Trace] = field(factory=dict[str, Trace])
     _timing: dict[str, tuple[SimulatedProviders, float] | None] = field(factory=dict)
     """For each analysis, the providers of a full simulation and the analysis's start time. None if it never starts."""
+    _judges: dict[str, _CachedConditions] = field(factory=dict[str, _CachedConditions])
     _simulated: dict[int, tuple[str, _Verdicts]] = field(factory=dict[int, tuple[str, _Verdicts]])
 
     def simulate(self, seed: int) -> tuple[str, _Verdicts]:
@@ -142,7 +170,9 @@ class _RepeatedRelease:
             if timing is None:
                 break
             providers = evolve(timing[0], spec=evolve(self.spec, seed=seed), taken=taken, measured=[])
-            run = _run_analysis(analyses_of(providers.rollout)[name], providers, timing[1])
+            if name not in self._judges:
+                self._judges[name] = _CachedConditions(analyses_of(providers.rollout)[name])
+            run = _run_analysis(self._judges[name], providers, timing[1])
             verdicts.append(run.phase)
             took_s += ((run.finished_at or run.started_at) - run.started_at).total_seconds()
             if run.phase is not AnalysisPhase.SUCCESSFUL:
@@ -150,7 +180,7 @@ class _RepeatedRelease:
         return tuple(verdicts), took_s
 
 
-def _run_analysis(analysis: Analysis, providers: SimulatedProviders, start_s: float) -> AnalysisRun:
+def _run_analysis(conditions: _CachedConditions, providers: SimulatedProviders, start_s: float) -> AnalysisRun:
     """Run an analysis to its end without an engine, starting at the simulated time `start_s`."""
     spec = providers.spec
     context = RunContext(spec.revision(spec.releases[0].build), spec.revision(spec.stable))
@@ -159,7 +189,7 @@ def _run_analysis(analysis: Analysis, providers: SimulatedProviders, start_s: fl
     pending: dict[Key, Outcome] = {}
     while True:
         finished = [pending.pop(key) for key, outcome in list(pending.items()) if outcome.finished_at <= now]
-        progress = advance(analysis, run, finished, context, now)
+        progress = advance(conditions.needed_for(finished), run, finished, context, now)
         run = progress.run
         if run.phase.is_terminal:
             return run

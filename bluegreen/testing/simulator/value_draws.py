@@ -113,8 +113,10 @@ class _ValueDraw:
         errors, requests = drawn_counts(value, value.window_s or _window_s(self.metric), Random(self.seed))
         if unit in ("errors", "requests"):
             return errors if unit == "errors" else requests
+        if not requests and self.metric.provider == "load":
+            raise _Missing(Silence.NO_DATA)  # a sequential test rejects NaN in `success`
         if not requests:
-            return 1.0 if self.metric.provider == "load" else math.nan  # a sequential test rejects NaN in `success`
+            return math.nan
         share = errors if unit.startswith("error") else requests - errors
         return share * (100 if unit.endswith("percent") else 1) / requests
 
@@ -139,7 +141,7 @@ def _reads_error_ratio(metric: Metric) -> bool:
     """Return True if the metric reads one unnamed number, and if nothing suggests that a higher number is better."""
     if fields_of(metric) != ("",) or (metric.comparison and metric.comparison.direction is Direction.LOWER):
         return False
-    low, high = (as_result(metric, number) for number in (0.0001, 1.0))
+    low, high = (as_result(metric, number) for number in (0.0, 1.0))
     return _judged(metric, low, active=high).phase is AnalysisPhase.SUCCESSFUL
 
 

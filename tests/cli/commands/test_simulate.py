@@ -9,6 +9,8 @@ from click.testing import CliRunner, Result
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program
 from bluegreen.testing import invariants
+from bluegreen.testing.simulator import Noise, Recorded
+from bluegreen.testing.simulator.value_syntax import parse_values
 from tests.cli.support import ROOT
 
 MINIMAL = str(ROOT / "examples" / "minimal.yaml")
@@ -79,3 +81,58 @@ def test_a_broken_promise_ends_it_with_a_fault_of_the_program(monkeypatch: pytes
     monkeypatch.setattr(invariants, "violations", lambda _: iter(["Invariant 1 is broken"]))
     done = typed("-f", MINIMAL)
     assert (done.exit_code, done.stdout.splitlines()[-1]) == (Exit.INTERNAL, "Invariant 1 is broken")
+
+
+ARTICLE = str(ROOT / "examples" / "article" / "as-written")
+
+
+def test_real_values_are_measured_and_shown() -> None:
+    done = typed("-f", ARTICLE, "--value", "success-rate=0.995", "--live-value", "success-rate=StepChange(1, 0.9, 20)")
+    assert "Measured values of success-rate for next:" in done.stdout
+    assert "Result: Degraded" in done.stdout
+    assert "got 0.9 " in done.stdout
+    assert "A faulty revision" not in done.stdout
+
+
+def test_the_seed_decides_random_values_and_a_program_gets_them() -> None:
+    value = "success-rate=Errors(0.5, 100, unit='success ratio', window_s=60)"
+    first, other = (json.loads(typed("-f", ARTICLE, "--value", value, "--seed", n, "-o", "json").stdout) for n in "12")
+    assert first["bad_live_s"] is None
+    assert first["measured"][0].keys() == {"at", "revision", "metric", "value"}
+    values = [
+        [entry["value"] for entry in run["measured"] if entry["metric"] == "success-rate"] for run in (first, other)
+    ]
+    assert values[0] != values[1]
+    assert values[0][0] == pytest.approx([0.5], abs=0.05)
+
+
+def test_values_are_read_from_a_csv_file(tmp_path: Path) -> None:
+    path = tmp_path / "success rate.csv"
+    path.write_text("timestamp,value\n1767225600,0.42\n1767225660,0.42\n")
+    assert "got 0.42 " in typed("-f", ARTICLE, "--value", f"success-rate={path}").stdout
+
+
+@pytest.mark.parametrize(
+    ("value", "message"),
+    [
+        ("0.05", "METRIC=VALUE"),
+        ("errors=0.05", "unknown metric 'errors'; the rollout has: "),
+        ("success-rate=5%", "use a number such as 0.05"),
+        ("success-rate=print(1)", "cannot read"),
+        ("success-rate=Noise(1)", "deviation"),
+        ("success-rate=Errors(0.05, 3)", "success ratio"),
+        ("success-rate=missing.csv", "missing.csv"),
+    ],
+)
+def test_an_invalid_value_is_a_bad_input(value: str, message: str) -> None:
+    done = typed("-f", ARTICLE, "--value", value)
+    assert done.exit_code == Exit.BAD_INPUT
+    assert message in done.stderr
+
+
+def test_values_are_written_as_in_python() -> None:
+    text = "load={p99: Noise(-2, 1, at_least=-9), 'a b': [true, 'ok'], data.n: Recorded([(0, 1)])}"
+    fields = {"p99": Noise(-2, 1, -9), "a b": [True, "ok"], "data.n": Recorded([(0, 1)])}
+    assert parse_values([text]) == {"load": fields}
+    with pytest.raises(ValueError, match="given twice"):
+        parse_values(["a=1", "a=2"])
