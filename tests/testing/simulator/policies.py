@@ -6,7 +6,7 @@ from tests.support.worlds import rollout
 
 def error_metric(condition="result[0] < 0.05", count=30, failure_limit=1):
     """Return the tutorial's metric."""
-    return Metric("errors", "prometheus", {}, condition, count=count, interval_seconds=20, failure_limit=failure_limit)
+    return Metric("errors", "web", {}, condition, count=count, interval_seconds=20, failure_limit=failure_limit)
 
 
 def shop(*post, pre=(), **fields):
