@@ -185,6 +185,12 @@ RULES: Final = (
         "add a condition that uses `result`",
     ),
     Rule(
+        "ignored-condition",
+        "the conditions of a `job` metric",
+        "the condition treats the Job's `result` as a single value, so it is ignored",
+        "remove the condition, or use a field such as `result.exitCode`",
+    ),
+    Rule(
         "hardly-fails",
         "`failureLimit` and `count`",
         "failureLimit is not less than count, so a single successful measurement passes the metric",

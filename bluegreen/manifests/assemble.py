@@ -99,6 +99,13 @@ def assemble_analysis(name: str, sources: Iterable[Source], args: Mapping[str, s
     `args` holds values for the templates' arguments. The metric settings of every RolloutPolicy in the files apply,
     regardless of which rollout the policy is for.
     """
+    return assemble_templates(name, sources, args, problems)[0]
+
+
+def assemble_templates(
+    name: str, sources: Iterable[Source], args: Mapping[str, str], problems: ProblemList
+) -> tuple[Analysis, set[str]]:
+    """Return the result of `assemble_analysis`, and the templates' namespaces ("" for a cluster-wide template)."""
     declared = _read(name, sources, problems, _ANALYSIS_KINDS)
     if not declared.templates and not problems.failed:
         problems.whole_file(
@@ -108,7 +115,7 @@ def assemble_analysis(name: str, sources: Iterable[Source], args: Mapping[str, s
     resolved = resolve_templates(declared.templates, args, settings, problems)
     problems.raise_if_failed()
     assert resolved.analysis is not None, "its errors were reported"
-    return resolved.analysis
+    return resolved.analysis, {template.namespace for template in declared.templates}
 
 
 def _read(
