@@ -57,9 +57,6 @@ WARNINGS = {
     "cannot-pass": case(rollout_with([metric("web", "abs(result) < 0")])),
     "nothing-would-notice": case(GATED, "bad-after-30s"),
     "later-is-not-noticed": case(rollout_with([], [LONG]), "bad-after-30s", "bad-after-2m"),
-    "kept-by-a-fault": case(
-        rollout_with([], [evolve(LONG, count=3)]), "bad-after-20s", "bad-after-20s-crash", assume="detect=20s"
-    ),
     "retained-too-briefly": case(GATED),
     "kept-for-good": case(rollout_with(abort_scale_down_delay_seconds=0)),
     "no-history": case(evolve(rollout_with(), revision_history_limit=0)),
@@ -74,7 +71,8 @@ WARNINGS = {
 
 
 def test_every_finding_on_the_page_has_a_planted_mistake():
-    others = {"no-replicas", "invariant-broken"}  # one needs no simulation, and the other needs a bug in the engine
+    # The first needs no simulation. No mistake in a policy is known to cause the other two.
+    others = {"no-replicas", "invariant-broken", "kept-by-a-fault"}
     assert {*FAULTS, *WARNINGS, *others} == {finding for finding, _ in rows("Findings")}
 
 
