@@ -217,8 +217,8 @@ def _with_counts(template: JSON, fields: dict[str, JSON]) -> JSON:
     """Return the result for a sequential test. A value without a field is the error rate."""
     before = counts_of(template)
     others = {name: value for name, value in fields.items() if name not in ("", _RATE, "requests", "count")}
-    rate = fields.get("", fields.get(_RATE, before.errors / before.requests))
-    requests = fields.get("count", fields.get("requests", before.requests))
+    rate: JSON = fields.get("", fields.get(_RATE, before.errors / before.requests))
+    requests: JSON = fields.get("count", fields.get("requests", before.requests))
     if type(rate) not in (int, float) or not 0 <= rate <= 1:
         raise ValueError(f"a sequential test needs an error rate from 0 to 1, such as 0.01 for 1%, not {brief(rate)}")
     if type(requests) not in (int, float) or not 0 < requests <= 1e15:
