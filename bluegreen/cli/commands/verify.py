@@ -27,7 +27,6 @@ if TYPE_CHECKING:
 
 _MARKS = {"fault": ("FAULT  ", "bold red"), "warning": ("WARNING", "bold yellow"), "ok": ("ok     ", "green")}
 _INDENT = " " * 9
-_FIRST_PROGRESS_S = 1.0
 _PROGRESS_INTERVAL_S = 5.0
 
 
@@ -129,7 +128,7 @@ async def _run_verification(rollout: Rollout, assumptions: Assumptions, processe
         if stopped.is_set():
             raise InterruptedError
         elapsed_s = time.monotonic() - began_s
-        if elapsed_s >= reported_s + (_PROGRESS_INTERVAL_S if reported_s else _FIRST_PROGRESS_S):
+        if elapsed_s >= reported_s + _PROGRESS_INTERVAL_S:
             reported_s = elapsed_s
             click.echo(f"{rollout.name}: simulated {done} of {total} scenarios so far (latest: {name})", err=True)
 

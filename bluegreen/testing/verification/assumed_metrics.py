@@ -90,7 +90,7 @@ class AssumedMetric:
         if self.metric.provider in _ALWAYS_HAVE_DATA:
             return False
         if silence is Silence.NO_DATA:
-            return self.good != []
+            return bool(self.good != [])
         return _has_number(self.bad if self.good is None else self.good)
 
     def verdict(self, result: JSON) -> MetricResult:

@@ -23,7 +23,8 @@ def metric(provider: str, success: str = "", name: str = "check", **fields: obje
 
 JOB = metric("job", "result.succeeded", "smoke", failure_condition="result.failed")
 ERRORS = metric("prometheus", "result[0] < 0.05", "errors")
-SEQUENTIAL = metric("prometheus", name="errors", count=5, sequential_test=SequentialTest(0.01, 0.05))
+COUNTS = {"queries": {"errors": "failed_requests", "requests": "all_requests"}}
+SEQUENTIAL = metric("prometheus", name="errors", query=COUNTS, count=5, sequential_test=SequentialTest(0.01, 0.05))
 
 
 def rollout_with(before: Iterable[Metric] = (), after: Iterable[Metric] = (), **strategy: object) -> Rollout:
