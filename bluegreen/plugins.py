@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import os
+import sys
 from collections.abc import Callable, Iterable, Mapping
+from functools import lru_cache
 from inspect import getattr_static, isfunction
 from types import MethodType
 from typing import TYPE_CHECKING, Any
@@ -67,6 +70,19 @@ def find(group: str, name: str) -> Any:
 
 def entry_points(*, group: str) -> Iterable[EntryPoint]:
     """Return all entry points of a group."""
+    return _scan(group, tuple((folder, _modified_ns(folder)) for folder in sys.path))
+
+
+def _modified_ns(folder: str) -> int:
+    try:
+        return os.stat(folder or ".").st_mtime_ns
+    except OSError:
+        return 0
+
+
+@lru_cache(maxsize=8)
+def _scan(group: str, _folders: tuple[tuple[str, int], ...]) -> Iterable[EntryPoint]:
+    """Read the entry points of all installed packages. `_folders` renews the result when a package is installed."""
     from importlib import metadata  # slow to import, and few commands need it
 
     return metadata.entry_points(group=group)
