@@ -168,7 +168,7 @@ def _load(
     files = [os.fspath(path) for path in ([manifest] if isinstance(manifest, str | os.PathLike) else manifest)]
     if not files:
         raise CommandError("no manifest is given: pass a file, a directory or a Rollout")
-    loaded = read_manifest(store, files, namespace)
+    loaded = read_manifest(store, files, namespace, name)
     show_warnings(loaded, LoggedProgress())
     return only_rollout(select_rollouts(files, loaded.rollouts, name), "select one with name="), loaded.objects
 

@@ -13,10 +13,14 @@ from bluegreen.deployment.stores.selection import KUBERNETES
 from bluegreen.errors import CommandError
 from bluegreen.manifests import Loaded, read
 from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE
+from bluegreen.manifests.warning_groups import grouped_warnings
 
 
-def read_manifest(store: RolloutStore, files: Sequence[str], namespace: str | None) -> Loaded:
-    """Read the files and check that their rollouts can run in the store. Raises `ManifestError` if not."""
+def read_manifest(store: RolloutStore, files: Sequence[str], namespace: str | None, name: str | None = None) -> Loaded:
+    """Read the files and check that their rollouts can run in the store. Raises `ManifestError` if not.
+
+    `name` is the rollout that the user selected, if any.
+    """
     elsewhere = ("Service",) if store.backend == KUBERNETES else ()  # The Services may already exist in the cluster.
     return read(
         *files,
@@ -24,6 +28,7 @@ def read_manifest(store: RolloutStore, files: Sequence[str], namespace: str | No
         check_around=store.check_around,
         namespace=namespace or DEFAULT_NAMESPACE,
         elsewhere=elsewhere,
+        selected=name,
     )
 
 
@@ -31,8 +36,8 @@ def show_warnings(loaded: Loaded, progress: ProgressOutput) -> None:
     """Show the notes and warnings about a manifest."""
     for note in loaded.notes:
         progress.echo(f"note: {note}")
-    for warning in loaded.warnings:
-        progress.echo(f"warning: {warning}")
+    for text in grouped_warnings(loaded.warnings):
+        progress.echo(f"warning: {text}")
 
 
 def select_rollouts(files: Sequence[str], rollouts: Sequence[Rollout], name: str | None) -> Sequence[Rollout]:

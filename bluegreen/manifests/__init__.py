@@ -11,15 +11,15 @@ Guarantees
     1. All errors are reported together, in source order, each with its line and a remedy. `ManifestError` is the only
        exception raised, for any input.
     2. Nothing is guessed or silently ignored. Unknown fields, unsupported fields and scalars that differ between YAML
-       1.1 and 1.2 are errors. A document of an unrelated kind gets a note.
+       1.1 and 1.2 are errors. A document of an unrelated kind gets a note, and so does a skipped canary Rollout.
     3. Loading has no side effects. It starts no process and contacts no server.
-    4. A manifest cannot run code or exhaust the process. The limits are 4 MiB per file, 16 MiB per directory, 100,000
-       nodes, 100 nesting levels and 100 errors.
+    4. A manifest cannot run code or exhaust the process. docs/reference/limits.md lists the limits.
     5. Error messages mask anything that may be a secret: values, passwords and tokens.
 
 How a manifest becomes a `Rollout`
     syntax.files     reads each path into a `Source`
-    syntax.nodes     parses a source into a tree of nodes with positions
+    syntax.nodes     parses a source into a tree of nodes with positions, by the rules of JSON or of YAML
+    canaries         leaves out canary Rollouts and the objects that only they use
     syntax.values    converts nodes to JSON values (`syntax.scalars` interprets unquoted scalars)
     schema.fields    wraps a value and its path in a `Field`, which reports errors to `syntax.problems`
     kinds, analysis.templates
@@ -89,6 +89,7 @@ def read(
     check_around: CheckAround | None = None,
     namespace: str = DEFAULT_NAMESPACE,
     elsewhere: Container[str] = (),
+    selected: str | None = None,
 ) -> Loaded:
     """Load all rollouts from the given paths, with warnings and notes. Paths are as in `load_path`.
 
@@ -98,9 +99,21 @@ def read(
 
     `namespace` is the default for objects that specify none. `elsewhere` lists the kinds that may be declared in other
     files: a missing object of such a kind is only a warning. If it includes `Rollout`, no rollout is required.
+
+    A canary Rollout beside blue-green Rollouts is skipped with a note. `selected` is the rollout that the caller will
+    use, as `NAME` or `NAMESPACE/NAME`. It is an error if that is a canary Rollout. All rollouts are still returned.
     """
+    problems = ProblemList()
     paths = (path, *more)
-    return _from_paths(paths, check=check, check_around=check_around, namespace=namespace, elsewhere=elsewhere)
+    return assemble(
+        _names(paths),
+        from_paths(paths, problems, namespace),
+        problems,
+        check=check,
+        check_around=check_around,
+        elsewhere=elsewhere,
+        selected=selected,
+    )
 
 
 def read_text(text: str, source: str = "<text>") -> Loaded:
@@ -160,23 +173,6 @@ def _from_text(text: str, name: str, *, several: bool) -> Loaded:
     return assemble(name, [source] if source else [], problems, several=several)
 
 
-def _from_paths(
-    paths: Sequence[StrPath],
-    *,
-    several: bool = True,
-    check: Check | None = None,
-    check_around: CheckAround | None = None,
-    namespace: str = DEFAULT_NAMESPACE,
-    elsewhere: Container[str] = (),
-) -> Loaded:
+def _from_paths(paths: Sequence[StrPath], *, several: bool = True) -> Loaded:
     problems = ProblemList()
-    sources = from_paths(paths, problems, namespace)
-    return assemble(
-        _names(paths),
-        sources,
-        problems,
-        several=several,
-        check=check,
-        check_around=check_around,
-        elsewhere=elsewhere,
-    )
+    return assemble(_names(paths), from_paths(paths, problems), problems, several=several)

@@ -13,6 +13,7 @@ from bluegreen.errors import did_you_mean, nearest
 from bluegreen.lint import KINDS as LINTED
 from bluegreen.manifests.analysis.resolution import resolve_templates
 from bluegreen.manifests.analysis.templates import template
+from bluegreen.manifests.canaries import ParsedObject, without_canaries
 from bluegreen.manifests.effective_policy import settings_of_all
 from bluegreen.manifests.kinds.policy import policy
 from bluegreen.manifests.kinds.rollout import rollout
@@ -21,7 +22,7 @@ from bluegreen.manifests.link import Check, CheckAround, link
 from bluegreen.manifests.references import DeclaredObjects
 from bluegreen.manifests.schema.fields import Field
 from bluegreen.manifests.syntax.files import SUFFIXES
-from bluegreen.manifests.syntax.nodes import ListNode, MapNode, Node, ScalarNode, documents, scalar_at
+from bluegreen.manifests.syntax.nodes import ListNode, MapNode, Node, ScalarNode, Size, documents, scalar_at
 from bluegreen.manifests.syntax.object_lists import items_of, typed_items
 from bluegreen.manifests.syntax.other_tools import other_tool
 from bluegreen.manifests.syntax.problems import ManifestProblem, ProblemList
@@ -65,6 +66,7 @@ def assemble(
     check: Check | None = None,
     check_around: CheckAround | None = None,
     elsewhere: Container[str] = (),
+    selected: str | None = None,
 ) -> Loaded:
     """Build the rollouts that the manifest files in `sources` declare. Raises `ManifestError` with all errors.
 
@@ -74,8 +76,10 @@ def assemble(
     `check` and `check_around` are a backend's optional validation functions, for a rollout alone and for a rollout
     with its related objects. `elsewhere` lists kinds of objects that may be defined outside these files. A reference to
     a missing object of such a kind is only a warning.
+
+    Canary Rollouts are skipped, unless there is no other Rollout or `selected` names one of them.
     """
-    declared = _read(name, sources, problems, _KINDS)
+    declared = _read(name, without_canaries(_parse(sources, problems), selected, problems), problems, _KINDS)
     if not declared.rollouts and not problems.failed and not (declared.objects and "Rollout" in elsewhere):
         problems.whole_file(name, "no Rollout found", f"a Rollout begins with apiVersion: {_ARGO} and kind: Rollout")
     if not several:
@@ -99,7 +103,7 @@ def assemble_analysis(name: str, sources: Iterable[Source], args: Mapping[str, s
     `args` holds values for the templates' arguments. The metric settings of every RolloutPolicy in the files apply,
     regardless of which rollout the policy is for.
     """
-    declared = _read(name, sources, problems, _ANALYSIS_KINDS)
+    declared = _read(name, _parse(sources, problems), problems, _ANALYSIS_KINDS)
     if not declared.templates and not problems.failed:
         problems.whole_file(
             name, "no AnalysisTemplate found", f"a template begins with apiVersion: {_ARGO} and kind: AnalysisTemplate"
@@ -111,30 +115,49 @@ def assemble_analysis(name: str, sources: Iterable[Source], args: Mapping[str, s
     return resolved.analysis
 
 
-def _read(
-    name: str, sources: Iterable[Source], problems: ProblemList, kinds: Mapping[str, tuple[str, ...]]
-) -> DeclaredObjects:
-    """Collect all objects in the sources. Objects of the given kinds are validated; the others are only kept."""
-    declared = DeclaredObjects()
-    others = Counter[str]()
+def _parse(sources: Iterable[Source], problems: ProblemList) -> list[ParsedObject]:
+    """Parse the sources into objects. Returns none if they are too large in total, so that nothing is expanded."""
+    objects = list[ParsedObject]()
+    total = Size()
     for source in sources:
-        reader = DocumentReader(source, problems)
-        lenient = DocumentReader(source, ProblemList())
+        problems.begin(source)
         for document in _documents(source, problems):
-            if reader.spent:
-                break
             for root in _objects(document, source, problems):
+                total.add(root.size)
+                if total.excess:
+                    message = f"the manifests are too large: more than {total.excess}, after YAML aliases are expanded"
+                    problems.unread(source, first_key(root), message, "use fewer aliases, or pass fewer objects")
+                    return []
                 kind = scalar_at(root, "kind")
                 version = scalar_at(root, "apiVersion")
-                read = version in kinds.get(kind, ())
-                if not read and version not in _KINDS.get(kind, ()) and not _check_other_kind(root, source, problems):
-                    continue
-                if parsed := (reader if read else lenient).document(root):
-                    at = Field(parsed, (), parsed.value, problems)
-                    declared.objects.append(at)
-                    if read:
-                        _declare(at, kind, version, declared)
-                others[kind] += version not in _KINDS.get(kind, ()) and kind not in LINTED
+                known = version in _KINDS.get(kind, ())
+                objects.append(ParsedObject(source, root, kind, version, known))
+    return objects
+
+
+def _read(
+    name: str, objects: Iterable[ParsedObject], problems: ProblemList, kinds: Mapping[str, tuple[str, ...]]
+) -> DeclaredObjects:
+    """Convert the parsed objects. Objects of the given kinds are validated; the others are only kept."""
+    declared = DeclaredObjects()
+    others = Counter[str]()
+    spent = set[Source]()
+    for obj in objects:
+        read = obj.version in kinds.get(obj.kind, ())
+        if obj.source in spent or not (read or obj.known or _check_other_kind(obj.root, obj.source, problems)):
+            continue
+        reader = DocumentReader(obj.source, problems if read else ProblemList())
+        if parsed := reader.document(obj.root):
+            at = Field(parsed, (), parsed.value, problems)
+            declared.objects.append(at)
+            if read:
+                _declare(at, obj.kind, obj.version, declared)
+        elif read:
+            spent.add(obj.source)
+        elif obj.kind in LINTED:
+            message = f"skipped: this {obj.kind} exceeds a limit or has too many errors, so no lint rule inspects it"
+            problems.note_at(obj.source, (), first_key(obj.root), message)
+        others[obj.kind] += not obj.known and obj.kind not in LINTED
     if skipped := ", ".join(f"{kind} ({count})" if count > 1 else kind for kind, count in others.items() if count):
         problems.note(name, f"skipped, not part of a rollout: {skipped}")
     return declared

@@ -14,7 +14,8 @@ from attrs import frozen
 from bluegreen.core.spec import JSON
 from bluegreen.errors import nearest
 from bluegreen.manifests.syntax.files import FILE_BYTES_MAX, SUFFIXES, from_paths
-from bluegreen.manifests.syntax.nodes import MapNode, documents
+from bluegreen.manifests.syntax.nodes import MapNode, Size, documents
+from bluegreen.manifests.syntax.object_lists import items_of
 from bluegreen.manifests.syntax.other_tools import kustomize_patches
 from bluegreen.manifests.syntax.problems import ProblemList
 from bluegreen.manifests.syntax.values import DocumentReader
@@ -31,18 +32,44 @@ class _Outline:
     - `objects`: the kind, namespace and name of each object.
     - `words`: all string values outside `metadata`. They include the names of the objects that the file refers to.
     - `has_own_kind`: whether the file has a Rollout, a RolloutPolicy or an analysis template.
-    - `has_canary`: whether it has a canary Rollout, which bluegreen rejects.
+    - `only_canary`: whether it has a canary Rollout and no blue-green Rollout.
     """
 
     path: Path
     objects: frozenset[tuple[str, str, str]]
     words: frozenset[str]
     has_own_kind: bool
-    has_canary: bool
+    only_canary: bool
 
-    def refers_to(self, other: _Outline) -> bool:
-        """Return True if this file mentions the name of an object in the other file."""
-        return any(name in self.words for _, _, name in other.objects if name)
+
+class _Links:
+    """Finds the files that are related: one mentions the name of an object in the other."""
+
+    def __init__(self, outlines: Sequence[_Outline]) -> None:
+        self._declaring = dict[str, list[_Outline]]()
+        self._mentioning = dict[str, list[_Outline]]()
+        for outline in outlines:
+            for _, _, name in outline.objects:
+                self._declaring.setdefault(name, []).append(outline)
+            for word in outline.words:
+                self._mentioning.setdefault(word, []).append(outline)
+
+    def related(self, start: _Outline) -> set[Path]:
+        """Return the path of `start`, and of each file that is related to it, directly or not."""
+        group = [start]
+        paths = {start.path}
+        names = {""}
+        words = {""}
+        for member in group:  # grows during the loop
+            new_names = {name for _, _, name in member.objects} - names
+            new_words = member.words - words
+            names |= new_names
+            words |= new_words
+            for index, keys in ((self._mentioning, new_names), (self._declaring, new_words)):
+                for other in (other for key in keys for other in index.get(key, ()) if other.path not in paths):
+                    group.append(other)
+                    paths.add(other.path)
+        return paths
 
 
 def manifest_groups(changed: Iterable[str]) -> list[tuple[str, ...]]:
@@ -64,17 +91,24 @@ def manifest_groups(changed: Iterable[str]) -> list[tuple[str, ...]]:
     for folder, paths in by_folder.items():
         outlines = [_outline(path) for path in _candidates(folder, paths)]
         counts = Counter(identity for outline in outlines for identity in outline.objects)
-        shared = [
-            outline
+        shared = {
+            outline.path: outline
             for outline in outlines
-            if not outline.has_canary and all(counts[identity] == 1 for identity in outline.objects)
-        ]
+            if not outline.only_canary and all(counts[identity] == 1 for identity in outline.objects)
+        }
+        links = _Links(list(shared.values()))
+        done = set[Path]()
         for outline in outlines:
-            if outline.has_own_kind and (outline.path in paths or not outline.has_canary):
-                group = _related(outline, shared)
+            if outline.has_own_kind and outline.path not in done and (outline.path in paths or not outline.only_canary):
+                group = links.related(outline)
+                done |= group  # starting from another shared file of the group would find nothing more
                 if not paths.isdisjoint(group):
                     groups[tuple(sorted(map(str, group)))] = None
-    return [group for group in groups if not any(set(group) < set(other) for other in groups)]
+    containing = dict[str, list[set[str]]]()
+    for members in map(set, groups):
+        for name in members:
+            containing.setdefault(name, []).append(members)
+    return [group for group in groups if not any(map(set(group).__lt__, containing[group[0]]))]
 
 
 def _candidates(folder: Path, changed: set[Path]) -> list[Path]:
@@ -92,36 +126,34 @@ def _candidates(folder: Path, changed: set[Path]) -> list[Path]:
     return sorted(path for path in paths if str(absolute / path.name) not in patches)
 
 
-def _related(start: _Outline, others: Sequence[_Outline]) -> set[Path]:
-    group = [start]
-    paths = {start.path}
-    for member in group:  # grows during the loop
-        for other in others:
-            if other.path not in paths and (member.refers_to(other) or other.refers_to(member)):
-                group.append(other)
-                paths.add(other.path)
-    return paths
-
-
 def _outline(path: Path) -> _Outline:
     problems = ProblemList()
     objects = list[JSON]()
+    total = Size()
     for source in from_paths([path], problems):
         reader = DocumentReader(source, problems)
         for root in documents(source, problems):
-            if isinstance(root, MapNode) and not reader.spent and (document := reader.document(root)):
-                items = document.value.get("items")
-                objects += items if isinstance(items, list) else [document.value]
+            for node in (items_of(root) or [root]) if isinstance(root, MapNode) else ():
+                if isinstance(node, MapNode):
+                    total.add(node.size)
+                    if not total.excess and (document := reader.document(node)):
+                        objects.append(document.value)
     objects = [obj for obj in objects if _text(obj, "kind") or _text(obj, "apiVersion")]
+    strategies = {key for key in ("canary", "blueGreen") for obj in objects if _has_strategy(obj, key)}
     return _Outline(
         path,
         frozenset(
             (_text(obj, "kind"), _text(obj, "metadata", "namespace"), _text(obj, "metadata", "name")) for obj in objects
         ),
         frozenset(word for obj in objects for key in obj if key != "metadata" for word in _strings(obj[key])),
-        has_own_kind=any(map(_is_own_kind, objects)) or (problems.failed and _mentions_own_kind(path)),
-        has_canary=any(_value(obj, "spec", "strategy", "canary") is not None for obj in objects),
+        has_own_kind=any(map(_is_own_kind, objects))
+        or ((problems.failed or bool(total.excess)) and _mentions_own_kind(path)),
+        only_canary=strategies == {"canary"},
     )
+
+
+def _has_strategy(obj: JSON, name: str) -> bool:
+    return _value(obj, "spec", "strategy", name) is not None
 
 
 def _is_own_kind(obj: JSON) -> bool:

@@ -87,25 +87,38 @@ def _values(policy: DeclaredPolicy) -> Iterator[tuple[str, Any]]:
             yield name, value
 
 
-def effective_policy(rollout: DeclaredRollout, policies: Sequence[DeclaredPolicy]) -> EffectivePolicy:
+PolicyIndex = Mapping[tuple[DefaultFor | None, str, str], Sequence[DeclaredPolicy]]
+"""Policies by what they apply to: their `defaultFor`, the namespace and the rollout. Unused parts are empty."""
+
+
+def index_policies(policies: Sequence[DeclaredPolicy]) -> PolicyIndex:
+    """Index policies by what they apply to, in source order."""
+    index = dict[tuple[DefaultFor | None, str, str], list[DeclaredPolicy]]()
+    for policy in policies:
+        if policy.default_for:
+            namespace = policy.namespace if policy.default_for is DefaultFor.NAMESPACE else ""
+            index.setdefault((policy.default_for, namespace, ""), []).append(policy)
+        else:
+            index.setdefault((None, policy.namespace, policy.rollout), []).append(policy)
+    return index
+
+
+def effective_policy(rollout: DeclaredRollout, policies: PolicyIndex) -> EffectivePolicy:
     """Return the policies that apply to a rollout: its own, and the defaults for its namespace and for the cluster.
 
     Reports a manifest error if more than one policy is declared specifically for this rollout.
     """
     policies_by_source = dict[PolicySource, DeclaredPolicy]()
-    for policy in policies:
-        if policy.default_for is DefaultFor.CLUSTER or (policy.default_for and policy.namespace == rollout.namespace):
-            policies_by_source.setdefault(_SOURCES[policy.default_for], policy)
-    if own := _own_policy(rollout, policies):
+    for scope, namespace in ((DefaultFor.CLUSTER, ""), (DefaultFor.NAMESPACE, rollout.namespace)):
+        if defaults := policies.get((scope, namespace, "")):
+            policies_by_source[_SOURCES[scope]] = defaults[0]
+    if own := _own_policy(rollout, policies.get((None, rollout.namespace, rollout.name), ())):
         policies_by_source[PolicySource.ROLLOUT] = own
     return EffectivePolicy(policies_by_source)
 
 
-def _own_policy(rollout: DeclaredRollout, policies: Sequence[DeclaredPolicy]) -> DeclaredPolicy | None:
-    """Return the rollout's `spec.policy`, or else the RolloutPolicy that refers to the rollout."""
-    matching = [
-        policy for policy in policies if (policy.namespace, policy.rollout) == (rollout.namespace, rollout.name)
-    ]
+def _own_policy(rollout: DeclaredRollout, matching: Sequence[DeclaredPolicy]) -> DeclaredPolicy | None:
+    """Return the rollout's `spec.policy`, or else the first of the RolloutPolicies that refer to the rollout."""
     first = "the rollout's own spec.policy" if rollout.policy else "another RolloutPolicy"
     for second in matching if rollout.policy else matching[1:]:
         name_field = second.at.child("rolloutRef").child("name")

@@ -19,12 +19,12 @@ from bluegreen.manifests.analysis.resolution import ResolvedAnalysis, resolve_an
 from bluegreen.manifests.analysis.template_check import check_template
 from bluegreen.manifests.analysis.templates import DeclaredTemplate, TemplateCollector, templates_by_name
 from bluegreen.manifests.analysis.warnings import warn_of_analysis
-from bluegreen.manifests.effective_policy import EffectivePolicy, check_defaults, effective_policy
+from bluegreen.manifests.effective_policy import EffectivePolicy, check_defaults, effective_policy, index_policies
 from bluegreen.manifests.kinds.policy import DefaultFor, check_listen
 from bluegreen.manifests.kinds.rollout import DeclaredRollout
 from bluegreen.manifests.kinds.service import DeclaredService
 from bluegreen.manifests.references import DeclaredObjects, service_names, services_of
-from bluegreen.manifests.schema.fields import Field
+from bluegreen.manifests.schema.fields import TOGETHER, Field
 from bluegreen.manifests.syntax.problems import Path, shortened
 from bluegreen.plugins import gates_of_policy
 
@@ -69,12 +69,13 @@ def link(
     _report_duplicates(declared)
     check_defaults(declared.policies)
     templates = templates_by_name(declared.templates)
+    policies = index_policies(declared.policies)
     used: set[int] = set()
     linked: list[_Linked] = []
     for declaration in declared.rollouts:
         declaration.at.problems.allowances.rollout = declaration.at.value
         services = services_of(declaration, declared, incomplete=incomplete, elsewhere="Service" in elsewhere)
-        policy = effective_policy(declaration, declared.policies)
+        policy = effective_policy(declaration, policies)
         if policy.own is not None:
             check_listen(policy.own, [name for _, name in service_names(declaration)])
         collector = partial(
@@ -248,15 +249,16 @@ def _report_unused(declared: DeclaredObjects, used: set[int], templates: Sequenc
     A RolloutPolicy for a rollout that does not exist is an error, because its settings would be silently ignored. Other
     unused objects only get a note.
     """
-    rollouts = [(rollout.name, rollout.namespace) for rollout in declared.rollouts]
+    rollouts = dict.fromkeys((rollout.name, rollout.namespace) for rollout in declared.rollouts)
+    namespaces = {namespace for _, namespace in rollouts}
+    any_named = any(name for name, _ in rollouts)
     for policy in declared.policies:
-        if policy.rollout and any(name for name, _ in rollouts) and (policy.rollout, policy.namespace) not in rollouts:
+        if policy.rollout and any_named and (policy.rollout, policy.namespace) not in rollouts:
             message = f"no rollout {policy.rollout} in namespace {policy.namespace}"
-            remedy = _missing_remedy(policy.rollout, rollouts, "rollouts")
+            search = policy.at.problems.may_search()
+            remedy = _missing_remedy(policy.rollout, list(rollouts), "rollouts") if search else TOGETHER
             policy.at.child("rolloutRef").child("name").error(message, remedy)
-        if policy.default_for is DefaultFor.NAMESPACE and policy.namespace not in [
-            namespace for _, namespace in rollouts
-        ]:
+        if policy.default_for is DefaultFor.NAMESPACE and policy.namespace not in namespaces:
             _note(
                 policy.at,
                 f"RolloutPolicy {policy.name} is a namespace default, but these files have no rollout in its namespace",

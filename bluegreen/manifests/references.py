@@ -3,23 +3,24 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from functools import cached_property
 
 from attrs import define, field
 
 from bluegreen.manifests.analysis.templates import DeclaredTemplate
 from bluegreen.manifests.kinds.policy import DeclaredPolicy
-from bluegreen.manifests.kinds.rollout import DeclaredRollout
+from bluegreen.manifests.kinds.rollout import WORKLOADS, DeclaredRollout
 from bluegreen.manifests.kinds.service import DeclaredService, check_service
 from bluegreen.manifests.schema.fields import TOGETHER, Field, Unreadable, meant_object
 from bluegreen.manifests.schema.pod import PodTemplate, pod
 
 
-@define(eq=False)
+@define(eq=False, slots=False)
 class DeclaredObjects:
     """The objects of all manifest files, in source order.
 
     Rollouts, policies, Services and templates are validated and have their own lists. `objects` holds every object of
-    any kind, without validation.
+    any kind, without validation. The indexes are built on first use, so the lists must be complete by then.
     """
 
     objects: list[Field] = field(factory=list[Field])
@@ -27,6 +28,22 @@ class DeclaredObjects:
     policies: list[DeclaredPolicy] = field(factory=list[DeclaredPolicy])
     services: list[DeclaredService] = field(factory=list[DeclaredService])
     templates: list[DeclaredTemplate] = field(factory=list[DeclaredTemplate])
+
+    @cached_property
+    def services_by_name(self) -> dict[tuple[str, str], DeclaredService]:
+        """The first Service with each namespace and name."""
+        return {(service.namespace, service.service.name): service for service in reversed(self.services)}
+
+    @cached_property
+    def workloads(self) -> dict[tuple[str, str | None, str], Field]:
+        """The first workload with each kind, namespace and name. The namespace is None if the workload sets none."""
+        workloads = dict[tuple[str, str | None, str], Field]()
+        for at in self.objects:
+            if at.value.get("kind") in WORKLOADS:
+                namespace, name = (at.descend(("metadata", key)).value for key in ("namespace", "name"))
+                if isinstance(name, str) and isinstance(namespace, str | None):
+                    workloads.setdefault((at.value["kind"], namespace, name), at)
+        return workloads
 
 
 def service_names(rollout: DeclaredRollout) -> list[tuple[str, str]]:
@@ -47,16 +64,11 @@ def services_of(
     template = rollout.pod or _workload_pod(rollout, declared, report=elsewhere and not incomplete)
     for key, name in service_names(rollout):
         name_field = rollout.at.descend(("spec", "strategy", "blueGreen", key))
-        matching = [
-            service
-            for service in declared.services
-            if (service.namespace, service.service.name) == (rollout.namespace, name)
-        ]
-        if matching:
-            services.append(matching[0])
+        if service := declared.services_by_name.get((rollout.namespace, name)):
+            services.append(service)
             if template is not None:
                 role = rollout.strategy.active_metadata if key == "activeService" else rollout.strategy.preview_metadata
-                check_service(matching[0], template, role.labels if role else {})
+                check_service(service, template, role.labels if role else {})
         elif not incomplete:
             # If the files have no Services, the backend looks them up. Otherwise this one was likely forgotten.
             if elsewhere or not declared.services:
@@ -73,10 +85,8 @@ def _workload_pod(rollout: DeclaredRollout, declared: DeclaredObjects, *, report
     """
     if (reference := rollout.values.get("workload_ref")) is None:
         return None
-    for at in declared.objects:
-        metadata = at.child("metadata")
-        identity = (at.child("kind").value, metadata.child("name").value, metadata.child("namespace").value)
-        if identity in [(reference.kind, reference.name, namespace) for namespace in (rollout.namespace, None)]:
+    for namespace in (rollout.namespace, None):
+        if at := declared.workloads.get((reference.kind, namespace, reference.name)):
             holder = at if reference.kind == "PodTemplate" else at.child("spec")
             with suppress(Unreadable):
                 return pod(holder.child("template"))
@@ -92,6 +102,10 @@ def _missing_service(name: str, rollout: DeclaredRollout, declared: DeclaredObje
 
     The fix may suggest a similar name, but never that of a Service that a rollout already uses.
     """
+    if not declared.services:
+        return f"Service {name} is not in these files", TOGETHER
+    if not rollout.at.problems.may_search():
+        return f"no Service {name} in namespace {rollout.namespace}", TOGETHER
     for service in declared.services:
         if service.service.name == name:
             message = f"no Service {name} in namespace {rollout.namespace}"

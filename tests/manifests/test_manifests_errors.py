@@ -165,7 +165,7 @@ def test_a_password_in_a_url_is_not_repeated() -> None:
         (lambda folder: folder, ": the directory has no .yaml, .yml or .json files"),
         (lambda folder: folder / "a\0b", "embedded null byte"),
         (lambda folder: folder / ("a" * 5000), "File name too long"),
-        (lambda folder: Path("/dev/zero"), "/dev/zero: the file is larger than 4 MiB"),
+        (lambda folder: Path("/dev/zero"), "/dev/zero: the file is larger than 64 MiB"),
     ],
 )
 def test_what_is_no_readable_file_is_said_so(make: Callable[[Path], Path], said: str, tmp_path: Path) -> None:
@@ -364,7 +364,7 @@ BOUNDS = {
     "a path without end": "expected a field path in the Rollout",
     "very many hooks": "more than 100 hooks",
     "very much of a hook": "placeholders are not supported in hooks",
-    "megabytes": "the file is larger than 4 MiB",
+    "megabytes": "the object is too large: more than 100000 values",
 }
 
 
@@ -377,3 +377,15 @@ def test_a_hostile_text_is_refused_soon_and_briefly(kind: str) -> None:
     assert time.process_time() - begun < 40
     assert len(said) < 60_000
     assert BOUNDS.get(kind, "") in said
+
+
+@pytest.mark.parametrize("field", ["args", "dryRun", "measurementRetention", "analysisRunMetadata"])
+def test_an_analysis_field_inside_a_template_reference_is_told_where_it_belongs(field: str) -> None:
+    errors = said_of(ASKING.replace("ASKED", f"templates: [{{templateName: rate, {field}: []}}]"))
+    assert "this setting belongs in spec.strategy.blueGreen.prePromotionAnalysis, beside templates" in errors
+
+
+@pytest.mark.parametrize("field", ["args", "templates"])
+def test_an_analysis_field_directly_under_the_strategy_is_told_where_it_belongs(field: str) -> None:
+    errors = said_of(MINIMAL.replace("    blueGreen:\n", f"    blueGreen:\n      {field}: []\n"))
+    assert "this setting belongs in prePromotionAnalysis or postPromotionAnalysis" in errors

@@ -9,7 +9,30 @@ UNITS = {"KiB": 2**10, "MiB": 2**20}
 CONSTANTS = {
     "Size of one manifest file": "manifests.syntax.files.FILE_BYTES_MAX",
     "Size of all manifest files together": "manifests.syntax.files.FOLDER_BYTES_MAX",
-    "Keys and values in one file, after YAML aliases are expanded": "manifests.syntax.nodes.NODES_MAX",
+    "Keys and values in one object, after YAML aliases are expanded": "manifests.syntax.nodes.NODES_MAX",
+    "Characters in one object, after YAML aliases are expanded": "manifests.syntax.nodes.CHARACTERS_MAX",
+    "Keys and values in all files together, after YAML aliases are expanded": "manifests.syntax.nodes.TOTAL_NODES_MAX",
+    "Characters in all files together, after YAML aliases are expanded": "manifests.syntax.nodes.TOTAL_CHARACTERS_MAX",
+    "Mappings that YAML merge keys combine into one mapping": "manifests.syntax.merges.MERGES_MAX",
+    "Length of a YAML number or a JSON integer": "manifests.syntax.scalars._NUMBER_LENGTH_MAX",
+    "Largest integer": "manifests.syntax.scalars._INT_MAX",
+    "Largest value of an integer field or a field in seconds, apart from Kubernetes' 64-bit fields": (
+        "manifests.schema.readers._INT32_MAX"
+    ),
+    "Errors that are reported": "manifests.syntax.problems.KEPT_MAX",
+    "Warnings that are reported": "manifests.syntax.problems.WARNINGS_MAX",
+    "Unknown fields that are reported for one mapping of a pod template or a Job": (
+        "manifests.schema.pod_types._UNKNOWN_MAX"
+    ),
+    "References to missing objects for which a similar name is suggested": "manifests.syntax.problems._SEARCHES_MAX",
+    "Size above which a file in a directory is skipped, unless it contains `apiVersion`": (
+        "manifests.syntax.files._LARGE_BYTES"
+    ),
+    "Part of a `kustomization.yaml` that is searched for patches": "manifests.syntax.other_tools._KUSTOMIZATION_MAX",
+    "Length of an argument's name": "manifests.analysis.args.NAME_MAX",
+    "Characters that arguments insert into one analysis": "manifests.analysis.resolution.CHARACTERS_MAX",
+    "Characters that arguments insert into all analyses together": "manifests.analysis.resolution.TOTAL_CHARACTERS_MAX",
+    "Rules in one `dryRun` or `measurementRetention` list": "manifests.analysis.metric_rules.RULES_MAX",
     "Nesting depth of a manifest": "manifests.syntax.nodes.DEPTH_MAX",
     "Length of an object's name": "manifests.schema.readers._NAME_MAX",
     "Length of a Service or namespace name": "manifests.schema.readers._HOST_PART_MAX",
@@ -23,6 +46,8 @@ CONSTANTS = {
     "`count` of a metric": "core.spec.check.COUNT_MAX",
     "Length of a condition": "core.conditions.syntax_tree.LENGTH_MAX",
     "Nesting depth of a condition": "core.conditions.syntax_tree.DEPTH_MAX",
+    "Operators and operands in a condition": "core.conditions.syntax_tree.NODES_MAX",
+    "Length of a regular expression in a condition or in `metricName`": "core.conditions.functions._PATTERN_LENGTH_MAX",
     "Steps in one evaluation of a condition": "core.conditions.operations.WORK_MAX",
     "Size of a measured value, as JSON": "core.json_values.VALUE_MAX",
     "Size of a metric provider's HTTP response": "metrics.http.client.BODY_MAX",

@@ -11,6 +11,7 @@ from typing import Any
 
 import click
 
+from bluegreen.cli.commands.preflight import show_skipped_rollouts
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, checking_command, manifest_option, run_to_exit_code
 from bluegreen.cli.output.screen import Screen
@@ -207,7 +208,9 @@ async def rbac(common: CommonOptions, screen: Screen, files: tuple[str, ...], ac
     """
     from bluegreen.backends.kubernetes.rbac_manifest import manifest
 
-    rollouts = read(*files, elsewhere=("Service",)).rollouts
+    loaded = read(*files, elsewhere=("Service",))
+    show_skipped_rollouts(loaded)
+    rollouts = loaded.rollouts
     namespaces = dict.fromkeys(common.namespace or rollout.namespace for rollout in rollouts)
     documents = [
         manifest(

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 import click
 from attrs import field, frozen
 
-from bluegreen.cli.commands.preflight import read_for_lint
+from bluegreen.cli.commands.preflight import listed, read_for_lint
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, checking_command, error_text, expand_paths
 from bluegreen.cli.output.annotations import annotation, log_line
@@ -17,8 +17,9 @@ from bluegreen.core.spec import JSON, PolicyValue, Rollout, policy_values
 from bluegreen.lint import Part, name_of
 from bluegreen.manifests import Loaded, ManifestError, ManifestProblem
 from bluegreen.manifests.changed_files import manifest_groups
-from bluegreen.manifests.syntax.problems import KEPT_MAX
+from bluegreen.manifests.syntax.problems import WARNINGS_MAX
 from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE
+from bluegreen.manifests.warning_groups import grouped_warnings
 from bluegreen.views.policy import policy_data, policy_lines
 from bluegreen.views.text import plural
 
@@ -97,10 +98,12 @@ def _check(common: CommonOptions, files: Sequence[str]) -> _Checked:
 
 
 def _print_text(results: Sequence[_Checked]) -> None:
+    # With --changed, a file may be in several sets, and many sets may have a warning of the same rule.
+    for note in dict.fromkeys(note for result in results for note in result.notes):
+        click.echo(f"note: {note}", err=True)
+    for text in grouped_warnings(dict.fromkeys(warning for result in results for warning in result.warnings)):
+        click.echo(f"warning: {text}", err=True)
     for result in results:
-        for kind, findings in (("note", result.notes), ("warning", result.warnings)):
-            for finding in findings:
-                click.echo(f"{kind}: {finding}", err=True)
         click.echo(result.text)
         for name, values in result.policies.items():
             for line in policy_lines(values):
@@ -135,9 +138,9 @@ def _result(loaded: Loaded) -> str:
     count = len(loaded.warnings)
     if not names:
         return "nothing was checked: no Rollout or related object was found"
-    more = " or more" * (count >= KEPT_MAX)
+    more = " or more" * (count >= WARNINGS_MAX)
     result = f"no errors, {plural(count, 'warning')}{more}" if count else "no problems found"
-    return f"{', '.join(names)}: {result}"
+    return f"{listed(names)}: {result}"
 
 
 def _name(rollout: Rollout) -> str:

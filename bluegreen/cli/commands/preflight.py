@@ -16,9 +16,12 @@ from bluegreen.core.spec import LocalSpec, Rollout
 from bluegreen.deployment.stores.base import RolloutStore
 from bluegreen.errors import Problem
 from bluegreen.manifests import Check, CheckAround, Loaded, ManifestProblem, read
+from bluegreen.manifests.canaries import CANARY
 from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE
+from bluegreen.manifests.warning_groups import grouped_warnings
 
 _LISTEN = ("spec", "policy", "local", "listen")
+_LISTED_MAX = 20
 ANY_KIND = ("Rollout", "Service", "AnalysisTemplate")
 
 
@@ -58,8 +61,8 @@ def is_local(rollout: Rollout) -> bool:
     return any(container.get("command") and not container.get("image") for container in spec.get("containers") or ())
 
 
-def read_for_simulation(common: CommonOptions, files: Sequence[str]) -> tuple[Rollout, ...]:
-    """Read the rollouts in `files` for a simulation.
+def read_for_simulation(common: CommonOptions, files: Sequence[str], name: str | None = None) -> tuple[Rollout, ...]:
+    """Read the rollouts in `files` for a simulation. `name` is the rollout that the user selected, if any.
 
     If the real backend could not run a rollout, that is only printed as a warning, because it can still be simulated.
     """
@@ -68,10 +71,25 @@ def read_for_simulation(common: CommonOptions, files: Sequence[str]) -> tuple[Ro
     def warn(rollout: Rollout) -> tuple[Sequence[Problem], Sequence[Problem]]:
         return (), check(rollout)[0]
 
-    loaded = read(*files, check=warn, namespace=common.namespace or DEFAULT_NAMESPACE, elsewhere=("Service",))
-    for warning in loaded.warnings:
-        click.echo(f"warning: {warning}", err=True)
+    namespace = common.namespace or DEFAULT_NAMESPACE
+    loaded = read(*files, check=warn, namespace=namespace, elsewhere=("Service",), selected=name)
+    show_skipped_rollouts(loaded)
+    for text in grouped_warnings(loaded.warnings):
+        click.echo(f"warning: {text}", err=True)
     return loaded.rollouts
+
+
+def show_skipped_rollouts(loaded: Loaded) -> None:
+    """Print the notes about canary Rollouts to standard error."""
+    for note in loaded.notes:
+        if note.path == CANARY:
+            click.echo(f"note: {note}", err=True)
+
+
+def listed(names: Sequence[str]) -> str:
+    """Join names with commas. A long list ends with the number of names that are left out."""
+    more = len(names) - _LISTED_MAX
+    return ", ".join(names[:_LISTED_MAX]) + (f" and {more} more" if more > 0 else "")
 
 
 def read_for_lint(common: CommonOptions, files: Sequence[str]) -> Loaded:
@@ -112,7 +130,7 @@ def _local_backend_notes(
     names = [rollout.name for rollout in rollouts if not is_local(rollout) and check(rollout)[0]]
     if not names:
         return []
-    message = f"checked for Kubernetes only; the local backend cannot run {', '.join(names)} as written"
+    message = f"checked for Kubernetes only; the local backend cannot run {listed(names)} as written"
     return [ManifestProblem((), message, "run bluegreen lint --backend local for details", file=", ".join(files))]
 
 

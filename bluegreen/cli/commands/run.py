@@ -89,7 +89,7 @@ async def run(
     """
     reports = ReportFiles(report_files, screen)
     with reports.on_error(name or files[0], common.namespace):
-        loaded = read_manifest(store_of(common), files, common.namespace)
+        loaded = read_manifest(store_of(common), files, common.namespace, name)
         rollouts = select_rollouts(files, loaded.rollouts, name)
         if image is not None or container is not None:
             rollouts = [with_image(only_rollout(rollouts, "name the one that gets --image"), image, container)]

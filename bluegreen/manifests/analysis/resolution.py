@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 
@@ -22,10 +24,12 @@ from bluegreen.manifests.analysis.templates import (
     templates_by_name,
 )
 from bluegreen.manifests.schema.fields import Field, Unreadable
+from bluegreen.manifests.syntax.nodes import CHARACTERS_MAX, TOTAL_CHARACTERS_MAX
 from bluegreen.manifests.syntax.problems import ProblemList, shortened
 
 METRICS_MAX = 100
 """Maximum number of metrics in one analysis."""
+_ARGUMENT = re.compile(r"args\.([\w.-]+)")
 _VISIBLE: Mapping[str, tuple[str, ...]] = {"command": ("argv", "cwd"), "job": ("metadata", "spec")}
 """For each provider, the query fields that other users of the machine or cluster can see during a measurement."""
 _JOB_SECRET_ADVICE = (
@@ -229,6 +233,8 @@ def _resolve(
         message = f"more than {METRICS_MAX} metrics in one analysis"
         metric_fields[METRICS_MAX][1].error(message, "remove some metrics")
         return ResolvedAnalysis(templates=templates)
+    if not _check_inserted_size([at for _, at in metric_fields], arguments):
+        return ResolvedAnalysis(templates=templates)
     resolved = list[ResolvedMetric]()
     used = set[str]()
     for name, at in metric_fields:
@@ -249,6 +255,27 @@ def _resolve(
     analysis = Analysis(metrics, args, tuple(template.name for template in templates), arguments.values)
     rules_valid = all(rule.at.valid for rule in (*dry_run, *retention))
     return ResolvedAnalysis(analysis if valid and rules_valid else None, tuple(resolved), templates, complete)
+
+
+def _check_inserted_size(metrics: Sequence[Field], arguments: Arguments) -> bool:
+    """Report an error and return False if substituting the arguments would make the metrics too large.
+
+    Like a YAML alias, a short placeholder can repeat a long value any number of times.
+    """
+    in_analysis = 0
+    for at in metrics:
+        inserted = sum(len(arguments.values.get(name, "")) for name in _ARGUMENT.findall(json.dumps(at.value)))
+        in_analysis += inserted
+        if in_analysis > CHARACTERS_MAX:
+            excess = f"{CHARACTERS_MAX} characters into one analysis"
+        elif at.problems.inserted + inserted > TOTAL_CHARACTERS_MAX:
+            excess = f"{TOTAL_CHARACTERS_MAX} characters into all analyses together"
+        else:
+            at.problems.inserted += inserted
+            continue
+        at.error(f"arguments insert more than {excess}", "use shorter values, or fewer placeholders")
+        return False
+    return True
 
 
 def _check_secret_exposure(entry: ResolvedMetric, arguments: Arguments) -> bool:

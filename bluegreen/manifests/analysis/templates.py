@@ -13,7 +13,7 @@ from bluegreen.manifests.analysis.metric_rules import MetricRule, dry_runs, rete
 from bluegreen.manifests.schema.fields import TOGETHER, Field, Reader, Unreadable, fields, items, meant_object
 from bluegreen.manifests.schema.object_meta import name_and_namespace
 from bluegreen.manifests.schema.readers import boolean, name, seconds, string_map
-from bluegreen.manifests.syntax.problems import shortened
+from bluegreen.manifests.syntax.problems import dotted, shortened
 
 TEMPLATES_MAX = 100
 """Maximum number of templates in one analysis."""
@@ -104,7 +104,12 @@ def _reference(at: Field) -> TemplateRef:
     if isinstance(at.value, str):
         at.type_error("a mapping", f"write {{templateName: {shortened(at.value)}}}")
     required = {"templateName": ("a template name is required", "write templateName: NAME")}
-    values = fields(at, {"templateName": name, "clusterScope": boolean}, required)
+    beside = f"{dotted(at.path[:-2])}, beside templates and not inside one of its entries"
+    elsewhere = {
+        **{key: "an item of the template's metrics" for key in METRIC if key != "name"},
+        **dict.fromkeys(("args", "metrics", "dryRun", "measurementRetention", "analysisRunMetadata"), beside),
+    }
+    values = fields(at, {"templateName": name, "clusterScope": boolean}, required, elsewhere)
     return TemplateRef(at.child("templateName"), values["templateName"], values.get("clusterScope", False))
 
 
@@ -168,10 +173,13 @@ class TemplateCollector:
         self.complete = False
         if self.quiet or reference.at.problems.full:
             return
-        same = [other for other in self.known.values() if other.name == reference.name]
+        search = reference.at.problems.may_search()
+        same = [other for other in self.known.values() if other.name == reference.name] if search else []
         message = f"no {reference.kind} {reference.name}"
         message += "" if reference.cluster else f" in namespace {self.namespace}"
-        if any(other.kind != reference.kind for other in same):
+        if not search:
+            remedy = TOGETHER
+        elif any(other.kind != reference.kind for other in same):
             remedy = "remove clusterScope" if reference.cluster else "add clusterScope: true to the reference"
         elif same:
             remedy = f"move the template from namespace {same[0].namespace} to namespace {self.namespace}"

@@ -134,7 +134,8 @@ def _blue_green(at: Field) -> dict[str, Any]:
     for key, advice in _CANARY_FIELDS.items():
         if key in mapping(at):
             at.child(key).error(*advice, key=True)
-    return fields(at, BLUE_GREEN, elsewhere=_ELSEWHERE)
+    in_analysis = dict.fromkeys(_ANALYSIS_FIELDS, f"{PRE_ANALYSIS} or {POST_ANALYSIS}")
+    return fields(at, BLUE_GREEN, elsewhere={**_ELSEWHERE, **in_analysis})
 
 
 def _snake(values: Mapping[str, Any]) -> dict[str, Any]:
@@ -174,6 +175,7 @@ BLUE_GREEN: Mapping[str, Reader] = {
     PRE_ANALYSIS: rollout_analysis,
     POST_ANALYSIS: rollout_analysis,
 }
+_ANALYSIS_FIELDS = ("templates", "args", "dryRun", "measurementRetention", "analysisRunMetadata")
 _PAUSE_REMEDY = "set autoPromotionEnabled: false to wait for approval, or autoPromotionSeconds: 60 to wait a minute"
 _CANARY_FIELDS: Mapping[str, tuple[str, str]] = {
     "pause": ("blueGreen has no pause field", _PAUSE_REMEDY),

@@ -11,7 +11,7 @@ from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import Any, NoReturn, TypeVar
 
-from attrs import evolve, frozen
+from attrs import frozen
 
 from bluegreen.core.spec import JSON
 from bluegreen.errors import did_you_mean, nearest
@@ -45,7 +45,7 @@ class Field:
             value = self.value.get(key)
         elif self.is_list and isinstance(key, int) and key < len(self.value):
             value = self.value[key]
-        return evolve(self, path=(*self.path, key), value=value)
+        return Field(self.document, (*self.path, key), value, self.problems)
 
     def descend(self, path: Iterable[str | int]) -> Field:
         """Return the nested field at `path`, relative to this field."""

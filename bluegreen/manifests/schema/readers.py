@@ -131,7 +131,8 @@ def choice(enum: type[E]) -> Callable[[Field], E]:
 def integer(at: Field) -> int:
     """Read a 32-bit integer."""
     if isinstance(at.value, bool) or not isinstance(at.value, int):
-        at.type_error("an integer", _unquote_remedy(at.value))
+        is_whole = isinstance(at.value, float) and at.value.is_integer() and abs(at.value) <= _INT32_MAX
+        at.type_error("an integer", f"write {int(at.value)}" if is_whole else _unquote_remedy(at.value))
     return _within_int32(at, at.value)
 
 

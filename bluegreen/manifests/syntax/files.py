@@ -14,14 +14,17 @@ from typing import TypeAlias
 
 from attrs import evolve
 
+from bluegreen.manifests.syntax.json_syntax import SURROGATE, is_json
 from bluegreen.manifests.syntax.other_tools import kustomize_patches
 from bluegreen.manifests.syntax.problems import ProblemList
 from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE, Mark, Source
 
 StrPath: TypeAlias = str | os.PathLike[str]
 
-FILE_BYTES_MAX = 4 * 2**20
-FOLDER_BYTES_MAX = 16 * 2**20
+FILE_BYTES_MAX = 64 * 2**20
+FOLDER_BYTES_MAX = 64 * 2**20
+_LARGE_BYTES = 4 * 2**20
+"""The size above which a file in a directory is parsed only if it contains the word `apiVersion`."""
 SUFFIXES = (".yaml", ".yml", ".json")
 STDIN = "<stdin>"
 """The file name that errors show for standard input."""
@@ -40,13 +43,14 @@ def from_text(text: str, name: str, problems: ProblemList) -> Source | None:
     if len(text) > FILE_BYTES_MAX:
         _report_too_large(name, problems)
         return None
-    if bad := _UNPRINTABLE.search(text):
+    valid_json = is_json(text)
+    if bad := (SURROGATE if valid_json else _UNPRINTABLE).search(text):
         message = f"the character U+{ord(bad[0]):04X} is not allowed in a manifest"
         remedy = "is this a binary file?" if bad[0] == "\0" else "delete the character; editors may not display it"
         # Do not show the line, because the data around stray bytes could be anything.
         problems.unread(Source(name, ""), Mark.at(text, bad.start()), message, remedy)
         return None
-    return Source(name, text)
+    return Source(name, text, is_json=valid_json)
 
 
 def from_paths(paths: Iterable[StrPath], problems: ProblemList, namespace: str = DEFAULT_NAMESPACE) -> Iterator[Source]:
@@ -65,8 +69,11 @@ def from_paths(paths: Iterable[StrPath], problems: ProblemList, namespace: str =
                 continue
             seen.add(real_path)
             data = _read_bytes(name, problems)
+            if in_directory and _is_large_and_unrelated(data):
+                problems.note(name, "skipped: this file is not a Kubernetes manifest")
+                continue
             bytes_left -= len(data)
-            if bytes_left < 0:
+            if bytes_left < 0 and len(data) <= FILE_BYTES_MAX:
                 problems.whole_file(
                     str(path),
                     f"the files exceed {FOLDER_BYTES_MAX // 2**20} MiB in total",
@@ -76,10 +83,15 @@ def from_paths(paths: Iterable[StrPath], problems: ProblemList, namespace: str =
             if name == STDIN and not data.strip() and not problems.failed:
                 remedy = "check the output of the previous command in the pipeline"
                 problems.whole_file(STDIN, "standard input is empty", remedy)
-            if in_directory and len(data) > FILE_BYTES_MAX and b"apiVersion" not in data:
-                problems.note(name, "skipped: this file is not a Kubernetes manifest")
-            elif (text := _decode(data, name, problems)) is not None and (source := from_text(text, name, problems)):
+            if (text := _decode(data, name, problems)) is not None and (source := from_text(text, name, problems)):
                 yield evolve(source, folder=_folder(name), namespace=namespace, found=in_directory)
+            if bytes_left < 0:
+                return
+
+
+def _is_large_and_unrelated(data: bytes) -> bool:
+    spellings = ("apiVersion".encode(encoding) for encoding in ("utf-8", "utf-16-le", "utf-16-be"))
+    return len(data) > _LARGE_BYTES and not any(spelling in data for spelling in spellings)
 
 
 def _files(path: str, problems: ProblemList) -> list[tuple[str, bool]]:
@@ -153,7 +165,7 @@ def _read_bytes(name: str, problems: ProblemList) -> bytes:
 
 def _report_too_large(name: str, problems: ProblemList) -> None:
     problems.whole_file(
-        name, f"the file is larger than {FILE_BYTES_MAX // 2**20} MiB", "move the rollout to its own file"
+        name, f"the file is larger than {FILE_BYTES_MAX // 2**20} MiB", "split it, and pass each part separately"
     )
 
 

@@ -46,9 +46,10 @@ def masked_message(message: str) -> str:
 
 
 def _masked(text: str, patterns: Iterable[re.Pattern[str]]) -> str:
-    characters = list(text)
-    for pattern in patterns:
-        for match in pattern.finditer(text):
-            start, end = match.span("secret")
-            characters[start:end] = "*" * (end - start)
-    return "".join(characters)
+    pieces = list[str]()
+    done = 0
+    for start, end in sorted(match.span("secret") for pattern in patterns for match in pattern.finditer(text)):
+        if end > done:
+            pieces += text[done:start], "*" * (end - max(start, done))
+            done = end
+    return "".join([*pieces, text[done:]])

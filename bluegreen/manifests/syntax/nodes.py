@@ -1,4 +1,4 @@
-"""Parse YAML or JSON into a tree of nodes with source positions, and explain syntax errors.
+"""Parse YAML or JSON into a tree of nodes with source positions.
 
 The tree is built from parser events. PyYAML's own composer recurses in C, so deep nesting would crash the process. This
 module limits both size and depth.
@@ -6,57 +6,56 @@ module limits both size and depth.
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Iterator
+import json
+from collections.abc import Iterator
 from typing import TypeAlias
 
 import yaml
-from attrs import define
+from attrs import define, field
 
-from bluegreen.manifests.syntax.copied_text import HIDDEN, hidden_character
 from bluegreen.manifests.syntax.escapes import hide_pairs
+from bluegreen.manifests.syntax.json_syntax import SURROGATE, tokens, unpaired_surrogate
 from bluegreen.manifests.syntax.problems import ProblemList
 from bluegreen.manifests.syntax.source import Mark, Source
+from bluegreen.manifests.syntax.syntax_errors import UNPAIRED, explain_error
 
 DEPTH_MAX = 100
 NODES_MAX = 100_000
-"""Maximum number of nodes in one source, both as written and after aliases are expanded."""
+"""Maximum number of nodes in one object, both as written and after aliases are expanded."""
+CHARACTERS_MAX = 4 * 2**20
+"""Maximum number of characters in the keys and values of one object, after aliases are expanded."""
+TOTAL_NODES_MAX = 4_000_000
+"""Maximum number of nodes in all objects together, after aliases are expanded."""
+TOTAL_CHARACTERS_MAX = 64 * 2**20
+"""Maximum number of characters in all objects together, after aliases are expanded."""
 
 _Loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # the C loader is ten times faster, if it is available
 
-_UNRENDERED = ("this is an unrendered template, not a manifest", "render it first, for example with helm template")
-_PLACEHOLDER = re.compile(r"\{\{ *(?:args\.[\w.-]+|revision) *\}\}")
-_BARE = re.compile(rf"(?:^|[:,\[-]) *({_PLACEHOLDER.pattern})")
 
-_COLON = 'check the indentation and look for a missing colon above; quote any string that contains ": "'
-_INDENTATION = "check the indentation of this line and the previous one"
-_REMEDIES = (
-    # (part of the parser's error, our message, remedy)
-    ("found unexpected end of stream", "unterminated quoted string", "add the closing quote"),
-    ("found unexpected document indicator", "unterminated quoted string", "add the closing quote"),
-    ("mapping values are not allowed", "a field cannot start here", _COLON),
-    ("could not find expected ':'", "expected a colon after the field name", 'write "name: value"'),
-    ("did not find expected ',' or", "this bracket is not closed correctly", "look for a missing comma or bracket"),
-    ("did not find expected node content", "a value is missing here", "look for a bracket that is not closed"),
-    ("did not find expected '-' indicator", "expected another item of the list above", _INDENTATION),
-    ("did not find expected key", "expected another field of the mapping above", _INDENTATION),
-    ("did not find expected <document start>", "unexpected content after the end of the document", _INDENTATION),
-    ("block sequence entries are not allowed", "a list item cannot start here", "start the list on a new line"),
-    ("expected alphabetic or numeric", "an unquoted string cannot start with * or &", "put the string in quotes"),
-    ("found unknown escape character", "invalid escape sequence in a double-quoted string", "use single quotes"),
-    (
-        "found invalid Unicode character escape",
-        "unpaired surrogate in a \\u escape",
-        "type the character, not its code",
-    ),
-)
-# Errors about an unclosed construct. They are shown at the position where the construct starts.
-_UNCLOSED_ERRORS = (
-    "found unexpected end of stream",
-    "found unexpected document indicator",
-    "expected ',' or",
-    "expected ':'",
-)
+@define
+class Size:
+    """An amount of manifest content, after YAML aliases are expanded."""
+
+    nodes: int = 0
+    characters: int = 0
+
+    def since(self, earlier: Size) -> Size:
+        """Return the growth since `earlier`, capped at the limits of one object, where expansion stops."""
+        return Size(
+            min(self.nodes - earlier.nodes, NODES_MAX), min(self.characters - earlier.characters, CHARACTERS_MAX)
+        )
+
+    def add(self, other: Size) -> None:
+        """Add another size to this one."""
+        self.nodes += other.nodes
+        self.characters += other.characters
+
+    @property
+    def excess(self) -> str:
+        """The limit for all files together that this size exceeds, or ""."""
+        if self.nodes > TOTAL_NODES_MAX:
+            return f"{TOTAL_NODES_MAX} values"
+        return f"{TOTAL_CHARACTERS_MAX} characters" if self.characters > TOTAL_CHARACTERS_MAX else ""
 
 
 @define(eq=False)
@@ -91,6 +90,8 @@ class MapNode:
     pairs: list[tuple[Node, Node]]
     key: Node | None = None
     """While the tree is being built, the key that is waiting for its value."""
+    size: Size = field(factory=Size)
+    """The mapping's size with its aliases expanded, capped at the limits of one object."""
 
 
 Node: TypeAlias = ScalarNode | ListNode | MapNode
@@ -116,76 +117,134 @@ class ParseError(Exception):
 
 def documents(source: Source, problems: ProblemList) -> Iterator[Node]:
     """Yield the root node of each non-empty document. A syntax error is added to `problems` and stops parsing."""
+    builder = _Builder()
     try:
-        text, restore = hide_pairs(source.text)
-        builder = _Builder(restore)
-        for event in yaml.parse(text, Loader=_Loader):
-            if root := builder.take(event):
-                yield root
+        yield from (_json_documents if source.is_json else _yaml_documents)(source.text, builder)
     except yaml.YAMLError as error:
-        mark, message, remedy = explain_error(error, source)
-        problems.unread(source, mark, message, remedy)
+        problems.unread(source, *explain_error(error, source))
     except ParseError as error:
         problems.unread(source, error.mark, error.message, error.remedy)
 
 
-class _Builder:
-    """Builds a node tree for each document from the YAML parser's events."""
+def _json_documents(text: str, builder: _Builder) -> Iterator[Node]:
+    for token, mark in tokens(text):
+        if token in ("{", "["):
+            builder.start(MapNode(mark, None, []) if token == "{" else ListNode(mark, None, []))
+        elif token in ("}", "]"):
+            builder.end()
+        elif token[0] == '"':
+            word = json.loads(token) if "\\" in token else token[1:-1]
+            if SURROGATE.search(word):
+                raise ParseError(Mark(mark.line, mark.column + unpaired_surrogate(token), 6), *UNPAIRED)
+            builder.start(ScalarNode(mark, None, word, True, '"'))
+        else:
+            builder.start(ScalarNode(mark, None, token, False))
+        if builder.complete and (root := builder.end_document()):
+            yield root
 
-    def __init__(self, restore: Callable[[str, str], str]) -> None:
-        self._restore = restore
-        self._open: list[tuple[ListNode | MapNode, str | None]] = []
-        self._anchors: dict[str, Node | None] = {}
-        self._root: Node | None = None
-        self._count = 0
 
-    def take(self, event: yaml.Event) -> Node | None:
-        """Process one parser event. Return the root node if the event ends a non-empty document."""
+def _yaml_documents(text: str, builder: _Builder) -> Iterator[Node]:
+    text, restore = hide_pairs(text)
+    for event in yaml.parse(text, Loader=_Loader):
         match event:
-            case yaml.DocumentStartEvent():
-                self._root = None
-                self._anchors = {}
-            case yaml.DocumentEndEvent():
-                return None if _is_empty(self._root) else self._root
-            case yaml.AliasEvent():
-                self._attach(self._resolve_alias(str(event.anchor), _mark(event)))
             case yaml.ScalarEvent():
                 quoted = bool(event.style) or event.tag == "!"
                 style = event.style or ""
-                word = self._restore(event.value, style)
-                self._start(ScalarNode(_mark(event), _tag(event), word, quoted, style), event.anchor)
-            case yaml.SequenceStartEvent():
-                self._start(ListNode(_mark(event), _tag(event), []), event.anchor)
+                word = restore(event.value, style)
+                builder.start(ScalarNode(_mark(event), _tag(event), word, quoted, style), event.anchor)
             case yaml.MappingStartEvent():
-                self._start(MapNode(_mark(event), _tag(event), []), event.anchor)
+                builder.start(MapNode(_mark(event), _tag(event), []), event.anchor)
+            case yaml.SequenceStartEvent():
+                builder.start(ListNode(_mark(event), _tag(event), []), event.anchor)
             case yaml.CollectionEndEvent():
-                node, anchor = self._open.pop()
-                if anchor is not None:
-                    self._anchors[anchor] = node
+                builder.end()
+            case yaml.AliasEvent():
+                builder.alias(str(event.anchor), _mark(event))
+            case yaml.DocumentEndEvent():
+                if root := builder.end_document():
+                    yield root
             case _:
                 pass
-        return None
 
-    def _start(self, node: Node, anchor: str | None) -> None:
-        self._attach(node)
-        if anchor is not None:
-            self._anchors[anchor] = node if isinstance(node, ScalarNode) else None
-        if not isinstance(node, ScalarNode):
-            self._open.append((node, anchor))
-            if len(self._open) > DEPTH_MAX:
-                message = f"the YAML is nested more than {DEPTH_MAX} levels deep"
-                raise ParseError(node.mark, message, "reduce the nesting")
 
-    def _attach(self, node: Node) -> None:
-        self._count += 1
-        if self._count > NODES_MAX:
-            message = f"the file is too large: more than {NODES_MAX} values"
-            raise ParseError(node.mark, message, "move the rollout to its own file")
-        if not self._open:
-            self._root = node
+class _Builder:
+    """Builds a node tree for each document, and measures what its aliases expand to without expanding them.
+
+    An object is a document, or an entry of a document's `items`.
+    """
+
+    def __init__(self) -> None:
+        self._open: list[tuple[ListNode | MapNode, str | None, Size]] = []
+        self._anchors: dict[str, tuple[Node, Size] | None] = {}
+        self._root: Node | None = None
+        self._items: ListNode | None = None
+        self._size = Size()
+        self._in_file = 0
+        self._written = 0
+        """The number of nodes in the current object, with each alias counted as one."""
+
+    @property
+    def complete(self) -> bool:
+        """Whether every list and mapping has ended."""
+        return not self._open
+
+    def start(self, node: Node, anchor: str | None = None) -> None:
+        """Add a scalar, or begin a list or a mapping."""
+        if isinstance(node, ListNode) and len(self._open) == 1 and isinstance(self._root, MapNode):
+            key = self._root.key
+            self._items = node if isinstance(key, ScalarNode) and key.word == "items" else None
+        self._attach(node, node.mark)
+        self._size.nodes += 1
+        if isinstance(node, ScalarNode):
+            self._size.characters += len(node.word)
+            if anchor is not None:
+                self._anchors[anchor] = node, Size(1, len(node.word))
             return
-        parent = self._open[-1][0]
-        if isinstance(parent, ListNode):
+        if anchor is not None:
+            self._anchors[anchor] = None
+        self._open.append((node, anchor, Size(self._size.nodes - 1, self._size.characters)))
+        if len(self._open) > DEPTH_MAX:
+            message = f"the YAML is nested more than {DEPTH_MAX} levels deep"
+            raise ParseError(node.mark, message, "reduce the nesting")
+
+    def end(self) -> None:
+        """End the innermost list or mapping."""
+        node, anchor, before = self._open.pop()
+        size = self._size.since(before)
+        if isinstance(node, MapNode):
+            node.size = size
+        if anchor is not None:
+            self._anchors[anchor] = node, size
+
+    def alias(self, anchor: str, mark: Mark) -> None:
+        """Add the node that has this anchor."""
+        if anchor not in self._anchors:
+            remedy = "define the anchor first, or quote the value if it is a string that starts with *"
+            raise ParseError(mark, f"the anchor &{anchor} is not defined above", remedy)
+        if (anchored := self._anchors[anchor]) is None:
+            raise ParseError(mark, f"recursive alias: *{anchor} is inside the value that &{anchor} defines")
+        self._attach(anchored[0], mark)
+        self._size.add(anchored[1])
+
+    def end_document(self) -> Node | None:
+        """End the document. Return its root node, or None if it is empty."""
+        assert self._root is not None, "even an empty document has a null"
+        self._written = 0
+        self._anchors = {}
+        return None if _is_empty(self._root) else self._root
+
+    def _attach(self, node: Node, mark: Mark) -> None:
+        parent = self._open[-1][0] if self._open else None
+        self._written = 1 if parent is self._items else self._written + 1
+        self._in_file += 1
+        if self._in_file > TOTAL_NODES_MAX:
+            message = f"the file is too large: more than {TOTAL_NODES_MAX} values"
+            raise ParseError(mark, message, "split it, and pass each part separately")
+        if self._written > NODES_MAX:
+            raise ParseError(mark, f"the object is too large: more than {NODES_MAX} values", "make the object smaller")
+        if parent is None:
+            self._root = node
+        elif isinstance(parent, ListNode):
             parent.items.append(node)
         elif parent.key is None:
             parent.key = node
@@ -193,17 +252,9 @@ class _Builder:
             parent.pairs.append((parent.key, node))
             parent.key = None
 
-    def _resolve_alias(self, anchor: str, mark: Mark) -> Node:
-        if anchor not in self._anchors:
-            remedy = "define the anchor first, or quote the value if it is a string that starts with *"
-            raise ParseError(mark, f"the anchor &{anchor} is not defined above", remedy)
-        if (node := self._anchors[anchor]) is None:
-            raise ParseError(mark, f"recursive alias: *{anchor} is inside the value that &{anchor} defines")
-        return node
 
-
-def _is_empty(node: Node | None) -> bool:
-    return node is None or (isinstance(node, ScalarNode) and not node.quoted and not node.word)
+def _is_empty(node: Node) -> bool:
+    return isinstance(node, ScalarNode) and not node.quoted and not node.word
 
 
 def _tag(event: yaml.ScalarEvent | yaml.CollectionStartEvent) -> str | None:
@@ -218,64 +269,3 @@ def _mark(event: yaml.Event) -> Mark:
     assert end is not None, "every YAML parser event has an end position"
     is_word = isinstance(event, yaml.ScalarEvent | yaml.AliasEvent) and start.line == end.line
     return Mark(start.line, start.column, max(1, end.column - start.column) if is_word else 1)
-
-
-def explain_error(error: yaml.YAMLError, source: Source) -> tuple[Mark, str, str]:
-    """Translate a YAML parser error into a position, a readable message and a remedy."""
-    problem = str(getattr(error, "problem", None) or error)
-    at = getattr(error, "problem_mark", None)
-    if any(part in problem for part in _UNCLOSED_ERRORS):
-        at = getattr(error, "context_mark", None) or at
-    mark = _clamp(Mark(at.line, at.column) if at else Mark(0, 0), source)
-    line = source.lines[mark.line] if mark.line < len(source.lines) else ""
-    if braces := explain_braces(line):
-        return mark, *braces
-    if copied := _find_paste_artifact(mark, source):
-        return copied
-    character = line[mark.column : mark.column + 1]
-    if "cannot start any token" in problem or "found a tab" in problem:
-        if character == "\t" or re.match(r" *\t", line):
-            tab = Mark(mark.line, line.index("\t"))
-            return tab, "tabs cannot be used for indentation", "indent with spaces"
-        return mark, f"an unquoted string cannot start with {character}", "put the string in quotes"
-    for fragment, message, remedy in _REMEDIES:
-        if fragment in problem:
-            return mark, message, remedy
-    return mark, f"invalid YAML: {problem}", ""
-
-
-def explain_braces(line: str) -> tuple[str, str] | None:
-    """Return the error message and suggested fix for a line whose `{{ }}` breaks the YAML syntax.
-
-    The cause is an unquoted placeholder such as `{{args.NAME}}`, or an unrendered template such as a Helm chart.
-    Returns None if the line has neither.
-    """
-    if bare := _BARE.search(line):
-        return "a string that starts with {{ must be quoted", f'write "{bare[1]}"'
-    return _UNRENDERED if "{{" in _PLACEHOLDER.sub("", line) else None
-
-
-def _find_paste_artifact(mark: Mark, source: Source) -> tuple[Mark, str, str] | None:
-    """Look for a copy-and-paste mistake that explains the YAML syntax error at `mark`, such as a Markdown code fence.
-
-    The line of the error, the line before it and the first line of the file are searched. Return the position, the
-    error message and the suggested fix, or None.
-    """
-    for number in dict.fromkeys((*range(max(mark.line - 1, 0), min(mark.line + 1, len(source.lines))), 0)):
-        line = source.lines[number]
-        if line.lstrip().startswith(("```", "~~~")):
-            message = "a Markdown code fence is not valid in a manifest"
-            return Mark(number, 0), message, "delete the opening and closing fences"
-        if hidden := HIDDEN.search(line):
-            return Mark(number, hidden.start()), *hidden_character(hidden)
-        if line.lstrip().startswith("//"):
-            return Mark(number, line.index("//")), "YAML comments cannot start with //", "use # instead"
-    return None
-
-
-def _clamp(mark: Mark, source: Source) -> Mark:
-    """Return the position `mark`, moved back to the end of the file's last non-empty line if it is beyond that line."""
-    if any(line.strip() for line in source.lines[mark.line :]):
-        return mark
-    last = max((number for number, line in enumerate(source.lines) if line.strip()), default=0)
-    return Mark(last, len(source.lines[last].rstrip()))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Sequence
+from itertools import islice
 from pathlib import Path
 
 from bluegreen.core.spec import JSON
@@ -52,7 +53,7 @@ def kustomize_patches(folder: Path) -> set[str]:
         with path.open(encoding="utf-8", errors="replace") as file:
             source = Source(str(path), file.read(_KUSTOMIZATION_MAX))
         reader = DocumentReader(source, ProblemList())
-        for root in documents(source, ProblemList()):
+        for root in islice(documents(source, ProblemList()), 1):
             if isinstance(root, MapNode) and (document := reader.document(root)):
                 lists = (document.value.get(key) for key in _PATCHES)
                 patches += [patch for listed in lists if isinstance(listed, list) for patch in listed]

@@ -16,9 +16,15 @@ Path = tuple[str | int, ...]
 
 KEPT_MAX = 100
 """Maximum number of errors to keep. More would not be read, and malicious input can produce any number."""
+WARNINGS_MAX = 100_000
+"""Maximum number of warnings to keep."""
+_SEARCHES_MAX = 100
 
 _SHOWN_WIDTH = 110
 _PLAIN_KEY = re.compile(r"[A-Za-z0-9_-]+")
+_ALIAS_OR_TAG = re.compile(r"[*!]+[^\s,}\]]+")
+_CONTROL = re.compile("[\x7f-\x9f\u2028\u2029]")
+"""Characters that JSON allows in a string, but that a terminal may act on."""
 
 
 @frozen
@@ -37,7 +43,7 @@ class ManifestProblem(Problem):
     text: str = field(default="", kw_only=True)
 
     def __str__(self) -> str:
-        location = f"{self.file}:{self.line}:{self.column}" if self.line else self.file
+        location = place_of(self)
         output = f"{location}: {dotted(self.path)}: {self.message}" if self.path else f"{location}: {self.message}"
         output += f" [{self.rule}]" if self.rule else ""
         if self.text.strip():
@@ -81,9 +87,12 @@ class ProblemList:
         self._lines: dict[tuple[str, int], str] = {}
         self._seen: set[object] = set()
         self._more = False
+        self._searches = 0
         self.allowances = Allowances()
         self.incomplete = False
         """Whether some input could not be read. Objects that appear to be missing may be in that input."""
+        self.inserted = 0
+        """The number of characters that arguments have inserted into analyses."""
         self.from_cluster = False
         """Whether the input is objects from an API server, so that a remedy must not refer to files."""
 
@@ -97,6 +106,18 @@ class ProblemList:
         """Whether at least one error has been reported."""
         return bool(self._problems)
 
+    def may_search(self) -> bool:
+        """Return True if the caller may search all objects for a remedy, such as a similar name.
+
+        Only the first calls do, so that many missing objects do not take quadratic time.
+        """
+        self._searches += 1
+        return self._searches <= _SEARCHES_MAX and not self.full
+
+    def begin(self, source: Source) -> None:
+        """Note that a file is being read. Problems are sorted by file in the order of these calls."""
+        self._files.setdefault(source.name, len(self._files))
+
     def add(self, source: Source, path: Path, mark: Mark, message: str, remedy: str = "") -> None:
         """Add an error. An identical error at the same position, as caused by a YAML alias, is kept once."""
         self._keep(self._problems, source, path, mark, message, remedy)
@@ -109,6 +130,11 @@ class ProblemList:
         """Add an informational note about the whole file `name`, for example that it was skipped."""
         self._files.setdefault(name, len(self._files))
         self._notes.append(ManifestProblem((), message, remedy, file=name))
+
+    def note_at(self, source: Source, path: Path, mark: Mark, message: str) -> None:
+        """Add an informational note about one place in a file."""
+        self.begin(source)
+        self._notes.append(ManifestProblem(path, message, file=source.name, line=mark.line + 1, column=mark.column + 1))
 
     def unread(self, source: Source, mark: Mark, message: str, remedy: str = "") -> None:
         """Add an error that stops the rest of the source from being read."""
@@ -134,11 +160,11 @@ class ProblemList:
         seen = (id(target), source.name, mark.line, mark.column, message)
         if seen in self._seen:
             return
-        if len(target) >= KEPT_MAX:
+        if len(target) >= (KEPT_MAX if target is self._problems else WARNINGS_MAX):
             self._more |= target is self._problems
             return
         self._seen.add(seen)
-        self._files.setdefault(source.name, len(self._files))
+        self.begin(source)
         line = mark.line + 1
         column = mark.column + 1
         text = self._masked_line(source, mark.line)
@@ -154,7 +180,7 @@ class ProblemList:
         if line >= len(source.lines):
             return ""
         if (source.name, line) not in self._lines:
-            self._lines[source.name, line] = masked_line(source.lines[line])
+            self._lines[source.name, line] = _CONTROL.sub("\ufffd", masked_line(source.lines[line]))
         return self._lines[source.name, line]
 
     def errors(self) -> tuple[ManifestProblem, ...]:
@@ -176,6 +202,11 @@ class ProblemList:
 
     def _sorted(self, problems: list[ManifestProblem]) -> tuple[ManifestProblem, ...]:
         return tuple(sorted(problems, key=lambda problem: (self._files[problem.file], problem.line, problem.column)))
+
+
+def place_of(problem: ManifestProblem) -> str:
+    """Return `FILE:LINE:COLUMN`, or only the file if the problem has no line."""
+    return f"{problem.file}:{problem.line}:{problem.column}" if problem.line else problem.file
 
 
 def dotted(path: Path) -> str:
@@ -201,8 +232,8 @@ def _without_secret_at(line: str, masked: str, column: int, message: str) -> str
     password. `line` is the source line, `column` is the error's position in it, and `masked` is the same line with its
     secrets masked. The quoted text counts as a secret if it is masked there.
     """
-    name = re.match(r"[*!]+([^\s,}\]]+)", line[column:])
-    if name is None or masked[column : column + name.end()].strip("*"):
+    name = _ALIAS_OR_TAG.match(line, column)
+    if name is None or masked[column : name.end()].strip("*"):
         return message
     return re.sub(r"(?<=[&*!])\S+", "***", message)
 
@@ -222,11 +253,11 @@ def _window(text: str, column: int, width: int) -> tuple[str, int, int]:
 
     Tabs are shown as arrows, because they may be the cause of the error.
     """
-    text = text.rstrip().replace("\t", "→")
+    text = text.rstrip()
     start = 0
     if len(text) > _SHOWN_WIDTH and column > _SHOWN_WIDTH // 2:
         start = min(column - _SHOWN_WIDTH // 2, len(text) - _SHOWN_WIDTH)
     end = start + _SHOWN_WIDTH
-    output = ("…" if start else "") + text[start:end] + ("…" if end < len(text) else "")
+    output = ("…" if start else "") + text[start:end].replace("\t", "→") + ("…" if end < len(text) else "")
     column = column - start + (1 if start else 0)
     return output, column, max(1, min(width, len(output) - column))

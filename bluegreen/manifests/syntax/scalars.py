@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from math import isfinite
 
@@ -67,15 +68,31 @@ def scalar_value(word: str) -> JSON:
     old = _yaml_11(word)
     new = _yaml_12(word)
     if type(old) is not type(new) or old != new:
-        remedy = " or ".join(repr_json(reading) for reading in (old, new) if not isinstance(reading, str))
+        remedy = " or ".join(_unambiguous(reading) for reading in (old, new) if not isinstance(reading, str))
         raise AmbiguousScalar(
             f"{word} is {_describe(old)} in YAML 1.1, and {_describe(new)} in YAML 1.2",
             f'write {remedy}, or "{word}" in quotes for a string',
             "without quotes, this value has different meanings in YAML 1.1 and YAML 1.2",
         )
-    if (isinstance(new, int) and abs(new) > _INT_MAX) or (isinstance(new, float) and not isfinite(new)):
+    return _in_range(new, word)
+
+
+def json_value(word: str) -> JSON:
+    """Return the value of a JSON number or keyword. Raises `AmbiguousScalar` if the number is too large."""
+    if len(word) > _NUMBER_LENGTH_MAX and word.lstrip("-").isdigit():
         raise _too_large(word)
-    return new
+    return _in_range(json.loads(word), word)
+
+
+def _in_range(value: JSON, word: str) -> JSON:
+    if (isinstance(value, int) and abs(value) > _INT_MAX) or (isinstance(value, float) and not isfinite(value)):
+        raise _too_large(word)
+    return value
+
+
+def _unambiguous(value: JSON) -> str:
+    """Format a number or a boolean so that YAML 1.1 and 1.2 agree on it. In YAML 1.1, `1e-05` needs a decimal point."""
+    return re.sub(r"^(-?\d+)e", r"\1.0e", repr_json(value))
 
 
 def file_mode(word: str) -> int | None:

@@ -10,6 +10,7 @@ DEFAULT_NAMESPACE = "default"
 
 # The line breaks of YAML.
 _LINE_BREAK = re.compile("\r\n|[\n\r\x85\u2028\u2029]")
+_JSON_LINE_BREAK = re.compile("\r\n|[\n\r]")
 
 
 def split_lines(text: str) -> tuple[str, ...]:
@@ -40,6 +41,7 @@ class Source:
     - `folder`: the base for relative paths. If empty, the working directory of the process that runs the rollout.
     - `namespace`: the default for objects that specify none.
     - `found`: whether the file was found by listing a directory, and so may belong to another tool.
+    - `is_json`: whether the text is valid JSON, to which JSON's rules apply instead of YAML's.
     """
 
     name: str
@@ -47,7 +49,9 @@ class Source:
     folder: str = ""
     namespace: str = DEFAULT_NAMESPACE
     found: bool = False
+    is_json: bool = False
     lines: tuple[str, ...] = field(init=False, repr=False, default=())
 
     def __attrs_post_init__(self) -> None:
-        object.__setattr__(self, "lines", split_lines(self.text))
+        lines = tuple(_JSON_LINE_BREAK.split(self.text)) if self.is_json else split_lines(self.text)
+        object.__setattr__(self, "lines", lines)

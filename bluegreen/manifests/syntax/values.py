@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Iterator
 
 from attrs import frozen
 
 from bluegreen.core.spec import JSON
+from bluegreen.errors import Problem
 from bluegreen.manifests.syntax.copied_text import HIDDEN, HIDDEN_AT_AN_END, hidden_character
 from bluegreen.manifests.syntax.escapes import PAIR, character
+from bluegreen.manifests.syntax.merges import is_merge, kubectl_pairs, merged_pairs, pair_at
 from bluegreen.manifests.syntax.nodes import (
+    CHARACTERS_MAX,
     DEPTH_MAX,
     NODES_MAX,
     ListNode,
@@ -18,15 +22,14 @@ from bluegreen.manifests.syntax.nodes import (
     Node,
     ParseError,
     ScalarNode,
-    explain_braces,
 )
 from bluegreen.manifests.syntax.problems import Path, ProblemList
-from bluegreen.manifests.syntax.scalars import AmbiguousScalar, file_mode, scalar_value
+from bluegreen.manifests.syntax.scalars import AmbiguousScalar, file_mode, json_value, scalar_value
 from bluegreen.manifests.syntax.source import Mark, Source
+from bluegreen.manifests.syntax.syntax_errors import explain_braces
 
 _TAG = "tag:yaml.org,2002:"
 _TEXT_TAG = f"{_TAG}str"
-MERGES_MAX = 100
 _SILENT_TAGS = {ScalarNode: _TEXT_TAG, ListNode: f"{_TAG}seq", MapNode: f"{_TAG}map"}
 
 _FILE_MODES = ("mode", "defaultMode")
@@ -71,10 +74,7 @@ class Document:
         mark = first_key(self.root)
         for part in path:
             if isinstance(node, MapNode):
-                pair = next(
-                    (entry for entry in _pairs(node) if isinstance(entry[0], ScalarNode) and entry[0].word == part),
-                    None,
-                )
+                pair = pair_at(node, part)
                 if pair is None:
                     return mark, None
                 mark = pair[0].mark
@@ -93,33 +93,44 @@ def first_key(node: Node) -> Mark:
 
 
 class DocumentReader:
-    """Converts the YAML documents of one file to JSON values.
-
-    The number of values that YAML aliases may expand to is limited per file, not per document.
-    """
+    """Converts the objects of one file to JSON values, and limits what the YAML aliases of each object expand to."""
 
     def __init__(self, source: Source, problems: ProblemList) -> None:
         self._source = source
         self._problems = problems
         self._count = 0
+        self._characters = 0
         self._reported: set[Path] = set()
-        self.spent = False
-        """Whether a limit was reached, so that the rest of the source is not read."""
+        self._warnings: list[tuple[Mark, Problem]] = []
 
     def document(self, root: MapNode) -> Document | None:
         """Convert a node tree to a `Document`. Report an error and return None if it exceeds a limit."""
+        self._count = 0
+        self._characters = 0
         self._reported = set()
+        self._warnings = []
         try:
-            return Document(self._source, root, self._mapping(root, ()), self._reported)
+            value = self._mapping(root, ())
         except ParseError as error:
-            self.spent = True
             self._problems.unread(self._source, error.mark, error.message, error.remedy)
             return None
+        for mark, warning in self._warnings:  # only now is the object's `bluegreen.dev/allow` annotation known
+            if not self._problems.allowances.allow(warning.rule, value):
+                self._problems.warn(self._source, warning.path, mark, warning.message, warning.remedy, warning.rule)
+        return Document(self._source, root, value, self._reported)
 
-    def _value(self, node: Node, path: Path) -> JSON:
-        self._count += 1
+    def _measure(self, node: Node, values: int) -> None:
+        """Add a key or a value to the object's size. Raises `ParseError` if the object becomes too large."""
+        self._count += values
+        self._characters += len(node.word) if isinstance(node, ScalarNode) else 0
         if self._count > NODES_MAX:
             raise ParseError(node.mark, f"YAML aliases expand to more than {NODES_MAX} values", "use fewer aliases")
+        if self._characters > CHARACTERS_MAX:
+            message = f"the object is too large: more than {CHARACTERS_MAX} characters, after YAML aliases are expanded"
+            raise ParseError(node.mark, message, "use fewer aliases, or shorter strings")
+
+    def _value(self, node: Node, path: Path) -> JSON:
+        self._measure(node, 1)
         if len(path) > DEPTH_MAX:
             message = f"YAML aliases nest this value more than {DEPTH_MAX} levels deep"
             raise ParseError(node.mark, message, "use fewer aliases")
@@ -144,7 +155,7 @@ class DocumentReader:
         if path[-1] in _FILE_MODES and (mode := file_mode(node.word)) is not None:
             return mode
         try:
-            return scalar_value(node.word)
+            return json_value(node.word) if self._source.is_json else scalar_value(node.word)
         except AmbiguousScalar as ambiguous:
             discreet = path[-1:] == ("value",) and not node.word.isalpha() and not {"env", "headers"}.isdisjoint(path)
             message = ambiguous.discreet if discreet else ambiguous.message
@@ -168,31 +179,54 @@ class DocumentReader:
 
     def _mapping(self, node: MapNode, path: Path) -> dict[str, JSON]:
         value: dict[str, JSON] = {}
-        first: dict[str, Mark] = {}
+        first: dict[str, tuple[Node, Node]] = {}
         own = {id(key) for key, _ in node.pairs}
-        for key, child in _pairs(node):
+        for key, child in merged_pairs(node, self._measure):
+            self._measure(key, 0)
             word = self._key(key, path)
             if word is None:
-                continue
-            if word not in first:
-                first[word] = key.mark
+                self._measure(child, 1)
+            elif word not in first:
+                first[word] = key, child
                 value[word] = self._value(child, (*path, word))
             elif id(key) in own:
-                message = f"duplicate key, first defined on line {first[word].line + 1}"
+                message = f"duplicate key, first defined on line {first[word][0].mark.line + 1}"
                 remedy = "remove one of the two keys"
                 again = self._value(child, (*path, word))
                 if repr(again) == repr(value[word]):
-                    self._problems.warn(self._source, (*path, word), key.mark, message, remedy, rule="given-twice")
+                    self._warnings.append((key.mark, Problem((*path, word), message, remedy, rule="given-twice")))
                 else:
                     self._error((*path, word), key.mark, f"{message} with a different value", remedy)
+            else:
+                self._measure(child, 1)
+        for word, (key, child) in kubectl_pairs(node).items():
+            if word in first and id(key) not in own and child is not first[word][1]:
+                self._compare_with_kubectl((*path, word), first[word][0], value[word], key, child)
         return value
+
+    def _compare_with_kubectl(self, path: Path, key: Node, value: JSON, other_key: Node, other: Node) -> None:
+        """Warn if the merged value that kubectl uses (`other`) differs from `value`."""
+        # Errors in the other value are not reported, because bluegreen does not use it.
+        quiet = DocumentReader(self._source, ProblemList())
+        quiet._count = self._count
+        quiet._characters = self._characters
+        same = json.dumps(quiet._value(other, path), sort_keys=True) == json.dumps(value, sort_keys=True)
+        self._count = quiet._count
+        self._characters = quiet._characters
+        if not same:
+            message = (
+                "tools disagree about the merge key <<: bluegreen uses this value, "
+                f"but kubectl uses the merged value from line {other_key.mark.line + 1}"
+            )
+            remedy = "write << once, as the first key of its mapping; to merge several mappings, write <<: [*a, *b]"
+            self._warnings.append((key.mark, Problem(path, message, remedy, rule="merge-order")))
 
     def _key(self, node: Node, path: Path) -> str | None:
         if not isinstance(node, ScalarNode):
             other = "a field name cannot be a list or a mapping", "quote the name if it starts with [ or {"
             self._error(path, node.mark, *(explain_braces(self._source.lines[node.mark.line]) or other))
             return None
-        if _is_merge(node):
+        if is_merge(node):
             message = "the merge key << expects a mapping or a list of mappings"
             self._error(path, node.mark, message, "write << : *anchor, where &anchor names a mapping")
             return None
@@ -208,34 +242,6 @@ class DocumentReader:
             return word
         self._error((*path, node.word), node.mark, message, f'write "{node.word}" in quotes' if node.word else "")
         return None
-
-
-def _pairs(node: MapNode) -> Iterator[tuple[Node, Node]]:
-    """Yield a YAML mapping's own key-value pairs, then those from its `<<` merge keys, in order of precedence."""
-    waiting = [node]
-    seen = {id(node)}
-    while waiting:
-        merged: list[MapNode] = []
-        for key, value in waiting.pop().pairs:
-            if _is_merge(key) and (maps := _mappings(value)):
-                merged += [mapping for mapping in maps if id(mapping) not in seen]
-                seen |= {id(mapping) for mapping in maps}
-                if len(seen) > MERGES_MAX:
-                    message = f"this mapping merges more than {MERGES_MAX} mappings"
-                    raise ParseError(key.mark, message, "use fewer YAML merge keys (<<)")
-            else:
-                yield key, value
-        waiting += reversed(merged)
-
-
-def _is_merge(key: Node) -> bool:
-    return isinstance(key, ScalarNode) and key.word == "<<" and not key.quoted
-
-
-def _mappings(node: Node) -> list[MapNode]:
-    nodes = node.items[: MERGES_MAX + 1] if isinstance(node, ListNode) else [node]
-    maps = [item for item in nodes if isinstance(item, MapNode)]
-    return maps if len(maps) == len(nodes) else []
 
 
 def text_position(source: Source, node: ScalarNode, index: int) -> Mark | None:
