@@ -77,10 +77,10 @@ def test_each_further_rollout_takes_the_same_work(layout: str, tmp_path: Path, m
         (tmp_path / "all.yaml").write_text("".join(map(LAYOUTS[layout], range(10, 10 + count))))
         return lines_run(lambda: read(tmp_path, check_around=check_around, elsewhere=("Service", "AnalysisTemplate")))
 
-    work(14)  # fills caches
-    few, more, most = map(work, (2, 8, 14))
-    # One line for each pair of rollouts would add 72.
-    assert (most - more) - (more - few) < 72
+    work(8)  # fills caches
+    few, more, most = map(work, (2, 5, 8))
+    # One line for each pair of rollouts would add 18.
+    assert (most - more) - (more - few) < 18
 
 
 def test_each_item_of_a_list_has_its_own_limit(monkeypatch: pytest.MonkeyPatch) -> None:
