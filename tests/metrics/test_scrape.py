@@ -21,7 +21,8 @@ from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.metrics import Context
 from bluegreen.metrics.scrape import Scrape
-from bluegreen.metrics.scrape.series import histogram_quantile, selector
+from bluegreen.metrics.scrape.selectors import selector
+from bluegreen.metrics.scrape.series import histogram_quantile
 from bluegreen.ports import NoData
 from bluegreen.testing.conformance import metrics
 from tests.metrics.servers.running import free_port
@@ -101,6 +102,17 @@ async def test_a_counter_that_fell_began_anew_and_one_that_appeared_began_from_n
         found = await scraped(replicas, {"a": {"rate": "a"}, "b": {"rate": "b_total"}})
     assert 6 / (time.monotonic() - began) <= found["a"] <= 6 / 0.2
     assert found["b"] * 2 == pytest.approx(found["a"])
+
+
+async def test_an_increase_is_the_count_between_the_two_readings_of_each_measurement() -> None:
+    series = {"requests": {"increase": "requests_total"}, "errors": {"increase": r"requests_total{code=~`5\d\d`}"}}
+    totals = [(9000, 900), (9010, 902), (9500, 950), (9530, 950), (9600, 960), (7, 1)]
+    replicas = Replicas()
+    async with replicas.one(*(PAGE % total for total in totals)):
+        first, second, after_reset = [await scraped(replicas, series, interval="10ms") for _ in range(3)]
+    assert first == {"requests": 12, "errors": 2}
+    assert second == {"requests": 30, "errors": 0}
+    assert after_reset == {"requests": 8, "errors": 1}
 
 
 async def test_a_quantile_is_of_what_was_observed_in_between() -> None:

@@ -14,6 +14,7 @@ successCondition: result.requests > 1 && default(result.errors, 0) / result.requ
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import Mapping, Sequence
 from typing import Final
 
@@ -25,7 +26,8 @@ from bluegreen.errors import BackendError, Problem
 from bluegreen.io.http_client import HttpClient, response_timeout
 from bluegreen.metrics.context import Context
 from bluegreen.metrics.fields import Fields, parse_query, problems_of
-from bluegreen.metrics.scrape.series import Gauge, Pair, Quantile, Rate, Sample, Selector, Series, samples, selector
+from bluegreen.metrics.scrape.selectors import NotASelector, Selector, selector
+from bluegreen.metrics.scrape.series import Gauge, Increase, Pair, Quantile, Rate, Sample, Series, samples
 from bluegreen.ports import NoData
 
 __all__ = ["Scrape"]
@@ -37,6 +39,8 @@ INTERVAL_MAX_S: Final = 600
 TIMEOUT_MAX_S: Final = 60
 REDIRECTS_MAX: Final = 3
 _REDIRECT_STATUSES: Final = (301, 302, 303, 307, 308)
+_PLACEHOLDER: Final = re.compile(r"\{\{[^{}]*\}\}")
+_SUMS: Final[Mapping[str, type[Rate | Increase | Gauge]]] = {"rate": Rate, "increase": Increase, "gauge": Gauge}
 _HEADERS: Final = {"Accept": "text/plain;version=0.0.4", "User-Agent": "bluegreen-scrape"}
 
 
@@ -59,7 +63,7 @@ class _Scraped:
 
 
 class Scrape:
-    """A metric provider that scrapes all replicas of a revision twice, and computes rates, gauges and quantiles.
+    """A metric provider that scrapes all replicas of a revision twice, and computes values such as rates.
 
     The query's `series` field names the values to compute, each with a metric selector. The result maps those names to
     numbers. A value is null if its selector matches no scraped sample, or if its histogram had no new observations. If
@@ -189,10 +193,10 @@ def _read(fields: Fields) -> _ScrapeQuery:
 
 
 def _series(fields: Fields) -> Series | None:
-    kinds = [kind for kind in ("rate", "gauge", "quantile") if kind in fields]
+    kinds = [kind for kind in (*_SUMS, "quantile") if kind in fields]
     if len(kinds) != 1:
-        remedy = "use {rate: METRIC}, {gauge: METRIC} or {quantile: 0.99, of: METRIC}"
-        fields.wrong("expected exactly one of rate, gauge and quantile", remedy)
+        remedy = "use {rate: METRIC}, {increase: METRIC}, {gauge: METRIC} or {quantile: 0.99, of: METRIC}"
+        fields.wrong("expected exactly one of rate, increase, gauge and quantile", remedy)
         return None
     if kinds == ["quantile"]:
         quantile = fields.number("quantile", 0.99, least=0, most=1)
@@ -201,17 +205,18 @@ def _series(fields: Fields) -> Series | None:
         return Quantile(quantile, _bucket_selector(of)) if of else None
     of = _selector(fields, kinds[0])
     fields.refuse_unknown()
-    return None if of is None else Rate(of) if kinds == ["rate"] else Gauge(of)
+    return None if of is None else _SUMS[kinds[0]](of)
 
 
 def _selector(fields: Fields, key: str) -> Selector | None:
-    text = fields.text(key, wanted=True)
-    if fields.has_placeholder(key) or not text:
-        return None
+    """Read a selector. While it has placeholders, which may stand for any part of it, check only its strings."""
+    text = fields.any_text(key, wanted=True)
+    is_final = not fields.has_placeholder(key)
     try:
-        return selector(text)
+        return selector(text if is_final else _PLACEHOLDER.sub("a", text))
     except ValueError as error:
-        fields.wrong(str(error), 'for example, http_requests_total{code="500"}', key)
+        if text and (is_final or not isinstance(error, NotASelector)):
+            fields.wrong(str(error), 'for example, http_requests_total{code=~"5.."}', key)
         return None
 
 

@@ -1,9 +1,8 @@
-"""Parses selectors such as `http_requests_total{code=~"5.."}`, and computes rates, gauges and quantiles for them."""
+"""Computes rates, increases, gauges and quantiles from two scrapes of each replica."""
 
 from __future__ import annotations
 
 import math
-import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TypeAlias
@@ -12,63 +11,9 @@ from attrs import frozen
 from prometheus_client.parser import text_string_to_metric_families
 
 from bluegreen.errors import PermanentBackendError
-
-_NAME = r"[a-zA-Z_:][a-zA-Z0-9_:]*"
-_MATCHER = r"\s*([a-zA-Z_][a-zA-Z0-9_]*)\s*(=~|!~|!=|=)\s*\"((?:[^\"\\\n]|\\.)*)\"\s*"
-_SELECTOR = re.compile(rf"\s*({_NAME})\s*(?:\{{((?:{_MATCHER}(?:,{_MATCHER})*,?\s*)?)\}})?\s*")
-_ESCAPE = re.compile(r"\\(.)")
-LENGTH_MAX = 1000
+from bluegreen.metrics.scrape.selectors import Selector
 
 Labels: TypeAlias = frozenset[tuple[str, str]]
-
-
-@frozen
-class Matcher:
-    """A condition on one label. `operator` is one of = != =~ !~. A missing label counts as an empty string."""
-
-    label: str
-    operator: str
-    value: str
-    pattern: re.Pattern[str] | None = None
-
-    def matches(self, labels: Mapping[str, str]) -> bool:
-        """Return True if the labels meet the condition. A pattern must match the whole value."""
-        actual = labels.get(self.label, "")
-        same = bool(self.pattern.fullmatch(actual)) if self.pattern else actual == self.value
-        return same is not self.operator.startswith("!")
-
-
-@frozen
-class Selector:
-    """A metric name with conditions on its labels."""
-
-    name: str
-    matchers: tuple[Matcher, ...] = ()
-
-    def matches(self, names: tuple[str, ...], labels: Mapping[str, str]) -> bool:
-        """Return True if a scraped sample has this selector's metric name, and its `labels` meet all conditions.
-
-        `names` holds the sample's names. A counter has two: with and without `_total`.
-        """
-        return self.name in names and all(matcher.matches(labels) for matcher in self.matchers)
-
-
-def selector(text: str) -> Selector:
-    """Parse a PromQL-style selector. Raises `ValueError`, with a message for the user, if it is invalid."""
-    match = _SELECTOR.fullmatch(text) if len(text) <= LENGTH_MAX else None
-    if match is None:
-        raise ValueError("expected a metric name with optional label matchers")
-    return Selector(match[1], tuple(_matcher(*parts) for parts in re.findall(_MATCHER, match[2] or "")))
-
-
-def _matcher(label: str, operator: str, quoted: str) -> Matcher:
-    value = _ESCAPE.sub(lambda match: "\n" if match[1] == "n" else match[1], quoted)
-    if not operator.endswith("~"):
-        return Matcher(label, operator, value)
-    try:
-        return Matcher(label, operator, value, re.compile(value))
-    except re.error as error:
-        raise ValueError(f"the pattern for the label {label} is not a valid regular expression") from error
 
 
 @frozen
@@ -103,6 +48,18 @@ class Rate:
         """
         increases = [(increase, pair) for pair in pairs for _, increase in _increases(pair, self.of)]
         return sum(increase / pair.seconds for increase, pair in increases) if increases else None
+
+
+@frozen
+class Increase:
+    """The increase of a counter between two scrapes, summed over its series and replicas."""
+
+    of: Selector
+
+    def value(self, pairs: Sequence[Pair]) -> float | None:
+        """Return the counter's increase, or None if no scraped sample matches the metric selector `self.of`."""
+        increases = [increase for pair in pairs for _, increase in _increases(pair, self.of)]
+        return sum(increases) if increases else None
 
 
 @frozen
@@ -150,7 +107,7 @@ class Quantile:
         return None if math.isnan(result) else result
 
 
-Series: TypeAlias = Rate | Gauge | Quantile
+Series: TypeAlias = Rate | Increase | Gauge | Quantile
 
 
 def samples(text: str) -> list[Sample]:
