@@ -71,7 +71,7 @@ class Nginx(FileRouter):
 
     def parse(self, text: str) -> FileRoutes:
         """Parse the routes from the nginx configuration file that this router writes. Comments are ignored."""
-        text = re.sub(r"^\s*#.*", "", text, flags=re.MULTILINE)
+        text = re.sub(r"^[ \t]*#.*", "", text, flags=re.MULTILINE)
         maps = dict(re.findall(r'map\s+""\s+\$(\w+)\s*\{\s*default\s+["\']?(.*?)["\']?\s*;\s*\}', text))
         upstreams = re.findall(r"upstream\s+(\S+)\s*\{(.*?)\}", text, re.DOTALL)
         stamp = re.search(r"\d+", maps[f"{self._label}_status"])
@@ -151,6 +151,6 @@ def _cuts_connections(version: str, configuration: str) -> str:
     number = re.search(r"/(\d+)\.(\d+)\.(\d+)", version)
     if number and tuple(map(int, number.groups())) < _KEEPALIVE_VERSION:
         return f"this is nginx {'.'.join(number.groups())}; upgrade to 1.27.4 or later to keep connections open"
-    if not re.search(r"^\s*keepalive_min_timeout\s+[1-9]", configuration, re.MULTILINE):
+    if not re.search(r"^[ \t]*keepalive_min_timeout\s+[1-9]", configuration, re.MULTILINE):
         return "add keepalive_min_timeout 10s; to the http block of nginx's configuration"
     return ""

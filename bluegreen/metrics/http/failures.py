@@ -20,6 +20,8 @@ from bluegreen.io.retry_after import retry_after_s
 
 EXCERPT_MAX: Final = 200
 """Maximum number of characters of a server's own message that an error includes."""
+_TAG: Final = re.compile(r"<[^<>]*+>")
+"""Matches an HTML tag. It stops at the next `<`, so that the search takes linear time."""
 _TRANSIENT_STATUSES: Final = frozenset({404, 408, 409, 421, 422, 423, 424, 425, 429})
 """The 4xx statuses that are transient: the route may not exist yet, the server may be busy, or the query may fail only
 on the current data."""
@@ -69,11 +71,11 @@ def request_error(place: str, failure: HttpFailure) -> BackendError:
 
 def excerpt(body: str) -> str:
     """Return a one-line summary of an error response's body: its error message if it has one, or else its text."""
-    line = " ".join(re.sub(r"<[^>]*>", " ", _error_in(body)).split())
+    line = " ".join(_TAG.sub(" ", _error_in(body)).split())[: EXCERPT_MAX + 1]
     line = "".join(char if char.isprintable() else "?" for char in line)
     if len(line) <= EXCERPT_MAX:
         return line
-    return f"{line[: EXCERPT_MAX + 1].rpartition(' ')[0]}…"
+    return f"{line.rpartition(' ')[0]}…"
 
 
 def _error_in(body: str) -> str:

@@ -11,8 +11,8 @@ from attrs import frozen
 from bluegreen.core.caches import memoized
 
 _TERM: Final = re.compile(
-    r"\s*(?:(?P<no>!)\s*)?(?P<key>[\w./-]+)\s*(?:(?P<equal>==?|!=)\s*(?P<value>[\w.-]*)"
-    r"|(?P<among>in|notin)\s*\((?P<values>[^)]*)\))?\s*(?:,|$)"
+    r"\s*+(?:(?P<no>!)\s*+)?(?P<key>[\w./-]+)\s*+(?:(?P<equal>==?|!=)\s*+(?P<value>[\w.-]*)"
+    r"|(?P<among>in|notin)\s*+\((?P<values>[^)]*)\))?\s*+(?:,|$)"
 )
 
 
