@@ -19,7 +19,7 @@ from bluegreen.plugins import METRICS, NoSuchPlugin, check_of, find, installed, 
 FUNCTION = "function"
 """The name of the provider that calls a Python function in a program that imports bluegreen. It has no plugin."""
 _JOB = "job"
-_PREFIX = "bluegreen/"
+PLUGIN_PREFIX = "bluegreen/"
 _ALTERNATIVES: Mapping[str, str] = {
     "kayenta": "to compare both revisions (preview and active), set `comparison` for this metric in a RolloutPolicy",
     "newRelic": "query New Relic's NerdGraph API with the web provider and method: POST",
@@ -59,8 +59,10 @@ def provider(at: Field) -> ProviderQuery:
     query = _single_field(at, "expected exactly one provider", "for example, write prometheus: {...}")
     name = str(query.path[-1])
     if name == "plugin":
-        query = _single_field(query, "expected exactly one plugin", f"for example, write {_PREFIX}load: {{...}}")
-        name = str(query.path[-1]).removeprefix(_PREFIX)
+        query = _single_field(query, "expected exactly one plugin", f"for example, write {PLUGIN_PREFIX}load: {{...}}")
+        name = str(query.path[-1]).removeprefix(PLUGIN_PREFIX)
+    elif name == "prometheus":
+        _warn_of_dropped_queries(query)
     available = sorted(installed(METRICS))
     if name not in (*available, FUNCTION):
         _reject_provider(query, name, available)
@@ -73,6 +75,14 @@ def provider(at: Field) -> ProviderQuery:
         query.fail(str(error), "install the provider's dependencies", key=True)
     success, failure = (str(getattr(plugin, f"{outcome}_CONDITION", "")) for outcome in ("SUCCESS", "FAILURE"))
     return _validate_query(ProviderQuery(query, name, success, failure), plugin)
+
+
+def _warn_of_dropped_queries(query: Field) -> None:
+    """Warn about `queries` under Argo's own key for Prometheus. Argo's CRDs keep unknown fields only under `plugin`."""
+    if query.child("queries").value and str(query.document.value.get("apiVersion")).startswith("argoproj.io/"):
+        message = "Argo's CRDs do not have this field, so a cluster with those CRDs rejects or drops it"
+        remedy = f"write the provider as plugin: {{{PLUGIN_PREFIX}prometheus: {{...}}}}"
+        query.child("queries").warn(message, remedy, key=True, rule="needs-plugin-form")
 
 
 def _reject_provider(query: Field, name: str, available: Sequence[str]) -> NoReturn:

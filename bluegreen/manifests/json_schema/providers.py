@@ -43,7 +43,7 @@ PROVIDER_TYPES: Final = {
         "Reads the metrics pages of a revision's replicas twice, and computes values from them.",
         {
             "revision": "The ID of the revision to scrape.",
-            "series": "The values to compute, by name. Each is {rate}, {gauge} or {quantile, of}.",
+            "series": "The values to compute, by name. Each is {rate}, {increase}, {gauge} or {quantile, of}.",
             "interval": "The time between the two readings. Default: 5s.",
             "path": "The path of the metrics page. Default: /metrics.",
             "port": "The port of the metrics page. Default: the replica's port.",
