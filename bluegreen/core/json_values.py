@@ -5,45 +5,70 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Mapping
+from itertools import chain, islice
 from typing import Final
 
 from bluegreen.core.spec import JSON
 
-VALUE_MAX: Final = 256 * 1024
-"""Maximum size of a measured value, in characters of JSON."""
+VALUE_MAX: Final = 8 * 1024 * 1024
+"""Maximum size of a measured value, in characters of JSON. JSON escapes make a response of 1 MiB at most 6 MiB long."""
 SHOWN_MAX: Final = 2000
 """Maximum number of characters of a value that are stored after it has been evaluated."""
 _DEPTH_MAX: Final = 50
 _FLOAT: Final = "$float"
 _NON_FINITE: Final[Mapping[str, float]] = {"NaN": math.nan, "+Inf": math.inf, "-Inf": -math.inf}
+_ASCII: Final = json.JSONEncoder(separators=(",", ":"))
+_UNICODE: Final = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False)
 
 
-def encoded(value: object) -> JSON:
+def encoded(value: object, *, any_size: bool = False) -> JSON:
     """Return the value as strict JSON. NaN and infinities become `{"$float": "NaN"}` and so on; tuples become lists.
 
     Raises `ValueError` if the value is too large, too deeply nested, or not JSON (a set or a non-string key).
+
+    Pass `any_size` for labels. All samples of a series share one map of labels, so their JSON text can be far larger
+    than the memory that they take. A map or list that is shared in `value` is also shared in the result.
     """
-    result = _encoded(value, 0)
-    size = len(json.dumps(result, separators=(",", ":")))
-    if size > VALUE_MAX:
+    result = _encoded(value, 0, {})
+    if not any_size and (size := _size(result, _ASCII, {})) > VALUE_MAX:
         raise ValueError(f"the value has {size} characters as JSON; the limit is {VALUE_MAX}")
     return result
 
 
-def _encoded(value: object, depth: int) -> JSON:
+def _encoded(value: object, depth: int, done: dict[tuple[int, int], tuple[object, JSON]]) -> JSON:
+    """Encode a value. `done` keeps each original beside its result, so that the original's ID is not reused."""
     if depth > _DEPTH_MAX:
         raise ValueError(f"the value is nested deeper than {_DEPTH_MAX} levels")
     if isinstance(value, float) and not math.isfinite(value):
         return {_FLOAT: word_of(value)}
     if value is None or isinstance(value, str | bool | int | float):
         return value
+    if known := done.get((id(value), depth)):
+        return known[1]
+    result: JSON
     if isinstance(value, list | tuple):
-        return [_encoded(item, depth + 1) for item in value]
-    if isinstance(value, Mapping):
+        result = [_encoded(item, depth + 1, done) for item in value]
+    elif isinstance(value, Mapping):
         if not all(isinstance(key, str) for key in value):
             raise ValueError("the value has a key that is not a string")
-        return {key: _encoded(item, depth + 1) for key, item in value.items()}
-    raise ValueError(f"the value contains a {type(value).__name__}, which is not a JSON type")
+        result = {key: _encoded(item, depth + 1, done) for key, item in value.items()}
+    else:
+        raise ValueError(f"the value contains a {type(value).__name__}, which is not a JSON type")
+    done[id(value), depth] = value, result
+    return result
+
+
+def _size(value: JSON, encoder: json.JSONEncoder, sizes: dict[int, int]) -> int:
+    """Return the length of a value's JSON text without building it. Each shared part is visited only once."""
+    if type(value) in (int, float):
+        return len(repr(value))
+    if id(value) not in sizes:
+        if value and isinstance(value, list | dict):
+            parts = (*value, *value.values()) if isinstance(value, dict) else value
+            sizes[id(value)] = 1 + sum(1 + _size(part, encoder, sizes) for part in parts)
+        else:
+            sizes[id(value)] = len(encoder.encode(value))
+    return sizes[id(value)]
 
 
 def decoded(value: JSON) -> JSON:
@@ -51,10 +76,14 @@ def decoded(value: JSON) -> JSON:
     if isinstance(value, list):
         return [decoded(item) for item in value]
     if isinstance(value, dict):
-        if value.keys() == {_FLOAT} and value[_FLOAT] in _NON_FINITE:
+        if _is_marker(value):
             return _NON_FINITE[value[_FLOAT]]
         return {key: decoded(item) for key, item in value.items()}
     return value
+
+
+def _is_marker(value: Mapping[str, JSON]) -> bool:
+    return value.keys() == {_FLOAT} and isinstance(value[_FLOAT], str) and value[_FLOAT] in _NON_FINITE
 
 
 def word_of(number: float) -> str:
@@ -67,7 +96,7 @@ def not_finite(value: JSON) -> tuple[str, ...]:
 
     `value` is in its stored form, in which such numbers are markers like `{"$float": "NaN"}`.
     """
-    if isinstance(value, dict) and value.keys() == {_FLOAT} and value[_FLOAT] in _NON_FINITE:
+    if isinstance(value, dict) and _is_marker(value):
         return (str(value[_FLOAT]),)
     children = value.values() if isinstance(value, dict) else value if isinstance(value, list) else ()
     return tuple(dict.fromkeys(word for item in children for word in not_finite(item)))
@@ -83,24 +112,28 @@ def truncated(value: JSON) -> JSON:
 
     If its JSON text is longer than `SHOWN_MAX` characters, return the start of that text. Otherwise return the value.
     """
-    text = json.dumps(value, separators=(",", ":"), ensure_ascii=False)
-    return value if len(text) <= SHOWN_MAX else f"{text[:SHOWN_MAX]}… ({len(text)} characters)"
+    size = _size(value, _UNICODE, {})
+    if size <= SHOWN_MAX:
+        return value
+    start = "".join(islice(chain.from_iterable(_UNICODE.iterencode(value)), SHOWN_MAX))
+    return f"{start}… ({size} characters)"
 
 
 def brief(value: JSON, limit: int = 80) -> str:
     """Format a value for a message in at most `limit` characters, such as `0.962` or `[0.99, 0.98]`."""
-    plain = _for_display(value)
-    text = printable(plain if isinstance(plain, str) else json.dumps(plain, ensure_ascii=False))
+    plain = _for_display(value, limit)
+    text = printable((plain if isinstance(plain, str) else json.dumps(plain, ensure_ascii=False))[: limit + 1])
     return text if len(text) <= limit else f"{text[: limit - 1]}…"
 
 
-def _for_display(value: JSON) -> JSON:
+def _for_display(value: JSON, limit: int) -> JSON:
+    """Round the numbers in a value, and leave out the items that cannot appear in its first `limit` characters."""
     if isinstance(value, float):
         return round(value, 6) if abs(value) >= 0.001 else float(f"{value:.4g}")
     if isinstance(value, list):
-        return [_for_display(item) for item in value]
+        return [_for_display(item, limit) for item in value[:limit]]
     if isinstance(value, dict):
-        if names := not_finite(value) if value.keys() == {_FLOAT} else ():
-            return names[0]
-        return {key: _for_display(item) for key, item in value.items()}
+        if _is_marker(value):
+            return value[_FLOAT]
+        return {key: _for_display(item, limit) for key, item in islice(value.items(), limit)}
     return value

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 
 from attrs import frozen
 
+from bluegreen.core.escaping import Escape, Syntax, escapes_of, syntax_of
 from bluegreen.core.spec import JSON, SecretKeyRef
 from bluegreen.errors import BluegreenError
 
@@ -47,19 +49,37 @@ def placeholders(text: str) -> Iterator[Placeholder]:
         position = end + 2
 
 
-def filled(value: JSON, known: Mapping[str, str]) -> JSON:
+def escapes(text: str, syntax: Syntax | None) -> dict[Placeholder, Escape]:
+    """Return the placeholders of a string in order, each with the function that escapes a value for its place.
+
+    The placeholders end before the first invalid `{{`.
+    """
+    valid = list[Placeholder]()
+    with suppress(PlaceholderError):
+        for placeholder in placeholders(text):
+            valid.append(placeholder)
+    spans = [(placeholder.begin, placeholder.end) for placeholder in valid]
+    return dict(zip(valid, escapes_of(syntax, text, spans), strict=True))
+
+
+def filled(value: JSON, known: Mapping[str, str], provider: str = "") -> JSON:
     """Return `value` with placeholders such as `{{args.NAME}}` replaced, using the name-to-text mapping `known`.
 
     Placeholders that are not in `known` are left unchanged. Substituted text is not scanned again, so an argument
-    cannot inject placeholders.
+    cannot inject placeholders. If `value` is a metric's query, pass its `provider`, so that each text is escaped for
+    its place in the query.
     """
-    if isinstance(value, str):
-        return _filled_text(value, known)
-    if isinstance(value, list | tuple):
-        return [filled(item, known) for item in value]
-    if isinstance(value, Mapping):
-        return {key: filled(item, known) for key, item in value.items()}
-    return value
+
+    def fill(part: JSON, path: tuple[str | int, ...]) -> JSON:
+        if isinstance(part, str):
+            return _filled_text(part, known, syntax_of(provider, value, path)) if "{{" in part else part
+        if isinstance(part, list | tuple):
+            return [fill(item, (*path, index)) for index, item in enumerate(part)]
+        if isinstance(part, Mapping):
+            return {key: fill(item, (*path, key)) for key, item in part.items()}
+        return part
+
+    return fill(value, ())
 
 
 def unfilled(value: JSON) -> str:
@@ -89,16 +109,11 @@ def secret_refs(value: JSON) -> Iterator[SecretKeyRef]:
             yield from secret_refs(item)
 
 
-def _filled_text(text: str, known: Mapping[str, str]) -> str:
-    if "{{" not in text:
-        return text
+def _filled_text(text: str, known: Mapping[str, str], syntax: Syntax | None) -> str:
     parts = list[str]()
     position = 0
-    try:
-        for placeholder in placeholders(text):
-            if placeholder.name in known:
-                parts += [text[position : placeholder.begin], known[placeholder.name]]
-                position = placeholder.end
-    except PlaceholderError:
-        pass  # it was checked when the manifest was loaded
+    for placeholder, escape in escapes(text, syntax).items():
+        if placeholder.name in known:
+            parts += [text[position : placeholder.begin], escape(known[placeholder.name])]
+            position = placeholder.end
     return "".join((*parts, text[position:]))

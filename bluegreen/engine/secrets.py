@@ -5,10 +5,11 @@ from __future__ import annotations
 import base64
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Final
-from urllib.parse import quote, quote_plus
+from urllib.parse import quote, quote_plus, unquote
 
+from bluegreen.core.escaping import escaped_forms
 from bluegreen.core.spec import JSON, SecretKeyRef
 from bluegreen.errors import PermanentBackendError
 from bluegreen.ports import Backend
@@ -26,6 +27,8 @@ _FRAGMENTS_MAX = 24
 """Maximum number of fragments generated from each line of a secret."""
 _TRUNCATION_MARK: Final = "\u2026 "
 """The mark of truncated hook output (see `hooks.command.process`). A fragment of any length is masked after it."""
+_KEPT_IN_URLS: Final = "%/?:@!$'()*,=;&+"
+"""The special characters that the HTTP client does not encode in a URL."""
 _GO_JSON_ESCAPES = str.maketrans({"<": "\\u003c", ">": "\\u003e", "&": "\\u0026"})
 
 
@@ -53,7 +56,7 @@ def redacted(value: JSON, secrets: Mapping[str, str]) -> JSON:
     """
     patterns = sorted({pattern for secret in secrets.values() for pattern in _forms(secret)}, key=len, reverse=True)
     numbers = {secret.strip() for secret in secrets.values()}
-    return _redacted(value, patterns, numbers) if patterns else value
+    return _redacted(value, patterns, numbers, {}) if patterns else value
 
 
 def in_result(value: JSON, secrets: Mapping[str, str]) -> bool:
@@ -66,16 +69,21 @@ def _forms(secret: str) -> set[str]:
     """Return every form in which a secret could appear in a result or an error, so that each can be masked.
 
     The forms are: unchanged, without surrounding whitespace, as cleaned up for display in a hook's output, escaped
-    inside quotes, URL-encoded and base64-encoded.
+    for a query, escaped inside quotes, URL-encoded and base64-encoded.
     """
     exact = {secret, secret.strip()} - {""}
     plain = exact | {_as_displayed(text) for text in exact}
-    quoted = {form for text in plain for form in _quoted(text)}
+    escaped = plain | {form for text in exact for form in (*escaped_forms(text), unquote(text))}
+    quoted = {form for text in escaped for form in _quoted(text)}
     quoted |= {form for text in quoted for form in _quoted(text)}  # a JSON response that is quoted again in an error
-    urls = {form for text in plain for form in (quote(text), quote_plus(text), quote(text, safe=""))}
-    derived = quoted | urls | {form for text in plain for form in _base64(text)}
+    urls = {form for text in escaped for form in _url_encoded(text)}
+    derived = escaped | quoted | urls | {form for text in plain for form in _base64(text)}
     fragments = {fragment for text in plain | derived for fragment in _fragments(text)}
     return plain | {text for text in derived if len(text) >= _DERIVED_MIN} | fragments
+
+
+def _url_encoded(secret: str) -> set[str]:
+    return {encode(secret, safe=safe) for encode in (quote, quote_plus) for safe in ("", "/", _KEPT_IN_URLS)}
 
 
 def _as_displayed(secret: str) -> str:
@@ -125,7 +133,14 @@ def _fragments(secret: str) -> set[str]:
     }
 
 
-def _redacted(value: JSON, patterns: list[str], numbers: set[str]) -> JSON:
+def _redacted(value: JSON, patterns: list[str], numbers: set[str], done: dict[int, JSON]) -> JSON:
+    """Mask a value. `done` has the masked parts by their ID, because all samples of a series share their labels."""
+    if id(value) not in done:
+        done[id(value)] = _masked(value, patterns, numbers, lambda part: _redacted(part, patterns, numbers, done))
+    return done[id(value)]
+
+
+def _masked(value: JSON, patterns: list[str], numbers: set[str], mask_part: Callable[[JSON], JSON]) -> JSON:
     if isinstance(value, str):
         for pattern in patterns:
             if len(pattern) >= _DERIVED_MIN:
@@ -134,9 +149,9 @@ def _redacted(value: JSON, patterns: list[str], numbers: set[str]) -> JSON:
                 value = re.sub(rf"(?<!\w){re.escape(pattern)}(?!\w)", HIDDEN, value)
         return value
     if isinstance(value, list):
-        return [_redacted(item, patterns, numbers) for item in value]
+        return [mask_part(item) for item in value]
     if isinstance(value, dict):
-        return {_redacted(key, patterns, numbers): _redacted(item, patterns, numbers) for key, item in value.items()}
+        return {mask_part(key): mask_part(item) for key, item in value.items()}
     if isinstance(value, int | float) and not isinstance(value, bool):
         is_integer = isinstance(value, float) and value.is_integer()
         return HIDDEN if {str(value), str(int(value)) if is_integer else str(value)} & numbers else value

@@ -12,7 +12,7 @@ from typing import Any, Self
 from attrs import evolve
 
 from bluegreen.core.actions import CallGate, Cancel, Measure, RunHook, task_label
-from bluegreen.core.json_values import encoded
+from bluegreen.core.json_values import encoded, truncated
 from bluegreen.core.placeholders import filled, secret_refs, unfilled
 from bluegreen.core.snapshot import ActionFailure, Key, Outcome
 from bluegreen.core.spec import JSON
@@ -45,6 +45,8 @@ class Tasks:
         self._finished = finished
         self._running: dict[Key, asyncio.Task[None]] = {}
         self._outcomes: dict[Key, Outcome] = {}
+        self._held: set[Key] = set()
+        """The large results that wait for the other revision's measurement. A lone half would be saved in full."""
         self._obstacles: dict[Key, ActionFailure] = {}
         self.on_obstacle: Callable[[], None] = lambda: None
         """Called when the result of `obstacles` has changed."""
@@ -74,11 +76,11 @@ class Tasks:
 
     def running(self) -> frozenset[Key]:
         """Return the keys that identify the running measurements and hooks."""
-        return frozenset(self._running)
+        return frozenset((*self._running, *self._held))
 
     def outcomes(self) -> tuple[Outcome, ...]:
         """Return the results of finished measurements and hooks that are not saved in the record yet, oldest first."""
-        return tuple(self._outcomes.values())
+        return tuple(outcome for outcome in self._outcomes.values() if outcome.key not in self._held)
 
     def obstacles(self) -> tuple[ActionFailure, ...]:
         """Return why running measurements and hooks are blocked, such as a Job whose pod cannot start."""
@@ -126,6 +128,7 @@ class Tasks:
 
         A hook is stopped even if another process started it.
         """
+        self._held.discard(cancel.key)
         task = self._running.get(cancel.key)
         if task is not None:
             task.cancel()
@@ -138,6 +141,11 @@ class Tasks:
 
     def _finish(self, outcome: Outcome) -> None:
         self._outcomes[outcome.key] = outcome
+        if other := _other_half(outcome.key):
+            self._held.discard(other)
+            parts = [outcome.value, outcome.labels]
+            if other in self._running and truncated(parts) is not parts:
+                self._held.add(outcome.key)
         self._finished(outcome)
 
     async def _work(self, task: Measure | RunHook) -> None:
@@ -178,8 +186,8 @@ class Tasks:
         started_at = self._clock.now()
         if isinstance(task, CallGate):
             return Outcome(task.key, started_at, value=await _call_gate(task), finished_at=self._clock.now())
-        provider = find_provider(self._backend.metrics, task.provider, filled(task.query, secrets))
-        query = filled(task.query, secrets)
+        query = filled(task.query, secrets, task.provider)
+        provider = find_provider(self._backend.metrics, task.provider, query)
         if missing := unfilled(query):
             remedy = "this analysis argument takes its value from a field or a secret: check that the source exists"
             raise PermanentBackendError(f"the query was not sent: {{{{{missing}}}}} has no value", remedy=remedy)
@@ -191,11 +199,10 @@ class Tasks:
         finally:
             secrets |= read
         reading = answer if isinstance(answer, Reading | NoData) else Reading(answer)
-        value = encoded(reading.result)
+        value, labels = _storable(reading)
         if in_result(value, secrets):  # masking would change the value, and could make a false condition true
             message = "the result contains a secret used in the query, so it was discarded without being evaluated"
             raise PermanentBackendError(message, remedy="change the query so that it does not return the secret")
-        labels = encoded(reading.labels) if isinstance(reading, Reading) else None
         empty = isinstance(reading, NoData)
         return Outcome(task.key, started_at, self._clock.now(), value, no_data=empty, labels=labels)
 
@@ -207,6 +214,22 @@ class Tasks:
         while (ended := await hooks.poll(task.key)) is None:  # noqa: ASYNC110 (polls another process)
             await asyncio.sleep(POLL_S)
         return evolve(ended, value=encoded(ended.value))
+
+
+def _storable(reading: Reading | NoData) -> tuple[JSON, JSON]:
+    """Return a provider's result and labels as strict JSON. Raises `PermanentBackendError` if that is impossible."""
+    try:
+        return encoded(reading.result), encoded(reading.labels, any_size=True) if isinstance(reading, Reading) else None
+    except ValueError as error:
+        remedy = "make the query return only the JSON values that the conditions need"
+        raise PermanentBackendError(f"the result cannot be evaluated: {error}", remedy=remedy) from None
+
+
+def _other_half(key: Key) -> Key | None:
+    """Return the key of the other revision's measurement, for a metric that measures both revisions."""
+    name, _, side = key.metric.rpartition("/")
+    other = {"preview": "active", "active": "preview"}.get(side)
+    return evolve(key, metric=f"{name}/{other}") if other else None
 
 
 async def _call_gate(task: CallGate) -> bool:

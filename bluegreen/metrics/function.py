@@ -46,12 +46,9 @@ class Function:
             raise PermanentBackendError("unknown function: no Python function has this name", remedy=remedy)
         argument = {key: value for key, value in query.items() if key != "name"}
         result = await call_function(name, self._functions[name], argument)
-        parts = (result.result, result.labels) if isinstance(result, Reading) else (result,)
-        if isinstance(result, NoData):
-            parts = (result.result,)
         try:
-            for part in parts:
-                encoded(part)
+            encoded(result.result if isinstance(result, Reading | NoData) else result)
+            encoded(result.labels if isinstance(result, Reading) else None, any_size=True)
         except ValueError as error:
             raise PermanentBackendError(
                 f"the result of function {name} cannot be stored: {error}",

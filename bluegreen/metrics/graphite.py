@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 from urllib.parse import parse_qsl
 
+from bluegreen.core.escaping import GRAPHITE_PARAMETERS
 from bluegreen.core.spec import JSON
 from bluegreen.metrics.fields import Fields, parse_query
 from bluegreen.metrics.http import Access, HttpProvider, HttpRequest, Reply, parsing
@@ -14,8 +15,7 @@ from bluegreen.ports import NoData, Reading
 
 TIMEOUT_S: Final = 10.0
 """Default request timeout, in seconds. It is the same as Argo's."""
-_PARAMETERS: Final = re.compile(r"\s*[\w.\[\]-]+=")
-_QUOTED: Final = re.compile(r"""('[^']*'|"[^"]*")""")
+_QUOTED: Final = re.compile(r"""('(?:[^'\\]|\\.)*+'?|"(?:[^"\\]|\\.)*+"?)""", re.DOTALL)
 _DURATION: Final = re.compile(r"['\"](?:[+-]?[0-9]+[A-Za-z]+)+['\"]")
 _FIXED_PARAMETERS: Final = {"format": "json", "noCache": "1"}
 """Parameters sent with every query. Without `noCache`, a caching Graphite would return stale values for a minute."""
@@ -58,14 +58,19 @@ def _parameters(query: str) -> list[tuple[str, str]]:
     The query is either just a Graphite target expression, or a query string such as `target=...&from=-10min`, which may
     span several lines.
     """
-    if not _PARAMETERS.match(query):
+    if not GRAPHITE_PARAMETERS.match(query):
         return [("target", _compact(query))]
-    pairs = [(name.strip(), " ".join(value.split())) for name, value in parse_qsl(query, keep_blank_values=True)]
+    pairs = [(name.strip(), _on_one_line(value)) for name, value in parse_qsl(query, keep_blank_values=True)]
     return [
         (name, _compact(value) if _is_target(name, value) else value)
         for name, value in pairs
         if name not in (*_FIXED_PARAMETERS, "jsonp")
     ]
+
+
+def _on_one_line(value: str) -> str:
+    """Replace each line break, with the whitespace around it, by one space."""
+    return " ".join(filter(None, (line.strip() for line in value.splitlines())))
 
 
 def _is_target(name: str, value: str) -> bool:
@@ -82,7 +87,18 @@ def _compact(target: str) -> str:
         compacted = "".join(part.split())
         if not index % 2 or _DURATION.fullmatch(compacted):
             parts[index] = compacted
+        else:
+            parts[index] = _without_escaped_quotes(part)
     return "".join(parts)
+
+
+def _without_escaped_quotes(literal: str) -> str:
+    r"""Rewrite `'o\'brien'` as `"o'brien"`, because Graphite would keep the backslash in the string."""
+    quote, text = literal[0], literal[1:-1]
+    other = "'" if quote == '"' else '"'
+    if quote not in text or other in text or not literal.endswith(quote):
+        return literal
+    return other + text.replace(f"\\{quote}", quote) + other
 
 
 def _parse_reply(reply: Reply) -> NoData | Reading:

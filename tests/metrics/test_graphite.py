@@ -13,9 +13,10 @@ from bluegreen.metrics.graphite import Graphite
 from tests.metrics.servers.graphite import graphite
 from tests.metrics.servers.measuring import Measuring
 from tests.metrics.servers.shop import serving
+from tests.metrics.test_escaped_arguments import AWKWARD, loaded
 
 real = [pytest.mark.real, pytest.mark.servers, pytest.mark.asyncio(loop_scope="module")]
-VALUES = {"shop.success": [0.95, 0.97, 0.99], "shop.errors": [0.0]}
+VALUES = {"shop.success": [0.95, 0.97, 0.99], "shop.errors": [0.0], "versions.2+build": [7.0]}
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
@@ -46,6 +47,16 @@ class TestBesideTheRealOne:
         outcome = await asked(measuring, server, "target=shop.success&from=-10min")
         assert outcome.value == [0.95, 0.97, 0.99]
         assert outcome.labels == [{"target": "shop.success"}] * 3
+
+    @pytest.mark.parametrize("form", ["{}", "target={}&from=-10min"])
+    async def test_an_argument_keeps_its_value(self, server: str, measuring: Measuring, form: str) -> None:
+        query = {"address": server, "query": form.format("versions.{{args.v}}")}
+        assert await measuring.value("graphite", loaded("graphite", query, "2+build")) == [7.0]
+        for literal in ("'{{args.v}}!'", '"{{args.v}}!"'):
+            query = {"address": server, "query": form.format(f"alias(shop.errors, {literal})")}
+            for value in (value.removesuffix("\\") for value in AWKWARD):
+                outcome = await measuring.outcome("graphite", loaded("graphite", query, value))
+                assert outcome.labels == [{"target": f"{value}!"}]
 
     async def test_zero_is_a_value(self, server: str, measuring: Measuring) -> None:
         outcome = await asked(measuring, server, "target=shop.errors&from=-10min")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import AsyncGenerator
 from typing import Any
 
@@ -17,6 +18,7 @@ from bluegreen.metrics.influxdb import InfluxDB
 from tests.metrics.servers.influxdb import PASSWORD, USER, influxdb
 from tests.metrics.servers.measuring import Measuring
 from tests.metrics.servers.shop import serving
+from tests.metrics.test_escaped_arguments import AWKWARD, loaded
 
 real = [pytest.mark.real, pytest.mark.servers, pytest.mark.asyncio(loop_scope="module")]
 LINES = """\
@@ -27,6 +29,9 @@ idle requests=0i,errors=0i 1700000000000000000
 busy,path=/ requests=50i,errors=1i 1700000000000000000
 busy,path=/buy requests=0i,errors=0i 1700000000000000000
 """ + "".join(f"many v={number} {1700000000 + number}000000000\n" for number in range(30))
+LINES += "".join(
+    f"users v={index},name={json.dumps(name, ensure_ascii=False)} {index}\n" for index, name in enumerate(AWKWARD)
+)
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
@@ -58,6 +63,15 @@ class TestBesideTheRealOne:
         outcome = await asked(measuring, server, "SELECT success FROM http WHERE path = '/'")
         assert outcome.value == [0.99, 0.98]
         assert outcome.labels == [{"name": "http", "column": "success"}] * 2
+
+    async def test_an_argument_in_a_string_or_a_pattern_keeps_its_value(
+        self, server: str, measuring: Measuring
+    ) -> None:
+        cases = [("\"name\" = '{{args.v}}'", value, index) for index, value in enumerate(AWKWARD)]
+        for condition, value, index in (*cases, ('"name" =~ /{{args.v}}/', r";/\?$", 5)):
+            query = {"address": server, "database": "shop", "query": f'SELECT v FROM "users" WHERE {condition}'}
+            outcome = await asked(measuring, server, loaded("influxdb", query, value)["query"])
+            assert (outcome.value, outcome.error) == ([index], ""), value
 
     async def test_integers_are_values_too(self, server: str, measuring: Measuring) -> None:
         outcome = await asked(measuring, server, 'SELECT sum("requests") FROM http')

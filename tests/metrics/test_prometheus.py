@@ -19,6 +19,7 @@ from tests.metrics.servers.measuring import Measuring
 from tests.metrics.servers.prometheus import prometheus, prometheus_server, victoria_metrics
 from tests.metrics.servers.running import eventually
 from tests.metrics.servers.shop import shop
+from tests.metrics.test_escaped_arguments import AWKWARD, loaded
 
 pytestmark = [pytest.mark.real, pytest.mark.servers, pytest.mark.asyncio(loop_scope="module")]
 STARTERS = {"prometheus": prometheus_server, "victoria-metrics": victoria_metrics}
@@ -182,3 +183,17 @@ async def test_a_named_query_that_fails_is_an_error_with_its_name(server: str, m
     outcome = await measuring.outcome("prometheus", {"address": server, "queries": queries})
     assert outcome.error.startswith("query errors: 127.0.0.1")
     assert outcome.value is None
+
+
+@pytest.mark.parametrize("quote", "\"'")
+async def test_an_argument_in_a_string_keeps_its_value(server: str, measuring: Measuring, quote: str) -> None:
+    literal = quote + "{{args.v}}" + quote
+    query = {"address": server, "query": f'label_join(vector(1), "v", {literal}, "empty", "empty")'}
+    for value in (*AWKWARD, "a\nb"):
+        assert (await measuring.outcome("prometheus", loaded("prometheus", query, value))).labels == [{"v": value}]
+
+
+@pytest.mark.parametrize("pattern", ["/b..|/none", r"/\w+", r"/\\w+"])
+async def test_an_argument_can_be_a_pattern_escaped_or_not(server: str, measuring: Measuring, pattern: str) -> None:
+    query = {"address": server, "query": 'shop_success{path=~"{{args.v}}"}'}
+    assert await measuring.value("prometheus", loaded("prometheus", query, pattern)) == [0.97]

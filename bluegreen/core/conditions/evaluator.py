@@ -77,8 +77,8 @@ def _is_wrapper(tree: Tree[Token]) -> bool:
 
 def evaluate(text: str, variables: Mapping[str, JSON], *, not_finite: bool) -> Value:
     """Evaluate CEL text to a cel-python value. Raises `EvaluationError`, or any exception from cel-python."""
-    budget = Budget()
-    cel_variables = {name: op.to_cel_value(value) for name, value in variables.items()}
+    budget = op.budget_for(variables.get("result"))
+    cel_variables = {name: op.to_cel_value(value) for name, value in variables.items() if name in text}
     activation = Activation(functions=_functions(budget, not_finite))
     return _Evaluator(parse_tree(text), activation, budget, cel_variables).value()
 

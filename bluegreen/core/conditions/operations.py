@@ -18,11 +18,16 @@ from celpy.celtypes import BoolType, DoubleType, IntType, ListType, MapType, Str
 
 from bluegreen.core.conditions.functions import CelDuration, compile_pattern, parse_duration
 from bluegreen.core.conditions.tokens import INT_MAX
-from bluegreen.core.json_values import VALUE_MAX, brief, encoded
+from bluegreen.core.json_values import brief, encoded
 from bluegreen.core.spec import JSON
 
 WORK_MAX: Final = 30_000
 """Maximum steps in one evaluation. A step is one node evaluated, one element compared or 16 characters searched."""
+LARGE_WORK_MAX: Final = 600_000
+"""Maximum steps in one evaluation on a large result, which gets `_STEPS_PER_ITEM` for each of its items."""
+_STEPS_PER_ITEM: Final = 8
+_CONCATENATION_MAX: Final = 256 * 1024
+"""Maximum length of a string or list that is built with `+`."""
 
 Value = Any
 _NUMBER = re.compile(r"[+-]?(?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?:[eE][+-]?[0-9]+)?", re.ASCII)
@@ -54,8 +59,29 @@ class Budget:
             )
 
 
-def to_cel_value(value: JSON) -> Value:
-    """Convert a JSON value to a cel-python value. An integer beyond 64 bits becomes a double, as in CEL."""
+def budget_for(result: JSON) -> Budget:
+    """Return the budget for one evaluation. It lets a condition examine each item of a large result."""
+    return Budget(max(WORK_MAX, min(_STEPS_PER_ITEM * _items(result), LARGE_WORK_MAX)))
+
+
+def _items(value: JSON) -> int:
+    if isinstance(value, list | dict):
+        return sum(map(_items, value.values() if isinstance(value, dict) else value))
+    return 1 + len(value) // 16 if isinstance(value, str) else 1
+
+
+def to_cel_value(value: JSON, done: dict[int, Value] | None = None) -> Value:
+    """Convert a JSON value to a cel-python value. An integer beyond 64 bits becomes a double, as in CEL.
+
+    `done` has the converted parts by their ID. All samples of a series share one map of labels.
+    """
+    done = {} if done is None else done
+    if id(value) not in done:
+        done[id(value)] = _converted(value, done)
+    return done[id(value)]
+
+
+def _converted(value: JSON, done: dict[int, Value]) -> Value:
     match value:
         case bool():
             return BoolType(value)
@@ -71,9 +97,9 @@ def to_cel_value(value: JSON) -> Value:
         case str():
             return StringType(value)
         case list() | tuple():
-            return ListType([to_cel_value(element) for element in value])
+            return ListType([to_cel_value(element, done) for element in value])
         case Mapping():
-            return MapType({StringType(key): to_cel_value(element) for key, element in value.items()})
+            return MapType({to_cel_value(key, done): to_cel_value(element, done) for key, element in value.items()})
         case _:
             return None
 
@@ -240,8 +266,8 @@ def concatenate(budget: Budget, left: Value, right: Value) -> Value:
 
 
 def _charge_concatenation(budget: Budget, length: int, items_per_step: int) -> None:
-    if length > VALUE_MAX:
-        raise EvaluationError(f"the result of + has length {length}, but the maximum is {VALUE_MAX}")
+    if length > _CONCATENATION_MAX:
+        raise EvaluationError(f"the result of + has length {length}, but the maximum is {_CONCATENATION_MAX}")
     budget.spend(1 + length // items_per_step)
 
 

@@ -8,10 +8,12 @@ from itertools import islice, product
 from attrs import define, evolve, field, frozen
 
 from bluegreen.core.conditions import ConditionError, compiled
-from bluegreen.core.placeholders import PlaceholderError, placeholders
+from bluegreen.core.escaping import Syntax, syntax_of
+from bluegreen.core.placeholders import PlaceholderError, escapes, placeholders
 from bluegreen.core.spec import JSON
 from bluegreen.errors import did_you_mean, nearest
 from bluegreen.manifests.analysis.args import Arguments
+from bluegreen.manifests.analysis.provider import PLUGIN_PREFIX
 from bluegreen.manifests.schema.fields import Field, Unreadable
 from bluegreen.manifests.syntax.problems import Path, shortened
 
@@ -69,6 +71,7 @@ class Substitution:
     used: set[str] = field(factory=set[str])
     open: set[str] = field(factory=set[str])
     _samples: Mapping[str, str] = field(factory=dict[str, str])
+    _provider: Field = field(init=False)
 
     def metric(self, at: Field) -> Field:
         """Return the metric with its arguments substituted. An unknown placeholder is reported and left unchanged.
@@ -80,6 +83,7 @@ class Substitution:
         - `name` and `provider` keep the placeholder.
         - Any other field is treated as absent.
         """
+        self._provider = at.child("provider")
         return evolve(at, value={key: self._field(at.child(key)) for key in at.value})
 
     def _field(self, at: Field) -> JSON:
@@ -119,6 +123,7 @@ class Substitution:
         end = 0
         remaining = list[str]()
         guessed = set[str]()
+        escape_at = escapes(original, self._syntax(at) if allow_deferred else None)
         try:
             for placeholder in placeholders(original):
                 value = self._value(at, placeholder.name, placeholder.begin, allow_deferred=allow_deferred)
@@ -128,6 +133,7 @@ class Substitution:
                 if value is None:
                     value = self._samples.get(placeholder.name, _SAMPLES[0])
                     guessed.add(placeholder.name)
+                value = escape_at[placeholder](value)
                 output += original[end : placeholder.begin]
                 parts += [(len(output), placeholder.begin, True), (len(output) + len(value), placeholder.end, False)]
                 output = output + value
@@ -143,6 +149,13 @@ class Substitution:
             message = "an argument's value would create a new {{...}} placeholder in this field"
             at.error(message, "remove {{ from the argument's value")
         return text.text
+
+    def _syntax(self, at: Field) -> Syntax | None:
+        """Return the syntax of a string under the metric's `provider`, by which the values in it are escaped."""
+        path = at.path[len(self._provider.path) :]
+        depth = 2 if path[:1] == ("plugin",) else 1
+        query = self._provider.descend(path[:depth])
+        return syntax_of(str(query.path[-1]).removeprefix(PLUGIN_PREFIX), query.value, path[depth:])
 
     def _value(self, at: Field, name: str, index: int, *, allow_deferred: bool) -> str | None:
         """Return a placeholder's value, or None if it is not known yet. Raises `Unreadable` after an error."""

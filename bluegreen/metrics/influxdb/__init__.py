@@ -116,6 +116,7 @@ def _cells(statement: Mapping[str, Any], place: str, divisors: Mapping[str, int]
             )
         names = {"name": series.get("name", ""), **series.get("tags", {})}
         columns = series["columns"]
+        labels = {column: {**names, "column": column} for column in columns}
         for row in series.get("values", ()):
             by_zero = {
                 columns[divisors[name]]
@@ -124,4 +125,4 @@ def _cells(statement: Mapping[str, Any], place: str, divisors: Mapping[str, int]
             }
             for column, value in zip(columns, row, strict=True):
                 if column != "time" and value is not None and column not in (*divisors, *by_zero):
-                    yield value, {**names, "column": column}
+                    yield value, labels[column]

@@ -18,7 +18,6 @@ from bluegreen.metrics import promql
 from bluegreen.metrics.context import Context
 from bluegreen.metrics.fields import Fields, parse_query
 from bluegreen.metrics.http import Access, HttpProvider, HttpRequest, Reply, parsing
-from bluegreen.metrics.http.failures import place_of
 from bluegreen.metrics.prometheus.times import duration, moment
 from bluegreen.ports import NoData, Reading
 from bluegreen.ports.options import MISSING
@@ -94,7 +93,7 @@ class Prometheus(HttpProvider):
             case float(seconds) | [float(seconds)]:
                 return seconds
             case _:
-                raise BackendError(f"{place_of(parsed.address)} did not return its time for the query time()")
+                raise BackendError("the server did not return its time for the query time()")
 
     async def _run(self, parsed: _PrometheusQuery, form: dict[str, str]) -> NoData | Reading:
         path = "query" if parsed.range is None else "query_range"
@@ -252,9 +251,10 @@ def _parse_result(kind: Any, result: Any, reply: Reply) -> NoData | Reading:
                 "the query returns native histograms, which conditions cannot evaluate",
                 remedy="make the query return a number, for example with histogram_quantile(0.99, ...)",
             )
+        shared = dict(series["metric"])
         for _, value in [series["value"]] if kind == "vector" else series["values"]:
             values.append(float(value))
-            labels.append(dict(series["metric"]))
+            labels.append(shared)
     return Reading([*values], labels) if values else NoData([])
 
 

@@ -198,10 +198,10 @@ def must(condition: bool, message: str) -> None:
         raise ConformanceError(message)
 
 
-def must_be_storable(value: JSON, what: str) -> None:
+def must_be_storable(value: JSON, what: str, *, any_size: bool = False) -> None:
     """Raise `ConformanceError` unless the value can be stored as JSON in a rollout's record."""
     try:
-        encoded(value)
+        encoded(value, any_size=any_size)
     except ValueError as error:
         raise ConformanceError(f"{what} cannot be stored as JSON: {error}") from error
 

@@ -249,8 +249,9 @@ def _text(query: Mapping[str, JSON]) -> str:
 
 def _must_be_storable(answer: JSON | NoData | Reading, query: Mapping[str, JSON]) -> None:
     parts = [answer.result] if isinstance(answer, Reading | NoData) else [answer]
-    parts += [answer.labels] if isinstance(answer, Reading) else []
     must_be_storable(parts, f"the result of query {_text(query)}")
+    if isinstance(answer, Reading):
+        must_be_storable(answer.labels, f"the result of query {_text(query)}", any_size=True)
 
 
 if not TYPE_CHECKING:

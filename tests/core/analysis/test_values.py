@@ -33,7 +33,7 @@ def test_nan_and_infinity_are_kept_in_words_and_come_back() -> None:
     assert [word_of(one) for one in (nan, above, below)] == ["NaN", "+Inf", "-Inf"]
 
 
-@pytest.mark.parametrize("other", [{"$float": "1"}, {"$float": "NaN", "unit": "s"}, {"$float": 1.0}])
+@pytest.mark.parametrize("other", [{"$float": "1"}, {"$float": "NaN", "unit": "s"}, {"$float": 1.0}, {"$float": []}])
 def test_what_only_looks_like_a_word_stays_as_it_is(other: JSON) -> None:
     assert decoded(other) == other
     assert not_finite(other) == ()
@@ -45,7 +45,9 @@ def test_what_only_looks_like_a_word_stays_as_it_is(other: JSON) -> None:
         ({1, 2}, "the value contains a set, which is not a JSON type"),
         ({"a": [object()]}, "the value contains a object, which is not a JSON type"),
         ({1: "a"}, "the value has a key that is not a string"),
-        ("x" * VALUE_MAX, f"the value has {VALUE_MAX + 2} characters as JSON; the limit is {VALUE_MAX}"),
+        pytest.param(
+            "x" * VALUE_MAX, f"the value has {VALUE_MAX + 2} characters as JSON; the limit is {VALUE_MAX}", id="large"
+        ),
     ],
 )
 def test_what_cannot_be_kept_is_refused_in_words(value: object, why: str) -> None:
@@ -80,6 +82,13 @@ def test_every_number_that_is_not_finite_is_found_once(value: JSON, words: tuple
 def test_what_a_terminal_would_obey_is_not_shown() -> None:
     assert brief("red\x1b[2Jgreen\n") == "red [2Jgreen "
     assert brief(["a\x07"]) == '["a\\u0007"]'
+
+
+def test_labels_that_are_shared_stay_shared_and_are_stored_short() -> None:
+    labels = encoded([{"pod": "é" * 500_000, "up": True, "ports": [], "weight": 0.5}] * 20_000, any_size=True)
+    assert labels[0] is labels[-1]
+    size = 1 + 20_000 * (1 + len(json.dumps(labels[0], separators=(",", ":"), ensure_ascii=False)))
+    assert truncated(labels) == '[{"pod":"'.ljust(SHOWN_MAX, "é") + f"… ({size} characters)"
 
 
 def test_of_what_is_long_only_the_beginning_is_kept() -> None:

@@ -62,12 +62,12 @@ def test_what_is_too_large_is_refused_at_once(source: str, message: str) -> None
         ("result.all(a, result.all(b, a in result))", list(range(1000)), TOO_MUCH),
         ("result.map(x, result.map(y, result)) == []", [1] * 300, TOO_MUCH),
         ("result.map(x, result + result) == []", [1] * 3000, TOO_MUCH),
-        ("result == result", [[1] * 600] * 100, TOO_MUCH),
-        ("result.all(x, x == result[0])", ["a" * 200_000] * 40, TOO_MUCH),
+        ("result.all(x, result == result)", [[1] * 60] * 50, TOO_MUCH),
+        ("result.all(x, x == result[0])", ["a" * 200_000] * 50, TOO_MUCH),
         ("result.all(x, x.matches('(a*)*b') || true)", ["a" * 200_000] * 40, TOO_MUCH),
-        ("result.all(x, x.contains('b') || true)", ["a" * 200_000] * 40, TOO_MUCH),
+        ("result.all(x, x.contains('b') || true)", ["a" * 200_000] * 50, TOO_MUCH),
         ("result.all(x, sum(result) > x)", [1] * 3000, TOO_MUCH),
-        ("result.map(x, x + x) == []", ["a" * 60_000] * 40, TOO_MUCH),
+        ("result.map(x, x + x) == []", ["a" * 120_000] * 50, TOO_MUCH),
         (" + ".join(["result"] * 30) + " == 'x'", "a" * 200_000, "the maximum is 262144"),
         ("duration(result) > duration('1s')", "abcdefghijklmnopqrstuvwxyz!", "is not a valid duration"),
         ("duration(result) > duration('1s')", "1" * 100_000 + "!", "is not a valid duration"),
@@ -85,6 +85,19 @@ def test_what_takes_too_much_work_is_a_fault_soon(source: str, result: Any, mess
 def test_what_people_measure_is_well_within_the_limits() -> None:
     assert compiled("result.all(x, x >= 0.99 && x <= 1)").evaluate({"result": [1.0] * 2000, "labels": {}}) is True
     assert compiled("result.matches('(a|b)+$')").evaluate({"result": "ab" * 100_000, "labels": {}}) is True
+
+
+@pytest.mark.parametrize(
+    ("source", "result"),
+    [
+        ("max(result.values) < 2", {"values": [1.0] * 40_000}),
+        ("result.all(x, x < 2)", [1.0] * 11_000),
+        ("!result.contains('error')", "a" * 2**20),
+    ],
+    ids=["aggregate", "loop", "text"],
+)
+def test_a_condition_can_examine_all_of_a_large_result(source: str, result: Any) -> None:
+    assert compiled(source).evaluate({"result": result, "labels": {}}) is True
 
 
 @pytest.mark.parametrize(

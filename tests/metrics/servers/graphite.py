@@ -65,7 +65,7 @@ async def graphite(folder: Path, values: dict[str, list[float]]) -> AsyncGenerat
     (folder / "chosen_settings.py").write_text(settings)
     env = {**os.environ, "PYTHONPATH": str(folder)}
     address = f"127.0.0.1:{port}"
-    ready = f"http://{address}/render?target=shop.*&format=json&noCache=1"
+    ready = f"http://{address}/render?target=*.*&format=json&noCache=1"
     web = Server([PYTHON, str(SERVE), str(port)], ready, folder, env=env)
     cache = [carbon, f"--config={config}", "--nodaemon", f"--logdir={folder}", "start"]
     # Carbon speaks no HTTP: that it is ready shows in what graphite-web answers.
