@@ -14,7 +14,6 @@ from bisect import bisect_right
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Final, TypeAlias
-from urllib.parse import quote, unquote
 
 from attrs import frozen
 
@@ -41,9 +40,14 @@ GRAPHITE_PARAMETERS: Final = re.compile(r"\s*[\w.\[\]-]+=")
 
 def _percent_encoded(special: re.Pattern[str], value: str) -> str:
     value = value.rstrip("\r\n")  # a secret file usually ends with a line break
-    if "%" in value and _PERCENT_ENCODED.fullmatch(value) and "\ufffd" not in unquote(value):
+    if "%" in value and _is_percent_encoded(value):
         return value
-    return special.sub(lambda match: quote(match[0], safe=""), value)
+    return special.sub(lambda match: f"%{ord(match[0]):02X}", value)
+
+
+def _is_percent_encoded(value: str) -> bool:
+    runs = (bytes.fromhex(run.replace("%", "")) for run in re.findall(r"(?:%..)+", value))
+    return bool(_PERCENT_ENCODED.fullmatch(value)) and all("\ufffd" not in run.decode(errors="replace") for run in runs)
 
 
 def _in_path(value: str, *, is_last: bool) -> str:

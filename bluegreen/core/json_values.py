@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from itertools import chain, islice
 from typing import Final
 
+from bluegreen.core.repeats import map_repeats
 from bluegreen.core.spec import JSON
 
 VALUE_MAX: Final = 8 * 1024 * 1024
@@ -27,48 +28,40 @@ def encoded(value: object, *, any_size: bool = False) -> JSON:
     Raises `ValueError` if the value is too large, too deeply nested, or not JSON (a set or a non-string key).
 
     Pass `any_size` for labels. All samples of a series share one map of labels, so their JSON text can be far larger
-    than the memory that they take. A map or list that is shared in `value` is also shared in the result.
+    than the memory that they take. The result shares them too.
     """
-    result = _encoded(value, 0, {})
+    result = _encoded(value, 0)
     if not any_size and (size := _size(result, _ASCII, {})) > VALUE_MAX:
         raise ValueError(f"the value has {size} characters as JSON; the limit is {VALUE_MAX}")
     return result
 
 
-def _encoded(value: object, depth: int, done: dict[tuple[int, int], tuple[object, JSON]]) -> JSON:
-    """Encode a value. `done` keeps each original beside its result, so that the original's ID is not reused."""
+def _encoded(value: object, depth: int) -> JSON:
     if depth > _DEPTH_MAX:
         raise ValueError(f"the value is nested deeper than {_DEPTH_MAX} levels")
     if isinstance(value, float) and not math.isfinite(value):
         return {_FLOAT: word_of(value)}
     if value is None or isinstance(value, str | bool | int | float):
         return value
-    if known := done.get((id(value), depth)):
-        return known[1]
-    result: JSON
     if isinstance(value, list | tuple):
-        result = [_encoded(item, depth + 1, done) for item in value]
-    elif isinstance(value, Mapping):
+        return map_repeats(lambda item: _encoded(item, depth + 1), value)
+    if isinstance(value, Mapping):
         if not all(isinstance(key, str) for key in value):
             raise ValueError("the value has a key that is not a string")
-        result = {key: _encoded(item, depth + 1, done) for key, item in value.items()}
-    else:
-        raise ValueError(f"the value contains a {type(value).__name__}, which is not a JSON type")
-    done[id(value), depth] = value, result
-    return result
+        return {key: _encoded(item, depth + 1) for key, item in value.items()}
+    raise ValueError(f"the value contains a {type(value).__name__}, which is not a JSON type")
 
 
-def _size(value: JSON, encoder: json.JSONEncoder, sizes: dict[int, int]) -> int:
-    """Return the length of a value's JSON text without building it. Each shared part is visited only once."""
+def _size(value: JSON, encoder: json.JSONEncoder, strings: dict[str, int]) -> int:
+    """Return the length of a value's JSON text without building it. `strings` remembers the length of each string."""
     if type(value) in (int, float):
         return len(repr(value))
-    if id(value) not in sizes:
-        if value and isinstance(value, list | dict):
-            parts = (*value, *value.values()) if isinstance(value, dict) else value
-            sizes[id(value)] = 1 + sum(1 + _size(part, encoder, sizes) for part in parts)
-        else:
-            sizes[id(value)] = len(encoder.encode(value))
-    return sizes[id(value)]
+    if isinstance(value, str):
+        return strings.get(value) or strings.setdefault(value, len(encoder.encode(value)))
+    if not value or not isinstance(value, list | dict):
+        return len(encoder.encode(value))
+    parts = [*value, *value.values()] if isinstance(value, dict) else value
+    return 1 + len(parts) + sum(map_repeats(lambda part: _size(part, encoder, strings), parts))
 
 
 def decoded(value: JSON) -> JSON:

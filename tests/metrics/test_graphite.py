@@ -101,7 +101,7 @@ class TestBesideTheRealOne:
         """Argo takes the first and says nothing of the others, which may be the worse ones."""
         outcome = await asked(measuring, server, "target=shop.*&from=-10min")
         assert sorted(outcome.value) == [0.0, 0.95, 0.97, 0.99]
-        assert {one["target"] for one in outcome.labels} == set(VALUES)
+        assert {one["target"] for one in outcome.labels} == {"shop.success", "shop.errors"}
 
     @pytest.mark.parametrize("query", ["target=shop.nothing", "target=shop.success&from=-2h&until=-90min"])
     async def test_nothing_is_no_data(self, query: str, server: str, measuring: Measuring) -> None:

@@ -26,7 +26,7 @@ from tests.support.worlds import V1, V2, rollout
 def replies(labels: str, points: int) -> dict[str, tuple[dict[str, Any], Any]]:
     """Return for each provider a query, and a response with one series that has this label and this many points."""
     matrix = {"resultType": "matrix", "result": [{"metric": {"pod": labels}, "values": [[1, "1"]] * points}]}
-    table = {"name": "m", "tags": {"pod": labels}, "columns": ["time", "v"], "values": [[1, 1]] * points}
+    table = {"name": "m", "tags": {"pod": labels}, "columns": ["time", "v", "w"], "values": [[1, 1, 1]] * (points // 2)}
     return {
         "prometheus": ({"query": "up[1h]"}, {"status": "success", "data": matrix}),
         "graphite": ({"query": "up"}, [{"target": labels, "datapoints": [[1, 1]] * points}]),
@@ -54,7 +54,7 @@ def assert_passes(condition: str, outcome: Outcome) -> None:
 
 
 @pytest.mark.parametrize("provider", ["prometheus", "graphite", "influxdb"])
-@pytest.mark.parametrize(("length", "points"), [(5000, 2400), pytest.param(500_000, 60_000, marks=pytest.mark.search)])
+@pytest.mark.parametrize(("length", "points"), [(5000, 2400), pytest.param(800_000, 20_000, marks=pytest.mark.search)])
 async def test_labels_are_not_repeated_for_each_point(provider: str, length: int, points: int) -> None:
     query, reply = replies("s3cret".ljust(length, "x"), points)[provider]
     outcome = await outcome_of(provider, query, json.dumps(reply, separators=(",", ":")).encode())

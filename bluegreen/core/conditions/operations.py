@@ -19,6 +19,7 @@ from celpy.celtypes import BoolType, DoubleType, IntType, ListType, MapType, Str
 from bluegreen.core.conditions.functions import CelDuration, compile_pattern, parse_duration
 from bluegreen.core.conditions.tokens import INT_MAX
 from bluegreen.core.json_values import brief, encoded
+from bluegreen.core.repeats import map_repeats
 from bluegreen.core.spec import JSON
 
 WORK_MAX: Final = 30_000
@@ -70,18 +71,13 @@ def _items(value: JSON) -> int:
     return 1 + len(value) // 16 if isinstance(value, str) else 1
 
 
-def to_cel_value(value: JSON, done: dict[int, Value] | None = None) -> Value:
-    """Convert a JSON value to a cel-python value. An integer beyond 64 bits becomes a double, as in CEL.
-
-    `done` has the converted parts by their ID. All samples of a series share one map of labels.
-    """
-    done = {} if done is None else done
-    if id(value) not in done:
-        done[id(value)] = _converted(value, done)
-    return done[id(value)]
+def to_cel_value(value: JSON) -> Value:
+    """Convert a JSON value to a cel-python value. An integer beyond 64 bits becomes a double, as in CEL."""
+    return _converted(value, {})
 
 
-def _converted(value: JSON, done: dict[int, Value]) -> Value:
+def _converted(value: JSON, strings: dict[str, Value]) -> Value:
+    """Convert a value. `strings` has the strings converted so far, because labels repeat them for each sample."""
     match value:
         case bool():
             return BoolType(value)
@@ -95,11 +91,11 @@ def _converted(value: JSON, done: dict[int, Value]) -> Value:
         case float():
             return DoubleType(value)
         case str():
-            return StringType(value)
+            return strings.get(value) or strings.setdefault(value, StringType(value))
         case list() | tuple():
-            return ListType([to_cel_value(element, done) for element in value])
+            return ListType(map_repeats(lambda element: _converted(element, strings), value))
         case Mapping():
-            return MapType({to_cel_value(key, done): to_cel_value(element, done) for key, element in value.items()})
+            return MapType({_converted(key, strings): _converted(element, strings) for key, element in value.items()})
         case _:
             return None
 
