@@ -222,7 +222,7 @@ RULES: Final = (
     ),
     Rule(
         "rate-for-count",
-        "the Prometheus queries of a sequential test",
+        "the Prometheus queries or `scrape` series of a sequential test",
         "the query gives a rate per second, but the sequential test needs a number of requests",
         "use increase() instead of rate()",
     ),
@@ -249,6 +249,12 @@ RULES: Final = (
         "the conditions of a dry-run metric, and the result type of its query",
         "the query returns a list, but the condition expects a single value",
         "write result[0] instead of result",
+    ),
+    Rule(
+        "needs-plugin-form",
+        "`queries` of the `prometheus` provider",
+        "Argo's CRDs do not have this field, so a cluster with those CRDs rejects or drops it",
+        "write the provider under plugin, as bluegreen/prometheus",
     ),
     Rule(
         "needs-program",

@@ -12,7 +12,7 @@ TEXT_MAX: Final = 4000
 _TERMINAL_CODES: Final = re.compile(r"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b\n]*(?:\x07|\x1b\\)|\x1b\(B")
 _UNSAFE: Final = re.compile(r"[\x00-\x08\x0e-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]")
 """The characters that XML forbids or UTF-8 cannot encode, other controls, and those that reorder the text around."""
-_CONDITION: Final = re.compile(r"`([^`\n]*\bresult\b[^`\n]*)`")
+_CONDITION: Final = re.compile(r"`((?=[^`\n]*\bresult\b)[^`\n]*+)`")
 
 
 def cleaned(text: str, limit: int | None = TEXT_MAX) -> str:

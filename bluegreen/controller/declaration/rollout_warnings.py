@@ -26,7 +26,7 @@ from bluegreen.lint import ALLOW
 from bluegreen.manifests import Loaded
 from bluegreen.manifests.syntax.problems import shortened
 
-_CLI_ONLY_RULES: Final = ("", "ignored", "not-in-files")
+_CLI_ONLY_RULES: Final = ("", "ignored", "not-in-files", "needs-plugin-form")
 """Lint rules that are only useful to a user who has the manifest files or runs a command."""
 LENGTH_MAX: Final = 4000
 """The maximum length of the warnings, in characters. They are stored in every Rollout object."""

@@ -93,7 +93,7 @@ def _take_outcomes(
     """
     result = evolve(run.metric(metric.name), dry_run=metric.dry_run)
     if not result.query:
-        result = evolve(result, query=filled(metric.query, known))
+        result = evolve(result, query=filled(metric.query, known, metric.provider))
     if result.phase.is_terminal:
         return result
     if not metric.both:
@@ -144,7 +144,8 @@ def _tasks(
 
     def measure(name: str, known: Mapping[str, str]) -> Measure:
         key = Key(run.revision, run.attempt, run.id, name, result.taken)
-        return Measure(key, metric.provider, filled(metric.query, known), metric.timeout_seconds, secrets)
+        query = filled(metric.query, known, metric.provider)
+        return Measure(key, metric.provider, query, metric.timeout_seconds, secrets)
 
     if not metric.both:
         return [measure(metric.name, known)]

@@ -18,6 +18,12 @@ def warn_of_statistics(entry: ResolvedMetric) -> None:
     if entry.metric.sequential_test is not None and entry.metric.provider == "prometheus":
         for name in ("errors", "requests"):
             _warn_counts(entry, name)
+    if entry.metric.sequential_test is not None and entry.metric.provider == "scrape":
+        for name in ("errors", "requests"):
+            series = entry.query.child("series").child(name)
+            if series.child("increase").value is None:
+                message = "only the form increase gives the number of requests that the sequential test needs"
+                series.warn(message, "write {increase: SELECTOR}", key=True, rule="rate-for-count")
 
 
 def _warn_ratio(entry: ResolvedMetric) -> None:
