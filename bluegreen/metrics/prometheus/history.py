@@ -20,10 +20,14 @@ RANGE_POINTS_MAX: Final = 11_000
 """The number of points of each series that Prometheus accepts in one range query."""
 _TOO_MUCH: Final = re.compile(
     r"too many (?:samples|points)|exceeded maximum resolution|time range exceeds|max(?:Samples|Points)Per|"
-    r"max(?:imum)?[- ](?:number of )?(?:samples|chunks)|(?:samples|chunks) limit|timed out in expression",
+    r"max(?:imum)?[- ](?:number of )?(?:samples|chunks)|(?:samples|chunks) limit",
     re.IGNORECASE,
 )
 """Matches the errors of Prometheus and compatible servers that a shorter range avoids."""
+_SLOW_POINTS_MIN: Final = 500
+"""A range with more points is split after a timeout. So a server that hangs causes at most three timeouts."""
+_GROW_AFTER: Final = 8
+"""After this many successful requests in a row, a range that was reduced is doubled again."""
 
 
 @frozen
@@ -61,35 +65,25 @@ class PrometheusHistory(Prometheus):
     async def parts(self, expression: str, times_ms: range) -> AsyncIterator[RangePart]:
         """Evaluate the expression at each of these epoch times, and yield the results in order.
 
-        A range that is too large for the server or for the HTTP client is halved until it fits.
+        A range that is too large for the server or for the HTTP client, or that times out, is split until it fits.
         """
         size = RANGE_POINTS_MAX
+        successes = 0
         while times_ms:
             part = times_ms[:size]
-            reply = await self._range_reply(expression, part)
-            if reply is None:
-                size = len(part) // 2
+            try:
+                series = _matrix(await self._reply("query_range", _range_form(expression, part)))
+            except BackendError as error:
+                size = _smaller_size(error, len(part))
+                if not size:
+                    raise
+                successes = 0
                 continue
-            yield RangePart(len(part), _matrix(reply))
+            yield RangePart(len(part), series)
             times_ms = times_ms[len(part) :]
-
-    async def _range_reply(self, expression: str, times_ms: range) -> Reply | None:
-        """Send one range query. Return None if the range is too large, and can be split."""
-        form = {
-            "query": expression,
-            "start": f"{times_ms[0] / 1000:.3f}",
-            "end": f"{times_ms[-1] / 1000:.3f}",
-            "step": f"{times_ms.step}ms" if times_ms.step % 1000 else str(times_ms.step // 1000),
-        }
-        can_split = len(times_ms) > 1
-        try:
-            reply = await self._reply("query_range", form)
-        except PermanentBackendError as error:
-            failure = error.__context__
-            if can_split and isinstance(failure, HttpFailure) and failure.kind is HttpFailureKind.TOO_LARGE:
-                return None
-            raise
-        return None if can_split and not reply.ok and _TOO_MUCH.search(reply.text) else reply
+            successes += 1
+            if successes % _GROW_AFTER == 0:
+                size = min(2 * size, RANGE_POINTS_MAX)
 
     async def _reply(self, path: str, form: dict[str, str]) -> Reply:
         url = self.settings.address / "api/v1" / path
@@ -102,6 +96,24 @@ class PrometheusHistory(Prometheus):
         if reply.ok:
             self._strict.add(url)
         return reply
+
+
+def _range_form(expression: str, times_ms: range) -> dict[str, str]:
+    return {
+        "query": expression,
+        "start": f"{times_ms[0] / 1000:.3f}",
+        "end": f"{times_ms[-1] / 1000:.3f}",
+        "step": f"{times_ms.step}ms" if times_ms.step % 1000 else str(times_ms.step // 1000),
+    }
+
+
+def _smaller_size(error: BackendError, size: int) -> int:
+    """Return the number of points to request after a range of `size` points failed, or 0 if fewer would not help."""
+    cause = error.__context__  # the HTTP client translates its errors, and keeps the original only here
+    if (isinstance(cause, HttpFailure) and cause.kind is HttpFailureKind.TOO_LARGE) or _TOO_MUCH.search(str(error)):
+        return size // 2
+    is_timeout = isinstance(cause, TimeoutError) or "query timed out" in str(error) or "HTTP 504" in str(error)
+    return size // 8 if is_timeout and size > _SLOW_POINTS_MIN else 0
 
 
 def _data(reply: Reply) -> Any:

@@ -6,7 +6,7 @@ import os
 from array import array
 from collections.abc import Iterator
 from datetime import tzinfo
-from itertools import groupby, pairwise
+from itertools import pairwise
 from pathlib import Path
 from typing import Final
 
@@ -16,7 +16,7 @@ from bluegreen.errors import Problem, SpecError
 from bluegreen.testing.history.csv_layout import CsvLayout, layout_of, names_of
 from bluegreen.testing.history.csv_numbers import DecimalMark, ValueReader
 from bluegreen.testing.history.csv_rows import CsvProblem, CsvText
-from bluegreen.testing.history.csv_times import TimeReader, zone_named
+from bluegreen.testing.history.csv_times import TimeReader, local_zone
 from bluegreen.testing.history.series import POINTS_MAX, SERIES_MAX, MetricHistory, TimeSeries
 
 _CONFLICTS_TOLERATED: Final = 20
@@ -33,7 +33,7 @@ def read_csv(path: str | os.PathLike[str], *, timezone: str | tzinfo | None = No
     Raises `SpecError`, with the file and the line, if the file is unreadable, invalid or ambiguous.
     """
     source = os.fspath(path)
-    zone = zone_named(timezone) if isinstance(timezone, str) else timezone
+    zone = local_zone(timezone) if isinstance(timezone, str) else timezone
     if zone is None and timezone is not None:
         remedy = "use a name such as Europe/Berlin or UTC, or an offset such as +01:00"
         raise SpecError([Problem(("timezone",), f"unknown time zone {timezone!r}", remedy)])
@@ -118,10 +118,16 @@ def _names(layout: CsvLayout, labels: tuple[str, ...]) -> Iterator[str]:
 
 def _place_repeated_hours(rows: _SeriesRows, notes: dict[str, str]) -> None:
     """Decide from the order of the rows which local times belong to the second pass through a repeated hour."""
-    is_newest_first = rows.times[0] > rows.times[-1]
-    indexes = sorted(rows.second_times, reverse=is_newest_first)
-    hours = [list(group) for _, group in groupby(indexes, key=lambda index: round(rows.times[index] / 86400 + 0.2))]
+    if not rows.second_times:
+        return
+    is_newest_first = 2 * sum(earlier > later for earlier, later in pairwise(rows.times)) >= len(rows.times)
+    hours = list[list[int]]()
+    for index in sorted(rows.second_times, key=rows.times.__getitem__):
+        if not hours or rows.times[index] - rows.times[hours[-1][0]] > 86400:
+            hours.append([])
+        hours[-1].append(index)
     for hour in hours:
+        hour.sort(reverse=is_newest_first)
         steps = [rows.times[later] - rows.times[earlier] for earlier, later in pairwise(hour)]
         turns = [at for at, step in enumerate(steps) if step < 0] or [at for at, step in enumerate(steps) if step == 0]
         line = rows.lines[min(hour)]

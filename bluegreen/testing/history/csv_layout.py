@@ -10,9 +10,9 @@ from typing import Final
 
 from attrs import evolve, frozen
 
-from bluegreen.testing.history.csv_numbers import is_missing, is_number
+from bluegreen.testing.history.csv_numbers import is_missing, is_number, is_unit
 from bluegreen.testing.history.csv_rows import CsvProblem, CsvText, Row, shown
-from bluegreen.testing.history.csv_times import is_clock, is_date, is_epoch, zone_named
+from bluegreen.testing.history.csv_times import is_clock, is_date, is_epoch, local_zone
 from bluegreen.testing.history.series import SERIES_MAX
 
 _HEAD_ROWS: Final = 200
@@ -20,7 +20,10 @@ _HEAD_ROWS: Final = 200
 _DELIMITERS: Final = "\t;,| "
 _TIME_HEADING: Final = re.compile(r"[_@]?(?:time(?:.?stamps?)?|date(?:.?time)?|ts|epoch|unix.?time)(?:[\s_(\[].*)?")
 _CLOUDWATCH_HEADINGS: Final = ("id", "full label", "label")
-_LABEL_HEADINGS: Final = ("series", "metric", "name", "label", "instance", "pod", "host", "code", "status_code")
+_LABEL_HEADING: Final = re.compile(
+    r"series|(?:__)?name(?:__)?|label|instance|pod|container|host|service|job|path|route|revision|(?:status.?)?code"
+)
+_ZONE_HEADING: Final = re.compile(r"(?:time.?)?zone|tz|utc.?offset")
 _INDEX_HEADINGS: Final = ("", "#", "id", "index", "row", "no", "no.", "table", "unnamed: 0")
 _EXAMPLE: Final = "write rows like 2024-01-31T10:00:00Z,0.25"
 
@@ -81,7 +84,10 @@ def layout_of(text: CsvText) -> CsvLayout:
     layout = CsvLayout(text, delimiter, cells, max(len(cells) or len(head[first][1]), column + 1), head[start][0])
     if layout.width > 2 * SERIES_MAX:
         raise CsvProblem(layout.first_line, f"the file has more than {SERIES_MAX:,} series", "export fewer series")
-    layout = evolve(layout, notes=tuple(_preamble_notes(head[: first if header is None else header])))
+    notes = list(_preamble_notes(head[: first if header is None else header]))
+    if header is not None and is_number(cells[-1]) and not any(map(_is_time_heading, cells)):
+        notes.append(f"line {head[header][0]} was read as the header")
+    layout = evolve(layout, notes=tuple(notes))
     sample = [cells for _, cells in islice(layout.rows(), _HEAD_ROWS)]
     if not sample:
         raise CsvProblem(layout.first_line, "the file has no data", _EXAMPLE)
@@ -140,8 +146,8 @@ def _first_under_heading(head: list[Row]) -> tuple[int, int]:
         for column, cell in enumerate(cells):
             if len(cells) > 1 and _is_time_heading(cell):
                 return index + 1, column
-    if not head:
-        raise CsvProblem(0, "the file has no data", _EXAMPLE)
+    if not any(char.isdigit() for _, cells in head for char in "".join(cells)):
+        raise CsvProblem(head[-1][0] if head else 0, "the file has no data", _EXAMPLE)
     line, cells = next((row for row in head if row[1][0][:1].isdigit()), head[0])
     raise CsvProblem(line, f"expected rows with a time and a value, found {shown(' '.join(cells))}", _EXAMPLE)
 
@@ -178,21 +184,29 @@ def _preamble_notes(preamble: list[Row]) -> Iterator[str]:
 def _with_time(layout: CsvLayout, sample: list[list[str]], column: int) -> CsvLayout:
     """Choose the time column, and add the columns that continue it: the time of day, AM or PM, and the zone."""
     cells = sample[0]
-    headed = [at for at, heading in enumerate(layout.header) if _is_time_heading(heading) and _is_time(cells[at])]
-    column = max(headed, key=lambda at: ":" in cells[at] or is_epoch(cells[at]), default=column)
+    headed = [at for at, heading in enumerate(layout.header) if _is_time_heading(heading)]
+    if valid := [at for at in headed if _is_time(cells[at])]:
+        column = max(valid, key=lambda at: ":" in cells[at] or is_epoch(cells[at]))
+    elif headed and not is_date(cells[column]):
+        column = headed[0]  # a large value must not be taken for an epoch time
     columns = [column]
     if is_date(cells[column]) and ":" not in cells[column]:
         columns += [at for at in range(layout.width) if is_clock(cells[at])][:1]
-    for at in range(columns[-1] + 1, min(layout.width, columns[-1] + 3)):
-        is_suffix = cells[at].upper() in ("AM", "PM") or (
-            zone_named(cells[at]) and (not is_number(cells[at]) or re.fullmatch(r"\+[0-9]{4}|-0[0-9]{3}", cells[at]))
-        )
-        if not is_suffix or not is_date(" ".join(cells[part] for part in (*columns, at))):
-            break
-        columns.append(at)
+    for at in range(columns[-1] + 1, layout.width):
+        if layout.header:
+            is_zone = bool(_ZONE_HEADING.fullmatch(layout.header[at].lower()) and local_zone(cells[at]))
+        else:
+            is_zone = at == columns[-1] + 1 and _is_zone(cells[at])
+        if (is_zone or cells[at].upper() in ("AM", "PM")) and is_date(" ".join(cells[part] for part in (*columns, at))):
+            columns.append(at)
     words = [word for at in columns for word in re.split(r"[\s()\[\]]+", layout.heading(at))[1:] if word]
-    zone = next(filter(None, map(zone_named, words)), None)
+    zone = next(filter(None, map(local_zone, words)), None)
     return evolve(layout, time=tuple(columns), zone=zone)
+
+
+def _is_zone(cell: str) -> bool:
+    """Return True for a zone that cannot be a value, such as CET or +0100, and not -5."""
+    return bool(re.fullmatch(r"[A-Z].*|\+[0-9]{4}|-0[0-9]{3}|.*:.*", cell) and local_zone(cell))
 
 
 def _is_time(cell: str) -> bool:
@@ -219,13 +233,27 @@ def _with_values(layout: CsvLayout, sample: list[list[str]]) -> CsvLayout:
         message = "the series have separate time columns"
         raise CsvProblem(layout.first_line, message, "export the series joined by time, or one series to a file")
     headings = [heading.lower() for heading in layout.header] or ["?"] * layout.width
-    labels = [column for column in (*texts, *values[:-1]) if headings[column] in _LABEL_HEADINGS]
+    named = [column for column in (*texts, *values[:-1]) if _LABEL_HEADING.fullmatch(headings[column])]
+    labels = [column for column in named if column in texts or headings[column] == "series"]
     indexes = [column for column in values[:-1] if headings[column] in _INDEX_HEADINGS and column < layout.time[0]]
-    labels += _distinguishing(layout, [column for column in texts if column not in labels], labels)
-    ignored = sorted({*times, *indexes, *texts} - {*labels})
+    units = [column for column in texts if headings[column] in ("unit", "units") or is_unit(sample[0][column])]
+    labels += _distinguishing(layout, sorted({*texts, *named} - {*labels}), labels)
+    _check_one_unit(layout, units, [column for column in labels if column not in units])
+    ignored = sorted({*times, *indexes, *texts, *named} - {*labels})
     notes = [f"ignored, as they hold no values: {names_of(map(layout.heading, ignored))}"] if ignored else []
-    values = [column for column in values if column not in (*labels, *indexes)]
+    values = sorted({*values} - {*named, *indexes})
     return evolve(layout, values=tuple(values), labels=tuple(sorted(labels)), notes=(*layout.notes, *notes))
+
+
+def _check_one_unit(layout: CsvLayout, units: list[int], labels: list[int]) -> None:
+    """Raise `CsvProblem` if a column of units changes within a series. Such a column is not used to convert values."""
+    first_units = dict[tuple[str | int, ...], str]()
+    for line, cells in layout.rows() if units else ():
+        for column in (column for column in units if cells[column]):
+            first = first_units.setdefault((column, *(cells[label] for label in labels)), cells[column])
+            if cells[column] != first:
+                message = f"the unit changes from {shown(first)} to {shown(cells[column])}"
+                raise CsvProblem(line, message, "use one unit for the whole series")
 
 
 def _distinguishing(layout: CsvLayout, texts: list[int], labels: list[int]) -> list[int]:

@@ -64,6 +64,11 @@ def is_number(cell: str) -> bool:
     return bool(_NUMBER.fullmatch(cell) or _NOT_FINITE.fullmatch(cell))
 
 
+def is_unit(cell: str) -> bool:
+    """Return True if the cell is a known unit, such as ms."""
+    return bool(cell) and cell in _UNITS
+
+
 def _marks(digits: str) -> list[str]:
     """Return the decimal marks with which the digits are a valid number."""
     return [mark for mark, pattern in _WITH_MARK.items() if pattern.fullmatch(digits)]
@@ -122,6 +127,7 @@ class DecimalMark:
                 line, message, f"write {whole}{fraction} or {whole}.{fraction}0, or export unformatted data"
             )
         self._settle(".", digits, line)
+        self.note = f"{self._evidence} was read with a decimal point, not a thousands separator"
 
 
 class ValueReader:

@@ -14,6 +14,8 @@ from attrs import field, frozen
 
 FILE_MAX: Final = 256 * 1024 * 1024
 """Maximum size of a CSV file, in bytes."""
+LINE_MAX: Final = 2_000_000
+"""Maximum length of a line, in characters."""
 _SHOWN_MAX: Final = 40
 _SEPARATOR_LINE: Final = re.compile(r'"?sep=(.)"?[,;\t]*\s*', re.IGNORECASE)
 _COMMENT: Final = re.compile(r" *(?:#(?![,;\t|])|//)")
@@ -76,7 +78,9 @@ class CsvText:
 
     def _lines(self) -> Iterator[str]:
         with io.TextIOWrapper(io.BytesIO(self.content), self.encoding) as lines:
-            for line in lines:
+            for number, line in enumerate(iter(lambda: lines.readline(LINE_MAX + 2), ""), 1):
+                if len(line) > LINE_MAX + 1:
+                    raise CsvProblem(number, f"the line has more than {LINE_MAX:,} characters", "export fewer series")
                 yield line.rstrip("\x1a")  # some Windows programs end a file with this character
 
 

@@ -51,6 +51,15 @@ def zone_named(name: str) -> tzinfo | None:
     if offset := _OFFSET.fullmatch(name.upper()):
         distance = timedelta(hours=int(offset[2]), minutes=int(offset[3] or 0))
         return timezone(-distance if offset[1] == "-" else distance)
+    return _iana_zone(name)
+
+
+def local_zone(name: str) -> tzinfo | None:
+    """Return the zone of a whole file. Unlike in a single time, CET then includes daylight saving time."""
+    return _iana_zone(name) or zone_named(name)
+
+
+def _iana_zone(name: str) -> tzinfo | None:
     try:
         return ZoneInfo(name)
     except (KeyError, ValueError, OSError):

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import heapq
 import json
 import math
 import re
 from array import array
 from collections.abc import Callable, Mapping, Sequence
+from itertools import accumulate, groupby
+from operator import itemgetter
 from typing import Final
 
 from bluegreen.core.placeholders import filled, unfilled
 from bluegreen.core.spec import Arg, Metric
-from bluegreen.engine.secrets import redacted
+from bluegreen.engine.secrets import HIDDEN, redacted
 from bluegreen.errors import BackendError, PermanentBackendError, Problem, SpecError
 from bluegreen.metrics.context import Context
 from bluegreen.metrics.prometheus.history import PrometheusHistory, RangePart
@@ -20,6 +23,9 @@ from bluegreen.testing.history.series import POINTS_MAX, SERIES_MAX, MetricHisto
 _STRINGS: Final = re.compile(r""""(?:\\.|[^"\\])*+"?|'(?:\\.|[^'\\])*+'?|`[^`]*`?|#[^\n]*""", re.DOTALL)
 _RANGE_BOUND: Final = re.compile(r"@\s*(?:start|end)\s*\(", re.IGNORECASE)
 _ORDERING: Final = re.compile(r"\b(?:sort\w*\s*\(|topk\b|bottomk\b)", re.IGNORECASE)
+_OUTER_ORDERING: Final = re.compile(r"\s*(sort|sort_desc|topk|bottomk)\s*\((.*)\)\s*", re.IGNORECASE | re.DOTALL)
+_SHORTENED_TOKEN: Final = re.compile(r'"(?:\\.|[^"\\]){1,60}"\.\.\.')
+"""Matches the start of a token that a PromQL parse error quotes. It may be the start of a secret."""
 
 
 class HistoryUnavailable(SpecError):
@@ -50,8 +56,9 @@ async def read_prometheus(
     - `context` also supplies the policy's `hosts`.
     - `on_progress` is called after each request with the share that is done, from 0 to 1.
 
-    The series are sorted by query and labels. There are none if the query had no data in the whole period. A series
-    has no sample at a time at which an instant query would not have returned it: see `MetricHistory.step_s`.
+    The series are in the order of a measurement's result. If the query sorts by value, each series is one position in
+    that order, without labels. There are no series if the query had no data in the whole period. A series has no sample
+    at a time at which an instant query would not have returned it: see `MetricHistory.step_s`.
 
     Raises `HistoryUnavailable` if the metric cannot be replayed: it has another provider, or each measurement reads a
     range. Raises `SpecError` for a placeholder without a value, a bad period or too much data, and `BackendError` if a
@@ -77,7 +84,8 @@ async def read_prometheus(
         finally:
             await client.close()
     except BackendError as error:
-        error.args = (redacted(f"metric {metric.name}: {error}", secrets),)
+        message = _SHORTENED_TOKEN.sub(HIDDEN, str(error)) if secrets else str(error)
+        error.args = (redacted(f"metric {metric.name}: {message}", secrets),)
         raise error from None
 
 
@@ -132,11 +140,12 @@ async def _read(
             done += part.steps
             on_progress(done / (len(times_ms) * len(expressions)))
         own_series = collector.series_of(name, secrets)
+        bare = _STRINGS.sub(" ", expression)
+        if len(own_series) > 1 and (sign := _order_of(bare)):
+            own_series = _by_rank(own_series, sign, name or metric.name)
+        elif len(own_series) > 1 and _ORDERING.search(bare):
+            notes.append("the series are ordered by their labels, but a measurement may order them by value")
         series += own_series
-        if len(own_series) > 1 and _ORDERING.search(_STRINGS.sub(" ", expression)):
-            notes.append(
-                "range queries ignore sort, topk and bottomk for the order, so result[0] may be another series"
-            )
     source = str(redacted(str(client.settings.address.origin()), secrets))
     queries = is_list if client.settings.queries else {}
     step_s = times_ms.step / 1000
@@ -155,6 +164,27 @@ async def _returns_list(client: PrometheusHistory, metric: Metric, expression: s
     if kind not in ("scalar", "vector"):
         raise PermanentBackendError("the query does not return numbers", remedy="use a query that returns numbers")
     return kind == "vector"
+
+
+def _order_of(expression: str) -> int:
+    """Return 1 if the outermost function sorts in ascending order, -1 if in descending order, and otherwise 0."""
+    match = _OUTER_ORDERING.fullmatch(expression)
+    if not match or min(accumulate((char == "(") - (char == ")") for char in match[2]), default=0) < 0:
+        return 0
+    return 1 if match[1].lower() in ("sort", "bottomk") else -1
+
+
+def _by_rank(series: list[TimeSeries], sign: int, name: str) -> list[TimeSeries]:
+    """Return one series for each position in a result that is sorted by value. A range query is never sorted."""
+    ranks: list[tuple[array[float], array[float]]] = []
+    samples = heapq.merge(*(zip(each.times, each.values, strict=True) for each in series), key=itemgetter(0))
+    for time, group in groupby(samples, key=itemgetter(0)):
+        values = sorted((value for _, value in group), key=lambda value: (math.isnan(value), sign * value))
+        ranks += [(array("d"), array("d")) for _ in values[len(ranks) :]]
+        for (rank_times, rank_values), value in zip(ranks, values, strict=False):
+            rank_times.append(time)
+            rank_values.append(value)
+    return [TimeSeries(f"{name}[{rank}]", *arrays, query=series[0].query) for rank, arrays in enumerate(ranks)]
 
 
 class _SeriesCollector:
