@@ -92,6 +92,8 @@ class DecimalMark:
         """Return the digits with a decimal point and no thousands separators. Raises `CsvProblem`."""
         if digits.isdigit():
             return digits
+        if self.mark and digits.replace(self.mark, "", 1).isdigit():
+            return digits.replace(",", ".")
         marks = _marks(digits)
         if not marks:
             raise CsvProblem(line, f"{shown(digits)} is not a number", "write it like 1234.5")

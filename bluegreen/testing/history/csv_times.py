@@ -114,7 +114,8 @@ class TimeReader:
         self.notes = list[str]()
         self._zone = zone
         self._cells = cells
-        self._dates = dict[str, date]()
+        self._midnights = dict[tuple[str, ...], float]()
+        """The start of each day on which the offset from UTC does not change, by the text of its date and zone."""
         self._is_day_first: bool | None = None
         self._line_without_zone = 0
         self._line_with_offset = 0
@@ -124,19 +125,25 @@ class TimeReader:
 
         The two differ for a local time that occurs twice because daylight saving time ends.
         """
-        match = _match(cell)
+        match = None if cell.isdigit() else _match(cell)
         if match is None:
             seconds = _epoch_seconds(cell, line)
             return seconds, seconds
+        day = match.group("date", "offset", "zone")
         try:
-            if match["date"] not in self._dates:
-                self._dates[match["date"]] = self._date(match["date"])
-            local = datetime.combine(self._dates[match["date"]], _clock(match))
+            clock = _seconds_of_day(*match.group("hour", "minute", "second", "part", "half"))
+            if day in self._midnights:
+                seconds = self._midnights[day] + clock
+                return seconds, seconds
+            midnight = datetime.combine(self._date(match["date"]), time())
         except ValueError:
             raise CsvProblem(line, f"{shown(cell)} is not a valid time", _USE_ISO) from None
-        local = self._with_zone(local, match, line)
+        local = self._with_zone(midnight + timedelta(seconds=clock), match, line)
+        midnight = midnight.replace(tzinfo=local.tzinfo)
+        if midnight.utcoffset() == (midnight + timedelta(days=1)).replace(fold=1).utcoffset():
+            self._midnights[day] = midnight.timestamp()
         first = local.timestamp()
-        second = first if isinstance(local.tzinfo, timezone) else local.replace(fold=1).timestamp()
+        second = local.replace(fold=1).timestamp()
         if second < first:
             message = f"{shown(cell)} does not exist in {local.tzinfo}, because the clocks skip that hour"
             raise CsvProblem(line, message, "pass the time zone of the export as --timezone")
@@ -221,14 +228,17 @@ def _month(name: str) -> int:
     return [month.startswith(name.lower()) for month in _MONTHS.split()].index(True) + 1
 
 
-def _clock(match: re.Match[str]) -> time:
-    hour, minute, second, part, half = match.group("hour", "minute", "second", "part", "half")
+@lru_cache(maxsize=4096)
+def _seconds_of_day(
+    hour: str | None, minute: str | None, second: str | None, part: str | None, half: str | None
+) -> float:
     hours = int(hour or 0)
     if half:
         if not 1 <= hours <= 12:
             raise ValueError
         hours = hours % 12 + (12 if half in "pP" else 0)
-    return time(hours, int(minute or 0), int(second or 0), int(part[:6].ljust(6, "0")) if part else 0)
+    clock = time(hours, int(minute or 0), int(second or 0))
+    return 3600 * clock.hour + 60 * clock.minute + clock.second + round(float(f"0.{part or 0}"), 6)
 
 
 def _epoch_seconds(cell: str, line: int) -> float:

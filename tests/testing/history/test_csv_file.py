@@ -6,6 +6,7 @@ import math
 from collections.abc import Callable
 from datetime import UTC, datetime
 from pathlib import Path
+from zoneinfo import ZoneInfo
 
 import pytest
 
@@ -144,6 +145,16 @@ def test_a_later_date_or_dots_settle_whether_the_day_is_first(read: Read, later:
 def test_the_timezone_applies_only_to_times_without_a_zone(read: Read, timezone: str | None, hour: int) -> None:
     history = read("2024-07-01 12:00,1\n2024-07-02 12:00Z,2\n", timezone)
     assert list(history.series[0].times) == [utc(2024, 7, 1, hour), utc(2024, 7, 2, 12)]
+
+
+@pytest.mark.parametrize(
+    ("timezone", "day"),
+    [("Europe/Berlin", (3, 30)), ("Europe/Berlin", (10, 26)), ("America/Santiago", (4, 6)), ("America/Havana", (3, 9))],
+)
+def test_local_times_are_exact_on_the_days_around_a_clock_change(read: Read, timezone: str, day: tuple[int]) -> None:
+    times = [utc(2024, *day) + 1800 * step for step in range(144)]
+    rows = [f"{datetime.fromtimestamp(time, ZoneInfo(timezone)):%Y-%m-%d %H:%M},1\n" for time in times]
+    assert list(read("".join(rows), timezone).series[0].times) == times
 
 
 def test_the_timezone_settles_an_ambiguous_abbreviation(read: Read) -> None:
