@@ -112,7 +112,7 @@ def _client(metric: Metric, known: Mapping[str, str], context: Context) -> Prome
     if missing := unfilled(filled(metric.query, dict.fromkeys(known, ""))):
         remedy = f"pass --arg {missing.removeprefix('args.')}=VALUE"
         raise SpecError([Problem((f"metric {metric.name}",), f"{{{{{missing}}}}} has no value", remedy)])
-    query = filled(metric.query, known)
+    query = filled(metric.query, known, metric.provider)
     assert isinstance(query, Mapping)
     client = PrometheusHistory(context, query)
     if client.settings.range is not None:

@@ -169,6 +169,10 @@ async def test_values_fill_the_placeholders(server: str) -> None:
     assert [series.name for series in history.series] == ['load{pod="c"}']
 
 
+async def test_a_value_is_escaped_as_in_a_measurement(server: str) -> None:
+    assert len((await read(server, 'load{pod!="{{args.pod}}"}', values={"args.pod": 'o"brien'})).series) == 4
+
+
 @pytest.mark.parametrize(("name", "option"), [("args.pod", "pod"), ("revision", "revision")])
 async def test_a_placeholder_without_a_value_is_an_error(server: str, name: str, option: str) -> None:
     with pytest.raises(SpecError, match=f"metric m: .*{name}.* has no value .*--arg {option}=VALUE"):
