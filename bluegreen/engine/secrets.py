@@ -79,7 +79,13 @@ def _forms(secret: str) -> set[str]:
     urls = {form for text in escaped for form in _url_encoded(text)}
     derived = escaped | quoted | urls | {form for text in plain for form in _base64(text)}
     fragments = {fragment for text in plain | derived for fragment in _fragments(text)}
-    return plain | {text for text in derived if len(text) >= _DERIVED_MIN} | fragments
+    return plain | {text for text in derived if len(text) >= _DERIVED_MIN} | fragments | _starts(escaped)
+
+
+def _starts(secrets: set[str]) -> set[str]:
+    """Return the starts of secrets as a PromQL parse error shows them: it quotes ten characters of a long token."""
+    starts = {secret[:length] for secret in secrets for length in range(1, 11)}
+    return {f'{form}"...' for start in starts for form in _quoted(start)}
 
 
 def _url_encoded(secret: str) -> set[str]:

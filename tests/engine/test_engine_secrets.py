@@ -298,3 +298,8 @@ def test_a_secret_that_looks_like_something_to_fill_in_is_not() -> None:
     echo = Echo("labels")
     assert not outcome_of(MEASURE, echo, safe=Odd()).error
     assert echo.asked == [{"header": "Bearer {{ odd"}]
+
+
+def test_the_start_of_a_secret_in_a_promql_parse_error_is_masked() -> None:
+    error = r'parse error: unexpected string "\"s3cret-to"...'
+    assert redacted(error, {"args.token": "s3cret-token"}) == r'parse error: unexpected string "\"***'

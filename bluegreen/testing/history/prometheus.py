@@ -14,7 +14,7 @@ from typing import Final
 
 from bluegreen.core.placeholders import filled, unfilled
 from bluegreen.core.spec import Arg, Metric
-from bluegreen.engine.secrets import HIDDEN, redacted
+from bluegreen.engine.secrets import redacted
 from bluegreen.errors import BackendError, PermanentBackendError, Problem, SpecError
 from bluegreen.metrics.context import Context
 from bluegreen.metrics.prometheus.history import PrometheusHistory, RangePart
@@ -24,8 +24,6 @@ _STRINGS: Final = re.compile(r""""(?:\\.|[^"\\])*+"?|'(?:\\.|[^'\\])*+'?|`[^`]*`
 _RANGE_BOUND: Final = re.compile(r"@\s*(?:start|end)\s*\(", re.IGNORECASE)
 _ORDERING: Final = re.compile(r"\b(?:sort\w*\s*\(|topk\b|bottomk\b)", re.IGNORECASE)
 _OUTER_ORDERING: Final = re.compile(r"\s*(sort|sort_desc|topk|bottomk)\s*\((.*)\)\s*", re.IGNORECASE | re.DOTALL)
-_SHORTENED_TOKEN: Final = re.compile(r'"(?:\\.|[^"\\]){1,60}"\.\.\.')
-"""Matches the start of a token that a PromQL parse error quotes. It may be the start of a secret."""
 
 
 class HistoryUnavailable(SpecError):
@@ -84,8 +82,7 @@ async def read_prometheus(
         finally:
             await client.close()
     except BackendError as error:
-        message = _SHORTENED_TOKEN.sub(HIDDEN, str(error)) if secrets else str(error)
-        error.args = (redacted(f"metric {metric.name}: {message}", secrets),)
+        error.args = (redacted(f"metric {metric.name}: {error}", secrets),)
         raise error from None
 
 
