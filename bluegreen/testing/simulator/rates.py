@@ -85,8 +85,8 @@ def outcome_rates(rollout: Rollout, world: SimulatedWorld | Build, *, runs: int 
     releases = _RepeatedRelease(rollout, spec)
     seeds = range(spec.seed, spec.seed + runs)
     counts = releases.count_by_analysis(seeds) or Counter(releases.simulate(seed)[0] for seed in seeds)
-    shares = (counts[ending] / runs for ending in ("promoted", "rolled_back", "paused"))
-    return OutcomeRates(runs, *shares, examples=releases.examples)
+    promoted, rolled_back, paused = (counts[ending] / runs for ending in ("promoted", "rolled_back", "paused"))
+    return OutcomeRates(runs, promoted, rolled_back, paused, releases.examples)
 
 
 class _CachedConditions:

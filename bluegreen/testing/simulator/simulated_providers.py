@@ -157,6 +157,7 @@ class SimulatedProviders:
         if override is not _NOT_SET and not isinstance(override, Silence) and not is_stable:
             return override
         build = self._builds.get(revision) if revision else None
+        result: JSON | Silence
         if isinstance(override, Silence):
             result = override
         elif build is None or revision is None:

@@ -67,7 +67,7 @@ class _ValueDraw:
     seed: str
     checks: bool = False
 
-    def result(self, value: Value, path: str = "") -> JSON:
+    def result(self, value: object, path: str = "") -> JSON:
         """Return plain data for `value`. `path` is the field that it stands for, or "" for the whole result."""
         match value:
             case Silence():

@@ -9,7 +9,18 @@ from typing import Any, Final
 from attrs import frozen
 from hypothesis import strategies as st
 
-from bluegreen.core.spec import JSON, Analysis, Arg, Comparison, Direction, Metric, PodTemplateHash, SecretKeyRef
+from bluegreen.core.spec import (
+    JSON,
+    Analysis,
+    Arg,
+    Comparison,
+    Direction,
+    Metric,
+    PodTemplateHash,
+    SecretKeyRef,
+    SequentialTest,
+)
+from bluegreen.core.spec.sequential_check import COUNT_MIN
 from bluegreen.testing import parameter_space as space
 from bluegreen.testing.strategies.common import Pins, as_strategy, fields, first, pinned
 
@@ -66,6 +77,8 @@ QUERIES: Final = (
 )
 COMPARED: Final = _Query("prometheus", {"address": _PROMETHEUS, "query": 'errors{hash="{{revision}}"}'}, _BOTH)
 """The sample query that is measured for both the preview and the active revision."""
+_COUNTED = _Query("web", {"url": "http://shop.test/counts", "jsonPath": "{$}"}, (("", ""), ("result.requests > 0", "")))
+_SEQUENTIAL_TEST = first(None, SequentialTest(0.01, 0.05), SequentialTest(0.001, 0.1, 0.05))
 _ANY_QUERY = first(*QUERIES, COMPARED)
 _NAME = first("errors", "latency", "saturation")
 
@@ -96,6 +109,8 @@ def metrics(**pins: Any) -> st.SearchStrategy[Metric]:
 
 _BASE_FIELDS = ("comparison", "count", "consecutive_success_limit")
 """The fields of a metric that are drawn first, because other fields depend on them."""
+_RESULT_FIELDS = frozenset({"provider", "query", "success_condition", "failure_condition"})
+"""If the caller sets one of these fields, the result may have no counts, so no sequential test is drawn."""
 
 
 @st.composite
@@ -114,7 +129,11 @@ def _complete_metric(
     count = base_fields["count"] or 1
     if not streak_pinned:
         base_fields["consecutive_success_limit"] = min(base_fields["consecutive_success_limit"], count)
-    sample = COMPARED if base_fields["comparison"] else draw(_ANY_QUERY)
+    excludes_test = (
+        base_fields["comparison"] or base_fields["consecutive_success_limit"] or pins.keys() & _RESULT_FIELDS
+    )
+    test = None if count < COUNT_MIN or excludes_test else draw(_SEQUENTIAL_TEST)
+    sample = COMPARED if base_fields["comparison"] else _COUNTED if test else draw(_ANY_QUERY)
     success, failure = draw(_one_of((*sample.conditions, ("", "")) if base_fields["comparison"] else sample.conditions))
     others: dict[str, Any] = {
         "name": draw(_NAME),
@@ -122,6 +141,7 @@ def _complete_metric(
         "query": sample.query,
         "success_condition": success,
         "failure_condition": failure,
+        "sequential_test": test,
         **{name: draw(strategy) for name, strategy in _limits(count, base_fields["consecutive_success_limit"]).items()},
     }
     if unknown := sorted(set(pins) - set(others)):

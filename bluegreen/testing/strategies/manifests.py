@@ -167,6 +167,9 @@ def _all_extras(rollout: Rollout) -> Iterator[tuple[str, JSON]]:
             entry = {**_non_defaults(metric, *_EXTRAS), "timeoutSeconds": metric.timeout_seconds}
             if metric.comparison is not None:
                 entry["comparison"] = _non_defaults(metric.comparison, "direction", "tolerance", "confidence")
+            if metric.sequential_test is not None:
+                rates = ("acceptable_rate", "unacceptable_rate", "false_alarm_rate")
+                entry["sequentialTest"] = _non_defaults(metric.sequential_test, *rates)
             yield f"{template}/{metric.name}", entry
 
 
