@@ -66,6 +66,7 @@ COMMAND_ENDS: Final[Mapping[str, CommandEnd]] = {
     "controller": CommandEnd(""),
     "verify": CommandEnd("no fault was found", (Exit.DEGRADED,)),
     "simulate": CommandEnd("the engine violated none of its invariants, even if the simulated release failed"),
+    "backtest": CommandEnd("the backtest has run, and its rates are within the limits given", (Exit.DEGRADED,)),
     "create analysisrun": CommandEnd("the analysis is Successful", _RELEASE.others),
     "delete": CommandEnd("the rollout is stopped and its state is deleted"),
     "version": _PRINTED,

@@ -37,6 +37,12 @@ timeout_option = click.option(
     metavar="SECONDS",
     help="Maximum time to wait. Default: no limit.",
 )
+secrets_option = click.option(
+    "--secrets",
+    type=click.Path(path_type=Path, file_okay=False, exists=True),
+    metavar="DIRECTORY",
+    help="Directory of secrets, with one file per value: DIRECTORY/NAME/KEY.",
+)
 
 
 @frozen
@@ -103,11 +109,7 @@ def reconciling_command(function: CommandFunction) -> Callable[..., None]:
 
     It adds the --secrets option, because metrics and hooks may need secrets.
     """
-    folder = click.Path(path_type=Path, file_okay=False, exists=True)
-    text = "Directory of secrets, with one file per value: DIRECTORY/NAME/KEY."
-    return _add_store_options(
-        click.option("--secrets", type=folder, metavar="DIRECTORY", help=text)(_as_callback(function))
-    )
+    return _add_store_options(secrets_option(_as_callback(function)))
 
 
 def manifest_option(function: Callable[..., None]) -> Callable[..., None]:

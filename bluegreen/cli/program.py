@@ -43,6 +43,7 @@ COMMANDS: Final = {
     "controller": ("commands.controller", "Run the Kubernetes controller that replaces the Argo Rollouts controller."),
     "verify": ("commands.verify", "Find faults in a rollout policy by simulating releases."),
     "simulate": ("commands.simulate", "Simulate one release and print a timeline of phases, traffic and replicas."),
+    "backtest": ("commands.backtest", "Measure a policy's false rollbacks and detection on recorded metrics."),
     "create": ("commands.create", "Run an analysis without a release."),
     "delete": ("commands.declare", "Delete a rollout: stop its replicas and live traffic, and remove its history."),
     "version": ("program", "Print the version."),
@@ -52,7 +53,7 @@ HELP_SECTIONS: Final = {
     "Release commands": ("run", "set", "undo", "serve", "delete"),
     "Commands for a release in progress": ("promote", "approve", "abort", "retry", "pause", "resume"),
     "Inspection commands": ("get", "list", "status", "logs", "history", "report"),
-    "Testing commands": ("lint", "verify", "simulate", "create"),
+    "Testing commands": ("lint", "verify", "simulate", "backtest", "create"),
     "Kubernetes commands": ("install", "controller", "rbac"),
     "Other commands": ("schema", "version"),
 }

@@ -21,7 +21,8 @@ from bluegreen.reports.series import ChartData, Threshold
 from bluegreen.reports.text import time_of_day
 from bluegreen.views.text import plural
 
-_PLOT_HEIGHT: Final = 150
+PLOT_HEIGHT: Final = 150
+"""Height of the plot, in pixels."""
 _LANE_HEIGHT: Final = 28
 """Height of the row below the plot for measurements without a number, in pixels."""
 _CROWDED: Final = 60
@@ -37,7 +38,7 @@ _SYMBOLS: Final = {"<=": "≤", ">=": "≥", "==": "=", "!=": "≠"}
 
 
 @frozen
-class _Axis:
+class ValueAxis:
     """The vertical axis. `step` is the distance between its labels."""
 
     low: float
@@ -45,35 +46,38 @@ class _Axis:
     step: float
 
     def y(self, value: float) -> float:
-        return round(_PLOT_HEIGHT * (self.high - value) / (self.high - self.low), 1)
+        """Return the distance of a value from the top of the plot, in pixels."""
+        return round(PLOT_HEIGHT * (self.high - value) / (self.high - self.low), 1)
 
     def ticks(self) -> list[float]:
+        """Return the values that have a label."""
         first = math.ceil(self.low / self.step)
         return [index * self.step for index in range(first, math.floor(self.high / self.step) + 1)]
 
 
-def _axis_for(numbers: Sequence[float]) -> _Axis:
+def axis_for(numbers: Sequence[float], margin: float = 0.2) -> ValueAxis:
+    """Return an axis that covers these finite numbers, and a `margin` of their range on each side."""
     low = min(numbers)
     high = max(numbers)
     size = max(abs(low), abs(high))
     span = high - low
     if span <= max(size * 1e-6, 1e-100):  # the values are all but equal
         span = size / 2 if size > 1e-100 else 2.0
-    margin = span * 0.2
+    margin *= span
     rough = (high - low + 2 * margin) / 6
     power = 10.0 ** math.floor(math.log10(rough))
     step = next(power * factor for factor in (1, 2, 5, 10, 20) if power * factor >= rough)
-    return _Axis(low - margin, high + margin, step)
+    return ValueAxis(low - margin, high + margin, step)
 
 
 def draw(parent: Element, metric: MetricSection, data: ChartData) -> None:
     """Append a figure with the chart and its legend to `parent`."""
     measurements = metric.measurements
     numbers = [number for values in (*data.values, *data.baseline) for number in values]
-    axis = _axis_for([*numbers, *(threshold.value for threshold in data.thresholds)]) if numbers else None
-    lane_top = _PLOT_HEIGHT if axis else 0
+    axis = axis_for([*numbers, *(threshold.value for threshold in data.thresholds)]) if numbers else None
+    lane_top = PLOT_HEIGHT if axis else 0
     bottom = lane_top + (0 if all(data.values) else _LANE_HEIGHT)
-    limits = "".join(f", {_threshold_text(threshold)}" for threshold in data.thresholds)
+    limits = "".join(f", {threshold_text(threshold)}" for threshold in data.thresholds)
     description = f"{metric.name}: {plural(len(measurements), 'measurement')} of {data.label}{limits}"
     figure = add(parent, "figure")
     _legend(figure, measurements, data)
@@ -81,7 +85,7 @@ def draw(parent: Element, metric: MetricSection, data: ChartData) -> None:
     add(svg, "title", description)
     positions = _positions(measurements)
     if axis:
-        _background(svg, axis, data, nonnegative=min(numbers) >= 0)
+        draw_background(svg, axis, data.thresholds, nonnegative=min(numbers) >= 0)
         _trend(svg, axis, positions, data.baseline, "baseline")
         _trend(svg, axis, positions, data.values, "trend")
         for x, values in zip(positions, data.baseline, strict=False):
@@ -99,7 +103,7 @@ def draw(parent: Element, metric: MetricSection, data: ChartData) -> None:
         for y in dict.fromkeys(heights or [lane_top + _LANE_HEIGHT / 2]):
             _point(svg, x, y, measurement, crowded=len(measurements) > _CROWDED)
     if axis:
-        _threshold_labels(svg, axis, data.thresholds)
+        label_thresholds(svg, axis, data.thresholds)
 
 
 def _positions(measurements: Sequence[Measurement]) -> list[str]:
@@ -112,24 +116,24 @@ def _positions(measurements: Sequence[Measurement]) -> list[str]:
     return [f"{3 + 94 * (time - times[0]) / (times[-1] - times[0]):.2f}%" for time in times]
 
 
-def _background(svg: Element, axis: _Axis, data: ChartData, *, nonnegative: bool) -> None:
+def draw_background(svg: Element, axis: ValueAxis, thresholds: Sequence[Threshold], *, nonnegative: bool) -> None:
     """Draw the ranges in which a value cannot pass, the grid and the thresholds."""
-    for threshold in data.thresholds:
+    for threshold in thresholds:
         y = axis.y(threshold.value)
         if threshold.bad_side:
-            top, height = (0.0, y) if threshold.bad_side == "above" else (y, round(_PLOT_HEIGHT - y, 1))
+            top, height = (0.0, y) if threshold.bad_side == "above" else (y, round(PLOT_HEIGHT - y, 1))
             add(svg, "rect", css="zone", x=0, y=top, width="100%", height=height)
     for tick in axis.ticks():
         if tick >= 0 or not nonnegative:
             y = axis.y(tick)
             add(svg, "line", css="grid", x1=0, x2="100%", y1=y, y2=y)
             add(svg, "text", _number_text(tick), x=-8, y=round(y + 4, 1), text_anchor="end")
-    for threshold in data.thresholds:
+    for threshold in thresholds:
         y = axis.y(threshold.value)
         add(svg, "line", css="threshold", x1=0, x2="100%", y1=y, y2=y)
 
 
-def _threshold_labels(svg: Element, axis: _Axis, thresholds: Sequence[Threshold]) -> None:
+def label_thresholds(svg: Element, axis: ValueAxis, thresholds: Sequence[Threshold]) -> None:
     """Label each threshold on its bad side, where there are usually no points. Labels never overlap each other."""
     taken = -math.inf
     both_kinds = len({threshold.kind for threshold in thresholds}) > 1
@@ -139,7 +143,9 @@ def _threshold_labels(svg: Element, axis: _Axis, thresholds: Sequence[Threshold]
         add(svg, "text", label, "limit", x=8, y=round(taken, 1))
 
 
-def _trend(svg: Element, axis: _Axis, positions: Sequence[str], values: Sequence[tuple[float, ...]], css: str) -> None:
+def _trend(
+    svg: Element, axis: ValueAxis, positions: Sequence[str], values: Sequence[tuple[float, ...]], css: str
+) -> None:
     """Connect neighbouring measurements that have exactly one value each."""
     for (x1, before), (x2, after) in pairwise(zip(positions, values, strict=False)):
         if len(before) == len(after) == 1:
@@ -169,7 +175,8 @@ def _legend(figure: Element, measurements: Sequence[Measurement], data: ChartDat
         key.tail = "Active revision"
 
 
-def _threshold_text(threshold: Threshold) -> str:
+def threshold_text(threshold: Threshold) -> str:
+    """Describe a threshold for a screen reader: `success ≤ 0.05`."""
     return f"{threshold.kind} {_SYMBOLS.get(threshold.operator, threshold.operator)} {threshold.value:.12g}"
 
 

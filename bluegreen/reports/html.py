@@ -31,39 +31,46 @@ _ICONS: Final = {
 
 def render(outline: Outline) -> str:
     """Return the report as an HTML document."""
-    root = Element("html", lang="en")
-    _head(add(root, "head"), outline)
-    main = add(add(root, "body"), "main")
+    root, main = new_page(f"{outline.name}: {outline.headline}")
     _verdict(main, outline)
     if outline.revisions.rows or outline.routers.rows:
         add(main, "h2", "Revisions and traffic")
         for grid in (outline.revisions, outline.routers):
             if grid.rows:
-                _table(add(main, "section", css="card"), grid)
+                add_table(add(main, "section", css="card"), grid)
     if outline.gates:
         add(main, "h2", "Gates")
         for gate in outline.gates:
             _gate(main, gate)
     if outline.history.rows:
         add(main, "h2", "History")
-        _table(add(main, "section", css="card"), outline.history)
-    return f"<!DOCTYPE html>\n{tostring(root, encoding='unicode', method='html')}\n"
+        add_table(add(main, "section", css="card"), outline.history)
+    return page_text(root)
 
 
-def _head(head: Element, outline: Outline) -> None:
+def new_page(title: str) -> tuple[Element, Element]:
+    """Return the root and the `main` element of an empty page, which has the style sheet and allows no script."""
+    root = Element("html", lang="en")
+    head = add(root, "head")
     digest = base64.b64encode(hashlib.sha256(STYLE.encode()).digest()).decode()
     policy = f"default-src 'none'; style-src 'sha256-{digest}'; base-uri 'none'; form-action 'none'"
     add(head, "meta", charset="utf-8")
     add(head, "meta", http_equiv="Content-Security-Policy", content=policy)
     add(head, "meta", name="viewport", content="width=device-width, initial-scale=1")
-    add(head, "title", f"{outline.name}: {outline.headline}")
+    add(head, "title", title)
     add(head, "style").text = STYLE
+    return root, add(add(root, "body"), "main")
+
+
+def page_text(root: Element) -> str:
+    """Return a page as an HTML document."""
+    return f"<!DOCTYPE html>\n{tostring(root, encoding='unicode', method='html')}\n"
 
 
 def _verdict(main: Element, outline: Outline) -> None:
     header = add(main, "header", css=f"card verdict {tone_of(outline.grade)}")
     heading = add(header, "h1")
-    _icon(heading, outline.grade)
+    add_icon(heading, outline.grade)
     add(heading, "span", f"{outline.name}: {outline.headline}")
     add(header, "p", outline.traffic, "traffic")
     _message(header, outline.why)
@@ -113,24 +120,25 @@ def _metric(section: Element, metric: MetricSection) -> None:
     if metric.measurements:
         details = add(section, "details")
         add(details, "summary", metric.counts)
-        _table(details, measurement_grid(metric))
+        add_table(details, measurement_grid(metric))
 
 
 def _heading(parent: Element, tag: str, name: str, grade: Grade, note: str) -> None:
     row = add(parent, "div", css="heading")
     add(row, tag, name)
-    _icon(add(row, "span", css=f"badge {tone_of(grade)}"), grade).tail = str(grade)
+    add_icon(add(row, "span", css=f"badge {tone_of(grade)}"), grade).tail = str(grade)
     if note:
         add(row, "span", note, "note")
 
 
-def _icon(parent: Element, grade: Grade) -> Element:
+def add_icon(parent: Element, grade: Grade) -> Element:
+    """Append the icon of a verdict, and return it."""
     icon = add(parent, "svg", css="icon", viewBox="0 0 16 16", aria_hidden="true")
     add(icon, "path", d=_ICONS[grade])
     return icon
 
 
-def _table(parent: Element, grid: Grid) -> None:
+def add_table(parent: Element, grid: Grid) -> None:
     """Append a table. On a narrow screen, the style sheet stacks each row's cells, labelled by `data-label`."""
     table = add(parent, "table")
     header = add(add(table, "thead"), "tr")

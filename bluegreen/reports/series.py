@@ -20,7 +20,7 @@ CHARTS_MAX: Final = 4
 """Maximum number of charts for one metric."""
 VALUES_MAX: Final = 100
 """Maximum number of values of one measurement in a chart."""
-_LARGEST: Final = 1e300
+LARGEST: Final = 1e300
 """Larger numbers are treated like infinity, so that computing the axis cannot overflow."""
 _NEGATED: Final = {"<": ">=", "<=": ">", ">": "<=", ">=": "<", "==": "!=", "!=": "=="}
 _MIRRORED: Final = {"<": ">", "<=": ">=", ">": "<", ">=": "<=", "==": "==", "!=": "!="}
@@ -165,4 +165,4 @@ def _number(value: JSON) -> float | None:
         number = float(value)
     except (ValueError, OverflowError):
         return None
-    return number if abs(number) <= _LARGEST else None
+    return number if abs(number) <= LARGEST else None

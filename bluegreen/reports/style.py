@@ -7,11 +7,13 @@ STYLE: Final = """
   color-scheme: light dark;
   --page: #f4f5f7; --card: #fff; --text: #1b2029; --muted: #596273; --line: #dde1e7; --code: #eef0f4;
   --good: #14713b; --good-soft: #e3f5e9; --bad: #bd2028; --bad-soft: #fdeaea; --warn: #855700; --warn-soft: #fdf2d5;
+  --s0: #1f63b5; --s1: #0b8578; --s2: #8a4fc2; --s3: #a86a00;
 }
 @media (prefers-color-scheme: dark) {
   :root {
     --page: #101318; --card: #191d25; --text: #e5e8ee; --muted: #9ca6b6; --line: #303744; --code: #252b36;
     --good: #5fd38a; --good-soft: #16301f; --bad: #ff8a8a; --bad-soft: #3a1c20; --warn: #edc05c; --warn-soft: #352b12;
+    --s0: #78b3f7; --s1: #4fd0c0; --s2: #c9a0f2; --s3: #edc05c;
   }
 }
 .good { --tone: var(--good); --soft: var(--good-soft); }
@@ -73,7 +75,28 @@ figcaption code { margin-right: auto; padding: 0; background: none; color: inher
 .baseline { stroke: var(--muted); stroke-dasharray: 2 3; }
 .active { fill: var(--card); stroke: var(--muted); stroke-width: 1.5; }
 .point { fill: var(--tone); }
+ul { margin: 0; padding-left: 20px; }
+.remark { display: flex; align-items: flex-start; gap: 10px; margin-top: 10px; }
+.remark .badge { flex: none; }
+.card > details > summary { margin: 0; font-size: 14px; }
+.figures { margin: 0; padding: 0; border: 0; gap: 10px 40px; }
+.figure { font-size: 26px; font-weight: 600; line-height: 1.2; }
+.timeline .limit { paint-order: stroke; stroke: var(--card); stroke-width: 4; stroke-linejoin: round; }
+.series { fill: none; stroke-width: 1.2; stroke-linecap: round; stroke-linejoin: round;
+  vector-effect: non-scaling-stroke; }
+.key .series { stroke-width: 3; }
+.s0 { stroke: var(--s0); }
+.s1 { stroke: var(--s1); }
+.s2 { stroke: var(--s2); }
+.s3 { stroke: var(--s3); }
+.failed { color: var(--bad); }
+.excluded { color: var(--muted); }
+.gap { color: var(--warn); }
+.row { fill: currentColor; stroke: currentColor; stroke-width: .6; vector-effect: non-scaling-stroke; }
+.band { fill: currentColor; opacity: .16; }
 @media (max-width: 640px) {
+  .minor { display: none; }
+  .remark { flex-direction: column; gap: 2px; }
   main { padding: 12px 10px 24px; }
   h1 { font-size: 21px; }
   .card { padding-left: 14px; padding-right: 14px; }
