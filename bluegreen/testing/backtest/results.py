@@ -84,7 +84,8 @@ class MetricBacktest:
 
     - `source`: the file or server that its history came from.
     - `series`: the recorded values that its verdict depends on. For a sequential test, this is the error rate.
-    - `thresholds`: the numbers that its conditions compare those values with, or the two rates of a sequential test.
+    - `series_thresholds`: for each series, the numbers that the conditions compare its values with, or the two rates of
+      a sequential test.
     - `failed`: the number of runs that this metric failed as recorded. For a `dry_run` metric, that it would have.
     - `smallest_regressions`: the smallest injections that fail 95% of the runs that passed as recorded, such as
       `latency=*1.31`. There is one for each field and direction in which the metric can fail, and none if no
@@ -95,9 +96,14 @@ class MetricBacktest:
     source: str
     dry_run: bool
     series: tuple[TimeSeries, ...] = field(repr=False)
-    thresholds: tuple[float, ...]
+    series_thresholds: tuple[tuple[float, ...], ...]
     failed: int
     smallest_regressions: tuple[str, ...]
+
+    @property
+    def thresholds(self) -> tuple[float, ...]:
+        """The thresholds of all series, in ascending order."""
+        return tuple(sorted({threshold for thresholds in self.series_thresholds for threshold in thresholds}))
 
     def to_json(self) -> dict[str, JSON]:
         """Return the metric's results as JSON data, without its series."""

@@ -1,0 +1,134 @@
+"""Judges the samples of a recording with the real `judge`, and caches the verdicts."""
+
+from __future__ import annotations
+
+import math
+from bisect import bisect_right
+from collections.abc import Hashable
+from contextlib import suppress
+from datetime import UTC, datetime
+from typing import Final
+
+from attrs import evolve
+
+from bluegreen.core.analysis.counts import Counts
+from bluegreen.core.analysis.measurement import Judged, join_outcomes, judge, numbers
+from bluegreen.core.json_values import encoded
+from bluegreen.core.runs import AnalysisPhase, ResultKind
+from bluegreen.core.snapshot import Key, Outcome
+from bluegreen.core.spec import JSON, RevisionId
+from bluegreen.testing.backtest.injection import Regression
+from bluegreen.testing.backtest.recording import Recording, Row
+from bluegreen.testing.backtest.signatures import NoSignature, signature_function
+
+# What a measurement adds to the counters of a `MetricResult`, as bits.
+COUNTED: Final = 1
+SUCCESSFUL: Final = 2
+FAILED: Final = 4
+INCONCLUSIVE: Final = 8
+SAMPLE: Final = 16
+PASSED: Final = 32
+AWAITED: Final = 64
+ERROR: Final = 128
+
+EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
+_KEY: Final = Key(RevisionId(""), 0, "")
+_CACHE_MAX: Final = 20_000
+"""Maximum number of cached verdicts for one metric."""
+
+
+class Judge:
+    """Judges rows of one recording. Rows that the conditions cannot tell apart are judged only once."""
+
+    def __init__(self, recording: Recording) -> None:
+        self.recording = recording
+        self.first_error = ""
+        """The explanation of the first measurement that ended in an error."""
+        metric = recording.metric
+        self._signature = signature_function(metric)
+        self._cache: dict[Hashable, tuple[int, bool]] = {}
+        self._counter = evolve(metric, success_condition="", failure_condition="") if metric.sequential_test else None
+        self._has_conditions = bool(metric.success_condition or metric.failure_condition)
+
+    def __call__(self, row: Row, active: Row) -> tuple[int, JSON]:
+        """Return a measurement's bits, and its `Counts` or the values of both revisions if the metric needs them.
+
+        `row` has the values of the new revision, and `active` has them as recorded.
+        """
+        recording = self.recording
+        if not recording.has_data(row):
+            return self._cached(None, row, active)[0], None
+        value = recording.result(row)
+        if recording.both:
+            value = {"preview": value, "active": recording.result(active)}
+        is_finite = math.isfinite(sum(filter(None, row)) + sum(filter(None, active)))
+        counts: Counts | None = None
+        if self._counter is not None:
+            judged = judge(self._counter, Outcome(_KEY, EPOCH, EPOCH, value if is_finite else encoded(value)))
+            counts = judged.counts
+            if counts is not None and not self._has_conditions:
+                return _bits(judged), counts
+        key: Hashable = None
+        if is_finite and self._signature is not None and (self._counter is None or counts is not None):
+            with suppress(NoSignature):
+                key = (None in row and tuple([item is None for item in row]), self._signature(value))
+        bits, is_value = self._cached(key or repr((row, active)), row, active)
+        if recording.metric.comparison is not None and is_value:
+            sides = (numbers(value["preview"]), numbers(value["active"]))
+            return bits, None if None in sides else sides
+        return bits, None if bits & ERROR else counts
+
+    def _cached(self, key: Hashable, row: Row, active: Row) -> tuple[int, bool]:
+        entry = self._cache.get(key)
+        if entry is None:
+            outcome = self._outcome(row)
+            if self.recording.both:
+                outcome = join_outcomes(outcome, self._outcome(active))
+            judged = judge(self.recording.metric, outcome)
+            if judged.phase is AnalysisPhase.ERROR:
+                self.first_error = self.first_error or judged.why
+            if len(self._cache) >= _CACHE_MAX:
+                self._cache.clear()
+            entry = self._cache[key] = (_bits(judged), judged.came is ResultKind.VALUE)
+        return entry
+
+    def _outcome(self, row: Row) -> Outcome:
+        recording = self.recording
+        if not recording.has_data(row):
+            return Outcome(_KEY, EPOCH, EPOCH, recording.empty_result(), no_data=True)
+        return Outcome(_KEY, EPOCH, EPOCH, encoded(recording.result(row)), labels=recording.labels(row))
+
+
+class Verdicts:
+    """The verdicts on the samples of one recording with one regression, or none. Each is computed on first use."""
+
+    def __init__(self, judge_row: Judge, regression: Regression | None) -> None:
+        self.recording = judge_row.recording
+        self._judge = judge_row
+        self._changed = regression.row_function(self.recording) if regression else None
+        self._bits = bytearray(len(self.recording.changes))  # a judged sample always has a bit set
+        self._details: dict[int, JSON] = {}
+
+    def at(self, times: range) -> tuple[bytes, list[JSON]]:
+        """Return the bits of the measurements at these times, and their details if any sample has details."""
+        changes = self.recording.changes
+        bits = self._bits
+        indexes = [bisect_right(changes, time) - 1 for time in times]
+        for index in indexes:
+            if not bits[index]:
+                recorded = self.recording.row(changes[index])
+                bits[index], details = self._judge(self._changed(recorded) if self._changed else recorded, recorded)
+                if details is not None:
+                    self._details[index] = details
+        return bytes([bits[index] for index in indexes]), list(map(self._details.get, indexes))
+
+
+def _bits(judged: Judged) -> int:
+    if judged.phase is AnalysisPhase.ERROR:
+        return ERROR
+    if judged.awaited:
+        return AWAITED
+    if judged.phase is AnalysisPhase.SUCCESSFUL:
+        return COUNTED | SUCCESSFUL | (SAMPLE | PASSED) * judged.sample
+    phase = 0 if judged.skipped else FAILED if judged.phase is AnalysisPhase.FAILED else INCONCLUSIVE
+    return COUNTED | phase | SAMPLE * judged.sample
