@@ -77,7 +77,7 @@ def draw(parent: Element, metric: MetricSection, data: ChartData) -> None:
     axis = axis_for([*numbers, *(threshold.value for threshold in data.thresholds)]) if numbers else None
     lane_top = PLOT_HEIGHT if axis else 0
     bottom = lane_top + (0 if all(data.values) else _LANE_HEIGHT)
-    limits = "".join(f", {threshold_text(threshold)}" for threshold in data.thresholds)
+    limits = "".join(f", {_threshold_text(threshold)}" for threshold in data.thresholds)
     description = f"{metric.name}: {plural(len(measurements), 'measurement')} of {data.label}{limits}"
     figure = add(parent, "figure")
     _legend(figure, measurements, data)
@@ -85,7 +85,7 @@ def draw(parent: Element, metric: MetricSection, data: ChartData) -> None:
     add(svg, "title", description)
     positions = _positions(measurements)
     if axis:
-        draw_background(svg, axis, data.thresholds, nonnegative=min(numbers) >= 0)
+        _background(svg, axis, data, nonnegative=min(numbers) >= 0)
         _trend(svg, axis, positions, data.baseline, "baseline")
         _trend(svg, axis, positions, data.values, "trend")
         for x, values in zip(positions, data.baseline, strict=False):
@@ -103,7 +103,7 @@ def draw(parent: Element, metric: MetricSection, data: ChartData) -> None:
         for y in dict.fromkeys(heights or [lane_top + _LANE_HEIGHT / 2]):
             _point(svg, x, y, measurement, crowded=len(measurements) > _CROWDED)
     if axis:
-        label_thresholds(svg, axis, data.thresholds)
+        _threshold_labels(svg, axis, data.thresholds)
 
 
 def _positions(measurements: Sequence[Measurement]) -> list[str]:
@@ -116,24 +116,33 @@ def _positions(measurements: Sequence[Measurement]) -> list[str]:
     return [f"{3 + 94 * (time - times[0]) / (times[-1] - times[0]):.2f}%" for time in times]
 
 
-def draw_background(svg: Element, axis: ValueAxis, thresholds: Sequence[Threshold], *, nonnegative: bool) -> None:
+def _background(svg: Element, axis: ValueAxis, data: ChartData, *, nonnegative: bool) -> None:
     """Draw the ranges in which a value cannot pass, the grid and the thresholds."""
-    for threshold in thresholds:
+    for threshold in data.thresholds:
         y = axis.y(threshold.value)
         if threshold.bad_side:
             top, height = (0.0, y) if threshold.bad_side == "above" else (y, round(PLOT_HEIGHT - y, 1))
             add(svg, "rect", css="zone", x=0, y=top, width="100%", height=height)
+    draw_grid(svg, axis, nonnegative=nonnegative)
+    for threshold in data.thresholds:
+        draw_threshold(svg, axis, threshold.value)
+
+
+def draw_grid(svg: Element, axis: ValueAxis, *, nonnegative: bool) -> None:
+    """Draw a labelled line at each tick. If the values are `nonnegative`, the ticks below 0 are left out."""
     for tick in axis.ticks():
         if tick >= 0 or not nonnegative:
             y = axis.y(tick)
             add(svg, "line", css="grid", x1=0, x2="100%", y1=y, y2=y)
             add(svg, "text", _number_text(tick), x=-8, y=round(y + 4, 1), text_anchor="end")
-    for threshold in thresholds:
-        y = axis.y(threshold.value)
-        add(svg, "line", css="threshold", x1=0, x2="100%", y1=y, y2=y)
 
 
-def label_thresholds(svg: Element, axis: ValueAxis, thresholds: Sequence[Threshold]) -> None:
+def draw_threshold(svg: Element, axis: ValueAxis, value: float) -> None:
+    """Draw a dashed line at this value."""
+    add(svg, "line", css="threshold", x1=0, x2="100%", y1=axis.y(value), y2=axis.y(value))
+
+
+def _threshold_labels(svg: Element, axis: ValueAxis, thresholds: Sequence[Threshold]) -> None:
     """Label each threshold on its bad side, where there are usually no points. Labels never overlap each other."""
     taken = -math.inf
     both_kinds = len({threshold.kind for threshold in thresholds}) > 1
@@ -175,8 +184,7 @@ def _legend(figure: Element, measurements: Sequence[Measurement], data: ChartDat
         key.tail = "Active revision"
 
 
-def threshold_text(threshold: Threshold) -> str:
-    """Describe a threshold for a screen reader: `success ≤ 0.05`."""
+def _threshold_text(threshold: Threshold) -> str:
     return f"{threshold.kind} {_SYMBOLS.get(threshold.operator, threshold.operator)} {threshold.value:.12g}"
 
 

@@ -77,12 +77,11 @@ figcaption code { margin-right: auto; padding: 0; background: none; color: inher
 .point { fill: var(--tone); }
 ul { margin: 0; padding-left: 20px; }
 .remark { display: flex; align-items: flex-start; gap: 10px; margin-top: 10px; }
-.remark .badge { flex: none; }
+.remark .badge { flex: none; min-width: 96px; }
 .card > details > summary { margin: 0; font-size: 14px; }
 .figures { margin: 0; padding: 0; border: 0; gap: 10px 40px; }
 .figure { font-size: 26px; font-weight: 600; line-height: 1.2; }
-.timeline .limit { paint-order: stroke; stroke: var(--card); stroke-width: 4; stroke-linejoin: round; }
-.series { fill: none; stroke-width: 1.2; stroke-linecap: round; stroke-linejoin: round;
+.series { fill: none; stroke-width: 1; stroke-linecap: round; stroke-linejoin: round;
   vector-effect: non-scaling-stroke; }
 .key .series { stroke-width: 3; }
 .s0 { stroke: var(--s0); }

@@ -6,9 +6,9 @@ import asyncio
 import re
 import threading
 from collections.abc import Callable, Generator, Iterator, Sequence
+from concurrent.futures import Future
 from contextlib import contextmanager, nullcontext
 from decimal import Decimal
-from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 import click
@@ -57,7 +57,7 @@ def _parse_pairs(ctx: click.Context, option: click.Parameter, pairs: Sequence[st
 @manifest_option
 @click.option("--name", help="Name of the rollout, if the files declare several.")
 @click.option("--last", metavar="DURATION", help="Read this much history from the policy's Prometheus, such as 14d.")
-@click.option("--end", metavar="TIME", help="End of the history. Default: now, or the end of the CSV files.")
+@click.option("--end", metavar="TIME", help="End of the history. Default: the end of the CSV files, or else now.")
 @click.option(
     "--data",
     metavar="NAME=FILE",
@@ -121,8 +121,7 @@ async def backtest(
 
     Example with a file: bluegreen backtest -f shop.yaml --data latency=latency.csv --inject 'latency=*1.2'
 
-    Example for CI: bluegreen backtest -f shop.yaml --last 14d --max-false-rollbacks 2% --inject errors=+0.05
-    --min-detection 95%
+    Example for CI: bluegreen backtest --max-false-rollbacks 2% -f shop.yaml --last 14d
     """
     from bluegreen.reports.backtest import page
     from bluegreen.testing.backtest import backtest as replay
@@ -131,7 +130,9 @@ async def backtest(
         raise click.UsageError("--min-detection needs a regression to detect: add one, such as --inject 'latency=*1.2'")
     if report is not None:
         page.check_path(report)
-    result = await _with_progress(partial(replay, _read(common, files), secrets_dir=common.secrets, **options))
+    loaded = _read(common, files)
+    with _progress_bar() as show:
+        result = await _in_background(lambda: replay(loaded, secrets_dir=common.secrets, on_progress=show, **options))
     checks = summary.checks_of(result, max_false_rollbacks, min_detection)
     if screen.output is OutputFormat.TEXT:
         screen.draw(Text("\n\n").join(_format_analysis(result, analysis) for analysis in result.analyses))
@@ -153,23 +154,26 @@ def _read(common: CommonOptions, files: Sequence[str]) -> Loaded:
     from bluegreen.manifests import read
     from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE
 
-    return read(*files, namespace=common.namespace or DEFAULT_NAMESPACE, elsewhere=("Rollout", "Service"))
+    loaded = read(*files, namespace=common.namespace or DEFAULT_NAMESPACE, elsewhere=("Rollout", "Service"))
+    for warning in loaded.warnings:
+        if warning.rule != "not-in-files":
+            click.echo(f"warning: {warning}", err=True)
+    return loaded
 
 
-async def _with_progress(replay: Callable[..., Backtest]) -> Backtest:
-    """Run the backtest in a thread, because it has its own event loop. Ctrl-C stops it at its next progress report."""
-    stopped = threading.Event()
-    with _progress_bar() as show:
+async def _in_background(replay: Callable[[], Backtest]) -> Backtest:
+    """Run the backtest in a daemon thread, so that Ctrl-C does not wait for it or for a slow Prometheus."""
+    result = Future["Backtest"]()
+    result.set_running_or_notify_cancel()
 
-        def on_progress(done: int, total: int, description: str) -> None:
-            if stopped.is_set():
-                raise InterruptedError
-            show(done, total, description)
-
+    def run() -> None:
         try:
-            return await asyncio.to_thread(replay, on_progress=on_progress)
-        finally:
-            stopped.set()
+            result.set_result(replay())
+        except Exception as error:
+            result.set_exception(error)
+
+    threading.Thread(target=run, daemon=True).start()
+    return await asyncio.wrap_future(result)
 
 
 @contextmanager

@@ -16,7 +16,6 @@ from bluegreen.reports.gates import Grade
 from bluegreen.reports.html import add_icon, add_table, new_page, page_text
 from bluegreen.reports.markup import add, tone_of
 from bluegreen.reports.outline import Grid
-from bluegreen.reports.series import LARGEST, Threshold
 
 if TYPE_CHECKING:
     from bluegreen.testing.backtest import AnalysisBacktest, Backtest, MetricBacktest
@@ -79,8 +78,9 @@ def _header(main: Element, title: str, result: Backtest, checks: Sequence[summar
     add(header, "h1", title)
     for analysis in result.analyses:
         rate = summary.percent(analysis.false_rollback_rate)
-        pauses = f", and {summary.inconclusive(analysis)} are inconclusive" if analysis.inconclusive else ""
-        add(header, "p", f"{analysis.name} rolls back {rate} of the runs as recorded{pauses}.", "traffic")
+        share = summary.percent(analysis.inconclusive / analysis.runs)
+        pauses = f", {share} inconclusive" if analysis.inconclusive else ""
+        add(header, "p", f"{analysis.name}: {rate} false rollbacks{pauses}", "traffic")
     for check in checks:
         grade = Grade.PASSED if check.passed else Grade.FAILED
         _remark(header, grade, str(grade), check.message)
@@ -104,7 +104,7 @@ def _analysis(main: Element, result: Backtest, analysis: AnalysisBacktest) -> No
         (
             "Inconclusive",
             summary.percent(analysis.inconclusive / analysis.runs),
-            f"{analysis.inconclusive:,} of the runs",
+            summary.counted(analysis.inconclusive, "run"),
         ),
         ("Replayed", summary.counted(analysis.runs, "run"), summary.schedule(analysis)),
     ):
@@ -136,14 +136,15 @@ def _metric(section: Element, result: Backtest, analysis: AnalysisBacktest, metr
         add(section, "p", f"Dry run. It would fail {failed} as recorded.", "why")
     else:
         caught = summary.smallest_regressions(analysis, metric)
-        add(section, "p", f"Fails {failed} as recorded. Smallest regression caught in 95% of runs: {caught}.", "why")
-    periods = (period for period in analysis.failed_periods if metric.name in period.metrics)
-    draw_timeline(
-        section,
-        f"{metric.name} from {summary.covered(analysis)}",
-        metric.series,
-        [Threshold((), "success", "==", value, False) for value in metric.thresholds if abs(value) <= LARGEST],
-        period=(analysis.start.timestamp(), analysis.end.timestamp()),
-        failed=[(period.start.timestamp(), period.end.timestamp()) for period in periods],
-        excluded=[(start.timestamp(), end.timestamp()) for start, end in result.excluded],
-    )
+        add(section, "p", f"Fails {failed} as recorded. Smallest regression caught in 95% of runs: {caught}", "why")
+    periods = [period for period in analysis.failed_periods if metric.name in period.metrics]
+    for limits in dict.fromkeys(metric.series_thresholds):  # series with other thresholds usually have other units
+        draw_timeline(
+            section,
+            f"{metric.name} from {summary.covered(analysis)}",
+            [series for series, own in zip(metric.series, metric.series_thresholds, strict=True) if own == limits],
+            limits,
+            period=(analysis.start.timestamp(), analysis.end.timestamp()),
+            failed=[(period.start.timestamp(), period.end.timestamp()) for period in periods],
+            excluded=[(start.timestamp(), end.timestamp()) for start, end in result.excluded],
+        )

@@ -17,9 +17,9 @@ from xml.etree.ElementTree import Element
 
 from attrs import define, field, frozen
 
-from bluegreen.reports.chart import PLOT_HEIGHT, ValueAxis, axis_for, draw_background, label_thresholds
+from bluegreen.reports.chart import PLOT_HEIGHT, ValueAxis, axis_for, draw_grid, draw_threshold
 from bluegreen.reports.markup import add
-from bluegreen.reports.series import LARGEST, Threshold
+from bluegreen.reports.series import LARGEST
 
 if TYPE_CHECKING:
     from bluegreen.testing.history.series import TimeSeries
@@ -119,7 +119,7 @@ def draw_timeline(
     parent: Element,
     title: str,
     series: Sequence[TimeSeries],
-    thresholds: Sequence[Threshold],
+    thresholds: Sequence[float],
     *,
     period: Span,
     failed: Iterable[Span],
@@ -138,36 +138,43 @@ def draw_timeline(
     rows = [row for row in rows if row[2] or row is rows[0]]
     lines = lines if len(lines) <= LINES_MAX else [_merged(lines, gaps)]
     numbers = [value for line in lines for extremes in line.extremes.values() for value in extremes]
-    limits = [threshold.value for threshold in thresholds]
+    limits = [value for value in thresholds if abs(value) <= LARGEST]
     axis = axis_for([*numbers, *limits] or [0.0], margin=0.12)
     bottom = PLOT_HEIGHT + len(rows) * _ROW_HEIGHT + 4
     figure = add(parent, "figure", css="timeline")
-    _legend(figure, lines)
+    _legend(figure, lines, limits)
     svg = add(add(figure, "div", css="plot"), "svg", css="chart", width="100%", height=bottom + 22, role="img")
     add(svg, "title", title)
-    draw_background(svg, axis, (), nonnegative=min(numbers, default=0) >= 0)
+    draw_grid(svg, axis, nonnegative=min(numbers, default=0) >= 0)
     # This element stretches its columns to the width of the screen.
     plot = add(svg, "svg", height=bottom, viewBox=f"0 0 {COLUMNS} {bottom}", preserveAspectRatio="none")
     for index, (label, css, columns) in enumerate(rows):
         top = PLOT_HEIGHT + index * _ROW_HEIGHT + 4
         add(svg, "text", label, x=-8, y=top + 9, text_anchor="end")
-        add(plot, "path", css=f"row {css}", d=_blocks(columns, top, 10))
+        _path(plot, f"row {css}", _blocks(columns, top, 10))
         if css != "gap":
-            add(plot, "path", css=f"band {css}", d=_blocks(columns, 0, PLOT_HEIGHT))
+            _path(plot, f"band {css}", _blocks(columns, 0, PLOT_HEIGHT))
     for index, line in enumerate(lines):
-        add(plot, "path", css=f"series s{index}", d="".join(_strokes(line, axis)))
+        _path(plot, f"series s{index}", "".join(_strokes(line, axis)))
     for limit in limits:
-        add(svg, "line", css="threshold", x1=0, x2="100%", y1=axis.y(limit), y2=axis.y(limit))
-    label_thresholds(svg, axis, thresholds)
+        draw_threshold(svg, axis, limit)
     _time_labels(svg, time_axis, bottom)
 
 
-def _legend(figure: Element, lines: Sequence[_Line]) -> None:
+def _path(parent: Element, css: str, commands: str) -> None:
+    add(parent, "path", css=css).set("d", commands)  # `add` would shorten a long attribute
+
+
+def _legend(figure: Element, lines: Sequence[_Line], limits: Sequence[float]) -> None:
+    """Append the legend. It also names the thresholds, because a label in the plot would cover samples."""
+    entries = [(f"series s{index}", line.name) for index, line in enumerate(lines)]
+    if limits:
+        entries.append(("threshold", f"threshold{'s' * (len(limits) > 1)} {', '.join(f'{x:.12g}' for x in limits)}"))
     legend = add(figure, "figcaption")
-    for index, line in enumerate(lines):
-        key = add(add(legend, "span"), "svg", css="key", viewBox="0 0 14 14", aria_hidden="true")
-        add(key, "path", css=f"series s{index}", d="M0 7h14")
-        add(legend[-1], "span", line.name)
+    for css, label in entries:
+        entry = add(legend, "span")
+        _path(add(entry, "svg", css="key", viewBox="0 0 16 16", aria_hidden="true"), css, "M0 8h16")
+        add(entry, "span", label)
 
 
 def _strokes(line: _Line, axis: ValueAxis) -> Iterator[str]:
@@ -199,7 +206,7 @@ def _time_labels(svg: Element, axis: TimeAxis, bottom: int) -> None:
     times = range(math.ceil(axis.start / step) * step, math.floor(axis.end) + 1, step)
     for index, time in enumerate(time for time in times if axis.fraction(time) < 0.96):
         x = f"{100 * axis.fraction(time):.2f}%"
-        pattern = "%m-%d" if time % 86400 == 0 else "%H:%M" if step >= 60 else "%H:%M:%S"
+        pattern = "%b %d" if time % 86400 == 0 else "%H:%M" if step >= 60 else "%H:%M:%S"
         label = datetime.fromtimestamp(time, UTC).strftime(pattern)
         add(svg, "line", css="axis", x1=x, x2=x, y1=bottom, y2=bottom + 4)
         add(svg, "text", label, "minor" * (index % 2), x=x, y=bottom + 17, text_anchor="middle")
