@@ -45,7 +45,7 @@ def _parse_pairs(ctx: click.Context, option: click.Parameter, pairs: Sequence[st
     values = dict[str, str]()
     for pair in pairs:
         name, equals, value = pair.partition("=")
-        if not name or not equals:
+        if not name or not equals or (option.name == "data" and not value):
             raise click.BadParameter(f"expected {option.metavar}, got {pair!r}")
         if name in values:
             raise click.BadParameter(f"{name} is given twice")

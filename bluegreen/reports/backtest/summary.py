@@ -26,7 +26,10 @@ def checks_of(result: Backtest, max_false_rollbacks: float | None, min_detection
     """Compare each analysis with the limits that are not None. A rate that could not be measured never passes."""
     checks = list[LimitCheck]()
     if max_false_rollbacks is not None:
-        checks += (_check_rollbacks(analysis, max_false_rollbacks) for analysis in result.analyses)
+        if all(metric.dry_run for analysis in result.analyses for metric in analysis.metrics):
+            checks.append(LimitCheck(False, "there is no false rollback rate, because only dry runs were replayed"))
+        else:
+            checks += (_check_rollbacks(analysis, max_false_rollbacks) for analysis in result.analyses)
     if min_detection is not None:
         for entries in zip(*(analysis.injected for analysis in result.analyses), strict=True):
             pairs = zip(result.analyses, entries, strict=True)

@@ -132,7 +132,7 @@ def draw_timeline(
     rows = [
         ("failed runs", "failed", time_axis.columns(failed)),
         ("excluded", "excluded", time_axis.columns(excluded)),
-        ("no data", "gap", gaps),
+        ("gaps", "gap", gaps),
         ("no number", "gap", set[int]().union(*(line.not_numbers for line in lines))),
     ]
     rows = [row for row in rows if row[2] or row is rows[0]]
