@@ -6,6 +6,7 @@ import sys
 
 from benchmarks import (
     analysis,
+    backtest,
     cluster,
     commands,
     conditions,
@@ -23,6 +24,7 @@ from benchmarks import (
 ALL = {
     "releases": releases.main,
     "analysis": analysis.main,
+    "backtest": backtest.main,
     "cluster": cluster.main,
     "commands": commands.main,
     "conditions": conditions.main,

@@ -142,9 +142,7 @@ class MetricReplay:
             tally.consecutive_error = tally.consecutive_error + 1 if end == begin + 1 else 1
         if self._cusum is not None:
             scores = stretch.scores
-            if scores.failure(begin, tally.score) == end:
-                tally.score = self._cusum.limit
-            elif tally.count < self._wanted:
+            if tally.count < self._wanted or scores.failure(begin, tally.score) == end:
                 tally.score = scores.at(begin, end, tally.score)
             tally.weighted_requests += scores.weighted_requests[end] - scores.weighted_requests[begin]
             tally.squared_weights += scores.squared_weights[end] - scores.squared_weights[begin]

@@ -41,7 +41,7 @@ class Regression:
         return value + self.amount if self.operator == "+" else value - self.amount
 
     def row_function(self, recording: Recording) -> Callable[[Row], Row]:
-        """Return a function that applies the regression to a row with data. It does not change its argument."""
+        """Return a function that applies the regression to a row. It does not change its argument."""
         if not self.field and recording.metric.sequential_test is not None:
             return lambda row: self._with_error_rate(recording, row)
         indexes = recording.fields[self.field]

@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 from bisect import bisect_right
 from collections.abc import Hashable
-from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Final
 
@@ -19,7 +18,7 @@ from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.testing.backtest.injection import Regression
 from bluegreen.testing.backtest.recording import Recording, Row
-from bluegreen.testing.backtest.signatures import NoSignature, signature_function
+from bluegreen.testing.backtest.signatures import NoSignature, is_monotonic, signature_function
 
 # What a measurement adds to the counters of a `MetricResult`, as bits.
 COUNTED: Final = 1
@@ -49,6 +48,35 @@ class Judge:
         self._cache: dict[Hashable, tuple[int, bool]] = {}
         self._counter = evolve(metric, success_condition="", failure_condition="") if metric.sequential_test else None
         self._has_conditions = bool(metric.success_condition or metric.failure_condition)
+        is_plain = len(recording.series) == 1 and not recording.both and metric.sequential_test is None
+        self.values = recording.values_at_changes() if is_plain and self._signature and is_monotonic(metric) else None
+        """The only value of each sample, if `judge_value` can be used."""
+        self._ranges: dict[Hashable, tuple[float, float, int]] = {}
+        self._lows = list[float]()
+        self._sorted_ranges = list[tuple[float, float, int]]()
+
+    def judge_value(self, value: float) -> int:
+        """Return the bits of a measurement with one value. Most values lie between two with the same signature."""
+        if index := bisect_right(self._lows, value):
+            _, high, bits = self._sorted_ranges[index - 1]
+            if value <= high:
+                return bits
+        bits = self([value], [value])[0]
+        if (key := self._key([value], self.recording.result([value])) if math.isfinite(value) else None) is not None:
+            low, high, _ = self._ranges.get(key, (value, value, bits))
+            self._ranges[key] = (min(low, value), max(high, value), bits)
+            self._sorted_ranges = sorted(self._ranges.values())
+            self._lows = [entry[0] for entry in self._sorted_ranges]
+        return bits
+
+    def _key(self, row: Row, value: JSON) -> Hashable:
+        """Return the cache key of a finite result, or None if it has no signature."""
+        if self._signature is None:
+            return None
+        try:
+            return None in row and tuple([item is None for item in row]), self._signature(value)
+        except NoSignature:
+            return None
 
     def __call__(self, row: Row, active: Row) -> tuple[int, JSON]:
         """Return a measurement's bits, and its `Counts` or the values of both revisions if the metric needs them.
@@ -68,10 +96,7 @@ class Judge:
             counts = judged.counts
             if counts is not None and not self._has_conditions:
                 return _bits(judged), counts
-        key: Hashable = None
-        if is_finite and self._signature is not None and (self._counter is None or counts is not None):
-            with suppress(NoSignature):
-                key = (None in row and tuple([item is None for item in row]), self._signature(value))
+        key = self._key(row, value) if is_finite and (self._counter is None or counts is not None) else None
         bits, is_value = self._cached(key or repr((row, active)), row, active)
         if recording.metric.comparison is not None and is_value:
             sides = (numbers(value["preview"]), numbers(value["active"]))
@@ -105,21 +130,27 @@ class Verdicts:
     def __init__(self, judge_row: Judge, regression: Regression | None) -> None:
         self.recording = judge_row.recording
         self._judge = judge_row
+        self._regression = regression
         self._changed = regression.row_function(self.recording) if regression else None
         self._bits = bytearray(len(self.recording.changes))  # a judged sample always has a bit set
         self._details: dict[int, JSON] = {}
 
     def at(self, times: range) -> tuple[bytes, list[JSON]]:
-        """Return the bits of the measurements at these times, and their details if any sample has details."""
+        """Return the bits of the measurements at these times, and the details that `Judge` gives for each."""
         changes = self.recording.changes
         bits = self._bits
+        values = self._judge.values
         indexes = [bisect_right(changes, time) - 1 for time in times]
         for index in indexes:
-            if not bits[index]:
-                recorded = self.recording.row(changes[index])
-                bits[index], details = self._judge(self._changed(recorded) if self._changed else recorded, recorded)
-                if details is not None:
-                    self._details[index] = details
+            if bits[index]:
+                continue
+            if values is not None and (value := values[index]) is not None:
+                bits[index] = self._judge.judge_value(self._regression.changed(value) if self._regression else value)
+                continue
+            recorded = self.recording.row(changes[index])
+            bits[index], details = self._judge(self._changed(recorded) if self._changed else recorded, recorded)
+            if details is not None:
+                self._details[index] = details
         return bytes([bits[index] for index in indexes]), list(map(self._details.get, indexes))
 
 

@@ -62,7 +62,9 @@ class Recording:
         for column in self._columns:
             changes.update(column.times, column.expiries())
         self.changes = sorted(changes)
-        self.result([1.0] * len(self.series))
+        self._needs_shaping = False
+        example = self.result([1.0] * len(self.series))
+        self._needs_shaping = self._is_file and as_result(self._shape, example) != example
 
     def _is_list(self, name: str, history: MetricHistory) -> bool:
         if len(self.fields[name]) > 1:
@@ -84,6 +86,10 @@ class Recording:
             row.append(column.values[index] if index >= 0 and time - column.times[index] <= column.lifetime else None)
         return row
 
+    def values_at_changes(self) -> Row:
+        """Return the value of the first series at each of `changes`."""
+        return [self.row(time)[0] for time in self.changes]
+
     def has_data(self, row: Row) -> bool:
         """Return False if a row is no data: it is empty, or a file has a gap in a column that the verdict needs."""
         if None not in row:
@@ -100,7 +106,7 @@ class Recording:
             present = [row[index] for index in indexes if row[index] is not None]
             values[name] = present if name in self._lists or not present else present[0]
         value = values.get("", values)
-        return as_result(self._shape, value) if self._is_file else value
+        return as_result(self._shape, value) if self._needs_shaping else value
 
     def empty_result(self) -> JSON:
         """Return the value that the metric's provider gives for no data."""

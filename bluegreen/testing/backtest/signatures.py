@@ -56,6 +56,24 @@ def signature_function(metric: Metric) -> Callable[[JSON], Hashable] | None:
     return signature
 
 
+def is_monotonic(metric: Metric) -> bool:
+    """Return True if each comparison in the conditions changes at only one value of a result with a single number.
+
+    Two such results with the same signature then share it with all values between them.
+    """
+    for node in (node for condition in _conditions(metric) for node in walk(condition)):
+        varying = [_varies(child) for child in node.args]
+        if node.op in ("&&", "||", "?:", "loop") or not any(varying):
+            continue
+        if sum(varying) > 1 or (node.op, node.value) == ("call", "abs") or (node.op in ("/", "index") and varying[1]):
+            return False
+    return True
+
+
+def _varies(node: Node) -> bool:
+    return node.op == "name" or ((node.op, node.value) != ("call", "size") and any(map(_varies, node.args)))
+
+
 def thresholds(metric: Metric, result_of: Callable[[float, float], JSON]) -> tuple[float, ...]:
     """Return the values of one field at which a comparison in the metric's conditions changes.
 

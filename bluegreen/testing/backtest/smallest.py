@@ -22,7 +22,7 @@ FAILING: Final = (AnalysisPhase.FAILED, AnalysisPhase.ERROR)
 """The verdicts that roll a release back."""
 _PER_DECADE: Final = 90
 """The number of sizes with two significant digits in each power of ten. Size number 0 is 1.0, and number 1 is 1.1."""
-_SAMPLE_MAX: Final = 100
+_SAMPLE_MAX: Final = 300
 _REPORT_EVERY: Final = 2000
 
 
@@ -86,9 +86,9 @@ class _Search:
     def smallest(self, starts: Sequence[int]) -> int | None:
         """Return the number of the smallest regression that fails 95% of these runs, or None if none does."""
         scale = self._scale
-        size = min(max(len(starts) // (100 * self._judge.recording.metric.wanted), 3), _SAMPLE_MAX)
+        size = min(max(len(starts) // (40 * self._judge.recording.metric.wanted), 3), _SAMPLE_MAX)
         sample = starts[len(starts) // size // 2 :: len(starts) // size + 1]
-        guess = self._narrow(sample, len(sample) // 6, scale.high, scale.high - scale.low)
+        guess = self._narrow(sample, len(sample) // 10, scale.high, scale.high - scale.low)
         return self._narrow(starts, len(starts) // 20, scale.high if guess is None else max(guess - 1, scale.low), 2)
 
     def _narrow(self, starts: Sequence[int], allowed: int, trial: int, stride: int) -> int | None:

@@ -18,6 +18,8 @@ from bluegreen.core.spec import JSON, Metric
 from bluegreen.testing.backtest import judging
 
 _TABLES: Final = [bytes(byte >> bit & 1 for byte in range(256)) for bit in range(8)]
+_ROUNDING: Final = 1e-7
+"""The relative error that a score computed from running totals may have."""
 
 
 class Streaks:
@@ -56,7 +58,8 @@ class Scores:
     """
 
     def __init__(self, cusum: Cusum, counts: Sequence[Counts | None]) -> None:
-        self._limit = cusum.limit
+        self._limit = cusum.limit * (1 - _ROUNDING)
+        self._steps = list[float]()
         self._sums = [0.0]
         self.weighted_requests = [0.0]
         self.squared_weights = [0.0]
@@ -65,6 +68,7 @@ class Scores:
             requests = entry.requests if entry else 0.0
             weight = cusum.cap / requests if requests > cusum.cap else 1.0
             step = weight * (errors * cusum.per_error + (requests - errors) * cusum.per_success)
+            self._steps.append(step)
             self._sums.append(self._sums[-1] + step)
             self.weighted_requests.append(self.weighted_requests[-1] + weight * requests)
             self.squared_weights.append(self.squared_weights[-1] + weight * weight * requests)
@@ -88,7 +92,7 @@ class Scores:
         return failures
 
     def failure(self, begin: int, before: float) -> int:
-        """Return the first position at which a run fails that had the score `before` at `begin`."""
+        """Return the first position at which a run may fail that had the score `before` at `begin`."""
         end = self._failures[begin]
         if before:
             base = self._sums[begin] - before
@@ -100,8 +104,17 @@ class Scores:
         return end
 
     def at(self, begin: int, end: int, before: float) -> float:
-        """Return the run's score at `end`."""
-        return self._sums[end] - min(self._sums[begin] - before, *self._sums[begin + 1 : end + 1])
+        """Return the run's score at `end`, rounded as in the engine unless it is clearly above the limit.
+
+        Rounding matters, because three busy measurements at exactly the unacceptable rate add up to the limit.
+        """
+        estimate = self._sums[end] - min(self._sums[begin] - before, min(self._sums[begin : end + 1]))
+        if estimate > self._limit * (1 + 2 * _ROUNDING):
+            return estimate
+        score = before
+        for step in self._steps[begin:end]:
+            score = max(0.0, score + step)
+        return score
 
 
 class Stretch:
