@@ -66,6 +66,7 @@ nav:
       - tutorials/controller.md
       - tutorials/automatic-rollback.md
       - tutorials/policy-test.md
+      - tutorials/tune-a-policy.md
   - How-to:
       - Release:
           - how-to/release-from-ci.md
@@ -99,6 +100,8 @@ nav:
           - reference/exit-codes.md
           - reference/reports.md
           - reference/verify.md
+          - reference/backtest.md
+          - reference/csv-files.md
       - Python API:
           - reference/api/README.md
           - reference/api/engine.md
@@ -108,6 +111,7 @@ nav:
           - reference/api/adapters.md
           - reference/api/controller.md
           - reference/api/testing.md
+          - reference/api/backtest.md
           - reference/api/errors.md
           - reference/api/low-level.md
       - Manifests:

@@ -1,7 +1,7 @@
 """Renders the outcome of a release as JUnit XML, Markdown or HTML.
 
 `content` is the input. `outline` selects what a report shows, and `junit`, `markdown` and `html` render that outline.
-A renderer is imported only when its format is requested.
+A renderer is imported only when its format is requested. `backtest` renders the result of a backtest.
 """
 
 from __future__ import annotations

@@ -69,7 +69,7 @@ def _parse_pairs(ctx: click.Context, option: click.Parameter, pairs: Sequence[st
     "--inject",
     metavar="NAME=CHANGE",
     multiple=True,
-    help="Regression to detect, such as 'latency=*1.2' or errors=+0.05. Can be repeated; each is tested separately.",
+    help="Regression to detect, such as `latency=*1.2` or `errors=+0.05`. Can be repeated.",
 )
 @click.option(
     "--arg",
@@ -117,11 +117,11 @@ async def backtest(
     (--data). The share of runs that fail is the false rollback rate. The command never runs a Job, a command or a load
     generator, and names the metrics that it leaves out. See docs/reference/backtest.md.
 
-    Example: bluegreen backtest -f shop.yaml --last 14d --report backtest.html
+    With Prometheus: `bluegreen backtest -f policy.yaml --last 14d --report backtest.html`
 
-    Example with a file: bluegreen backtest -f shop.yaml --data latency=latency.csv --inject 'latency=*1.2'
+    In CI: `bluegreen backtest --max-false-rollbacks 2% -f policy.yaml --last 14d`
 
-    Example for CI: bluegreen backtest --max-false-rollbacks 2% -f shop.yaml --last 14d
+    Example: bluegreen backtest -f policy.yaml --data latency=latency.csv --inject 'latency=*1.2'
     """
     from bluegreen.reports.backtest import page
     from bluegreen.testing.backtest import backtest as replay
