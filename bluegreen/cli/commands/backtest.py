@@ -145,7 +145,7 @@ async def backtest(
             page.write(result, report, checks)
         except OSError as error:
             raise BluegreenError(f"cannot write {report}: {error.strerror or error}") from error
-        screen.echo(f"Wrote {report}")
+        screen.echo(f"Wrote {cleaned(report)}")
     return Exit.OK if all(check.passed for check in checks) else Exit.DEGRADED
 
 
