@@ -185,10 +185,46 @@ RULES: Final = (
         "add a condition that uses `result`",
     ),
     Rule(
+        "ignored-condition",
+        "the conditions of a `job` metric",
+        "the condition treats the Job's `result` as a single value, so it is ignored",
+        "remove the condition, or use a field such as `result.exitCode`",
+    ),
+    Rule(
         "hardly-fails",
         "`failureLimit` and `count`",
         "failureLimit is not less than count, so a single successful measurement passes the metric",
         "lower failureLimit",
+    ),
+    Rule(
+        "ratio-above-one",
+        "conditions, and queries that divide some requests by all requests",
+        "the measured value is a ratio from 0 to 1, but the condition compares it with a number above 1",
+        "write a fraction: 0.05 means 5%",
+    ),
+    Rule(
+        "median-only",
+        "a metric that has a `comparison` and no condition",
+        "the metric compares only medians, so a build that fails badly in a minority of the measurements passes",
+        "add a condition with an absolute limit on result.preview, or use a sequentialTest for errors",
+    ),
+    Rule(
+        "same-data",
+        "the query of a metric that has a `comparison`",
+        "both revisions get the same data, so the comparison always passes",
+        "select the revision in the query with {{{{revision}}}}",
+    ),
+    Rule(
+        "overlapping-windows",
+        "the Prometheus queries of a sequential test, and the metric's `interval`",
+        "a query's range is longer than the interval, or it has no range, so requests are counted more than once",
+        "use increase() with a range that equals the interval",
+    ),
+    Rule(
+        "rate-for-count",
+        "the Prometheus queries or `scrape` series of a sequential test",
+        "the query gives a rate per second, but the sequential test needs a number of requests",
+        "use increase() instead of rate()",
     ),
     Rule(
         "all-dry-run",
@@ -213,6 +249,12 @@ RULES: Final = (
         "the conditions of a dry-run metric, and the result type of its query",
         "the query returns a list, but the condition expects a single value",
         "write result[0] instead of result",
+    ),
+    Rule(
+        "needs-plugin-form",
+        "`queries` of the `prometheus` provider",
+        "Argo's CRDs do not have this field, so a cluster with those CRDs rejects or drops it",
+        "write the provider under plugin, as bluegreen/prometheus",
     ),
     Rule(
         "needs-program",

@@ -18,11 +18,17 @@ from celpy.celtypes import BoolType, DoubleType, IntType, ListType, MapType, Str
 
 from bluegreen.core.conditions.functions import CelDuration, compile_pattern, parse_duration
 from bluegreen.core.conditions.tokens import INT_MAX
-from bluegreen.core.json_values import VALUE_MAX, brief, encoded
+from bluegreen.core.json_values import brief, encoded
+from bluegreen.core.repeats import map_repeats
 from bluegreen.core.spec import JSON
 
 WORK_MAX: Final = 30_000
 """Maximum steps in one evaluation. A step is one node evaluated, one element compared or 16 characters searched."""
+LARGE_WORK_MAX: Final = 600_000
+"""Maximum steps in one evaluation on a large result, which gets `_STEPS_PER_ITEM` for each of its items."""
+_STEPS_PER_ITEM: Final = 8
+_CONCATENATION_MAX: Final = 256 * 1024
+"""Maximum length of a string or list that is built with `+`."""
 
 Value = Any
 _NUMBER = re.compile(r"[+-]?(?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?:[eE][+-]?[0-9]+)?", re.ASCII)
@@ -54,8 +60,24 @@ class Budget:
             )
 
 
+def budget_for(result: JSON) -> Budget:
+    """Return the budget for one evaluation. It lets a condition examine each item of a large result."""
+    return Budget(max(WORK_MAX, min(_STEPS_PER_ITEM * _items(result), LARGE_WORK_MAX)))
+
+
+def _items(value: JSON) -> int:
+    if isinstance(value, list | dict):
+        return sum(map(_items, value.values() if isinstance(value, dict) else value))
+    return 1 + len(value) // 16 if isinstance(value, str) else 1
+
+
 def to_cel_value(value: JSON) -> Value:
     """Convert a JSON value to a cel-python value. An integer beyond 64 bits becomes a double, as in CEL."""
+    return _converted(value, {})
+
+
+def _converted(value: JSON, strings: dict[str, Value]) -> Value:
+    """Convert a value. `strings` has the strings converted so far, because labels repeat them for each sample."""
     match value:
         case bool():
             return BoolType(value)
@@ -69,11 +91,11 @@ def to_cel_value(value: JSON) -> Value:
         case float():
             return DoubleType(value)
         case str():
-            return StringType(value)
+            return strings.get(value) or strings.setdefault(value, StringType(value))
         case list() | tuple():
-            return ListType([to_cel_value(element) for element in value])
+            return ListType(map_repeats(lambda element: _converted(element, strings), value))
         case Mapping():
-            return MapType({StringType(key): to_cel_value(element) for key, element in value.items()})
+            return MapType({_converted(key, strings): _converted(element, strings) for key, element in value.items()})
         case _:
             return None
 
@@ -240,8 +262,8 @@ def concatenate(budget: Budget, left: Value, right: Value) -> Value:
 
 
 def _charge_concatenation(budget: Budget, length: int, items_per_step: int) -> None:
-    if length > VALUE_MAX:
-        raise EvaluationError(f"the result of + has length {length}, but the maximum is {VALUE_MAX}")
+    if length > _CONCATENATION_MAX:
+        raise EvaluationError(f"the result of + has length {length}, but the maximum is {_CONCATENATION_MAX}")
     budget.spend(1 + length // items_per_step)
 
 

@@ -20,7 +20,12 @@ _LOOK_BACK: Final = {"interval": "How far back to read. Default: 5m."}
 PROVIDER_TYPES: Final = {
     "prometheus": options_of(
         "Runs a PromQL query.",
-        {"query": "The PromQL expression.", "rangeQuery": "Makes it a range query, as {start, end, step}.", **_SERVER},
+        {
+            "query": "The PromQL expression.",
+            "queries": "Several PromQL expressions by name, instead of query. On Argo's CRDs, use the plugin form.",
+            "rangeQuery": "Makes it a range query, as {start, end, step}.",
+            **_SERVER,
+        },
     ),
     "web": options_of(
         "Calls an HTTP endpoint.",
@@ -38,7 +43,7 @@ PROVIDER_TYPES: Final = {
         "Reads the metrics pages of a revision's replicas twice, and computes values from them.",
         {
             "revision": "The ID of the revision to scrape.",
-            "series": "The values to compute, by name. Each is {rate}, {gauge} or {quantile, of}.",
+            "series": "The values to compute, by name. Each is {rate}, {increase}, {gauge} or {quantile, of}.",
             "interval": "The time between the two readings. Default: 5s.",
             "path": "The path of the metrics page. Default: /metrics.",
             "port": "The port of the metrics page. Default: the replica's port.",
