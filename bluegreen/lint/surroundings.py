@@ -77,25 +77,29 @@ class ObjectIndex:
     def __init__(self, objects: Iterable[JSON], kinds: Container[str]) -> None:
         self._objects = [obj for obj in objects if isinstance(obj, dict | Mapping) and obj.get("kind") in kinds]
         self._by_word: dict[str, set[int]] = {}
+        self._without_namespace: set[int] = set()
         for index, obj in enumerate(self._objects):
+            if not Part(obj).at("metadata", "namespace").text:
+                self._without_namespace.add(index)
             for word in _words(obj):
                 self._by_word.setdefault(word, set()).add(index)
 
     def around(self, rollout: Rollout) -> list[JSON]:
         """Return the indexed objects that mention the rollout, its Services, routers, workload or images by name.
 
-        The objects keep their original order.
+        An object in another namespace must also mention the rollout's namespace. The objects keep their order.
         """
         strategy = rollout.strategy
         reference = rollout.workload_ref
         names = {rollout.name, strategy.active_service, strategy.preview_service, reference.name if reference else ""}
         names.update(_words([router.options for router in rollout.policy.routers]))
-        context = Surroundings(rollout, self._mentioning(names))
+        context = Surroundings(rollout, self._mentioning(names, rollout.namespace))
         images = (container.at("image").text.rpartition("/")[2].partition(":")[0] for container in context.containers())
-        return self._mentioning(names.union(images))
+        return self._mentioning(names.union(images), rollout.namespace)
 
-    def _mentioning(self, names: Iterable[str]) -> list[JSON]:
-        indexes = {index for word in names for index in self._by_word.get(word, ())}
+    def _mentioning(self, names: Iterable[str], namespace: str) -> list[JSON]:
+        scopes = self._without_namespace, self._by_word.get(namespace, set())
+        indexes = {index for word in names for scope in scopes for index in scope & self._by_word.get(word, set())}
         return [self._objects[index] for index in sorted(indexes)]
 
 

@@ -287,6 +287,12 @@ RULES: Final = (
         "remove one of the two keys",
     ),
     Rule(
+        "merge-order",
+        "YAML merge keys",
+        "a field comes before a merge key that also sets it, so kubectl uses another value than bluegreen",
+        "write << once, as the first key of its mapping",
+    ),
+    Rule(
         "selects-role",
         "the Services' selectors, `activeMetadata` and `previewMetadata`",
         "the Service selects a label that pods get only after it routes to them, so the Service briefly has no "

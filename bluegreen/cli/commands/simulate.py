@@ -114,7 +114,7 @@ async def simulate(
 
 def _rollout(common: CommonOptions, files: Sequence[str], name: str | None) -> Rollout:
     """Return the rollout named `name`, or the only rollout in the files. Raises `CommandError` or `ManifestError`."""
-    rollouts = read_for_simulation(common, files)
+    rollouts = read_for_simulation(common, files, name)
     matches = [rollout for rollout in rollouts if name in (None, rollout.name)]
     if len(matches) == 1:
         return matches[0]
