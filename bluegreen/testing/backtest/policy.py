@@ -106,7 +106,7 @@ def _reloaded(loaded: Loaded, rollout: Rollout, literals: Mapping[str, Mapping[s
     for obj in loaded.objects:
         metadata = obj.get("metadata")
         if obj.get("kind") == "RolloutPolicy":
-            target = (obj.get("spec", {}).get("rolloutRef") or obj.get("rolloutRef") or {}).get("name")
+            target = (obj["spec"].get("rolloutRef") or {}).get("name")
             place = (target, metadata.get("namespace") or rollout.namespace)
             if target and place != (rollout.name, rollout.namespace):
                 continue

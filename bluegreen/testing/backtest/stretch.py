@@ -108,7 +108,8 @@ class Scores:
 
         Rounding matters, because three busy measurements at exactly the unacceptable rate add up to the limit.
         """
-        estimate = self._sums[end] - min(self._sums[begin] - before, min(self._sums[begin : end + 1]))
+        lowest = min(self._sums[begin : end + 1])
+        estimate = self._sums[end] - min(self._sums[begin] - before, lowest)
         if estimate > self._limit * (1 + 2 * _ROUNDING):
             return estimate
         score = before

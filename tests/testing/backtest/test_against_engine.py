@@ -164,12 +164,27 @@ def check(seed, runs):
 
 
 def test_each_run_ends_with_the_engines_verdict_at_the_engines_time():
-    phases = sum((check(seed, 4) for seed in range(50)), Counter())
+    phases = sum((check(seed, 4) for seed in range(30)), Counter())
 
     assert len(phases) == 4, "the cases must reach every verdict"
 
 
+@pytest.mark.parametrize("requests", [100.0, 400.0, 700.0, 1000.0, 6000.0])
+def test_a_score_that_reaches_its_limit_exactly_is_rounded_as_in_the_engine(requests):
+    times = range(START, START + 900, 30)
+    test = SequentialTest(0.01, 0.05)
+    metric = Metric("m0", "prometheus", {}, count=9, interval_seconds=30, sequential_test=test)
+    columns = {"errors": [dict.fromkeys(times, requests / 20)], "requests": [dict.fromkeys(times, requests)]}
+    case = Case(metric, columns, 30)
+    replay = AnalysisReplay("post", [recording_of(case)], None, None, [])
+
+    endings = replay.endings("m0", None, ProgressReporter(None, 1))
+
+    delays = {(time - start) / 1e6 for start, time in zip(replay.starts, endings.times, strict=True)}
+    assert delays == {engine_run({"m0": case}, START, 0)[1] - START}
+
+
 @pytest.mark.search
 def test_each_run_ends_as_in_the_engine_for_many_more_policies():
-    for seed in range(50, 400):
+    for seed in range(30, 400):
         check(seed, 6)
