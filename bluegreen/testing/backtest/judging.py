@@ -8,9 +8,7 @@ from collections.abc import Hashable
 from datetime import UTC, datetime
 from typing import Final
 
-from attrs import evolve
-
-from bluegreen.core.analysis.counts import Counts
+from bluegreen.core.analysis.counts import Counts, counts_of
 from bluegreen.core.analysis.measurement import Judged, join_outcomes, judge, numbers
 from bluegreen.core.json_values import encoded
 from bluegreen.core.runs import AnalysisPhase, ResultKind
@@ -46,8 +44,6 @@ class Judge:
         metric = recording.metric
         self._signature = signature_function(metric)
         self._cache: dict[Hashable, tuple[int, bool]] = {}
-        self._counter = evolve(metric, success_condition="", failure_condition="") if metric.sequential_test else None
-        self._has_conditions = bool(metric.success_condition or metric.failure_condition)
         is_plain = len(recording.series) == 1 and not recording.both and metric.sequential_test is None
         self.values = recording.values_at_changes() if is_plain and self._signature and is_monotonic(metric) else None
         """The only value of each sample, if `judge_value` can be used."""
@@ -90,13 +86,11 @@ class Judge:
         if recording.both:
             value = {"preview": value, "active": recording.result(active)}
         is_finite = math.isfinite(sum(filter(None, row)) + sum(filter(None, active)))
-        counts: Counts | None = None
-        if self._counter is not None:
-            judged = judge(self._counter, Outcome(_KEY, EPOCH, EPOCH, value if is_finite else encoded(value)))
-            counts = judged.counts
-            if counts is not None and not self._has_conditions:
-                return _bits(judged), counts
-        key = self._key(row, value) if is_finite and (self._counter is None or counts is not None) else None
+        key = self._key(row, value) if is_finite else None
+        counts = None
+        if recording.metric.sequential_test is not None:
+            counts = _counts(value)
+            key = key if counts else None
         bits, is_value = self._cached(key or repr((row, active)), row, active)
         if recording.metric.comparison is not None and is_value:
             sides = (numbers(value["preview"]), numbers(value["active"]))
@@ -152,6 +146,15 @@ class Verdicts:
             if details is not None:
                 self._details[index] = details
         return bytes([bits[index] for index in indexes]), list(map(self._details.get, indexes))
+
+
+def _counts(value: JSON) -> Counts | None:
+    """Return what `judge` gives as `Judged.counts`, unless the conditions end in an error."""
+    try:
+        counts = counts_of(value)
+    except ValueError:
+        return None
+    return counts if counts.requests else None
 
 
 def _bits(judged: Judged) -> int:

@@ -3,7 +3,7 @@
 A condition depends on the numbers in a result only through its comparisons. The signature of a result records, for
 each comparison, whether its left side is less than, equal to or greater than its right side. Two finite results with
 the same series and the same signature get the same verdict. A signature never decides a verdict itself: it is a cache
-key, and costs a hundredth of an evaluation. Conditions with `filter`, `map` or text functions have no signatures.
+key, and costs a hundredth of an evaluation. Conditions that use `in`, `%` or text functions on the result have none.
 """
 
 from __future__ import annotations
@@ -23,7 +23,14 @@ from bluegreen.core.spec import JSON, Metric
 _Scope: TypeAlias = Mapping[str, JSON]
 _Function: TypeAlias = Callable[[_Scope], Any]
 
-_COMPARISONS: Final = frozenset({"<", "<=", ">", ">=", "==", "!="})
+_COMPARISONS: Final[Mapping[str, Callable[[JSON, JSON], bool]]] = {
+    "<": operator.lt,
+    "<=": operator.le,
+    ">": operator.gt,
+    ">=": operator.ge,
+    "==": operator.eq,
+    "!=": operator.ne,
+}
 _QUANTIFIERS: Final = frozenset({"all", "exists", "exists_one"})
 _UNDEFINED: Final = (ArithmeticError, LookupError, TypeError, ValueError)
 """The exceptions of an operand that the real evaluator cannot evaluate either."""
@@ -63,15 +70,18 @@ def is_monotonic(metric: Metric) -> bool:
     """
     for node in (node for condition in _conditions(metric) for node in walk(condition)):
         varying = [_varies(child) for child in node.args]
-        if node.op in ("&&", "||", "?:", "loop") or not any(varying):
+        if node.op in ("&&", "||") or (node.op == "loop" and node.value in _QUANTIFIERS) or not any(varying):
             continue
+        if node.op in ("loop", "?:"):
+            return False
         if sum(varying) > 1 or (node.op, node.value) == ("call", "abs") or (node.op in ("/", "index") and varying[1]):
             return False
     return True
 
 
 def _varies(node: Node) -> bool:
-    return node.op == "name" or ((node.op, node.value) != ("call", "size") and any(map(_varies, node.args)))
+    is_length = (node.op, node.value) == ("call", "size") and node.args[0].op == "name"
+    return node.op == "name" or (not is_length and any(map(_varies, node.args)))
 
 
 def thresholds(metric: Metric, result_of: Callable[[float, float], JSON]) -> tuple[float, ...]:
@@ -102,7 +112,7 @@ def _conditions(metric: Metric) -> list[Node]:
 
 
 def _comparisons(node: Node, loops: tuple[Node, ...]) -> Iterator[tuple[Node, tuple[Node, ...]]]:
-    if node.op in _COMPARISONS:
+    if node.op in _COMPARISONS and not any(child.op in ("loop", "?:") for child in walk(node)):
         yield node, loops
     for index, child in enumerate(node.args):
         yield from _comparisons(child, (*loops, node) if node.op == "loop" and index else loops)
@@ -169,8 +179,10 @@ def _loop(items: _Function, variable: str, body: _Function) -> _Function:
 def _operand(node: Node) -> _Function:
     """Compile an operand of a comparison into a function that computes it, in the same order as the real evaluator."""
     value = node.value
-    if node.op == "literal":
+    if node.op == "literal" and not isinstance(value, bool):  # in Python, True equals 1
         return lambda _scope: value
+    if node.op == "?:" or (node.op == "loop" and value in ("filter", "map")):
+        return _selection(node)
     if node.op == "name" and value != "labels":
         return operator.itemgetter(value)
     if node.op == "field" or (node.op == "index" and node.args[1].op == "literal"):
@@ -189,6 +201,33 @@ def _operand(node: Node) -> _Function:
         return result
 
     return call
+
+
+def _selection(node: Node) -> _Function:
+    """Compile `a ? b : c`, `filter` or `map` as an operand."""
+    if node.op == "?:":
+        test = _truth(node.args[0])
+        if_true, if_false = map(_operand, node.args[1:])
+        return lambda scope: if_true(scope) if test(scope) else if_false(scope)
+    items = _operand(node.args[0])
+    name = node.args[1].value
+    if node.value == "map":
+        body = _operand(node.args[2])
+        return lambda scope: [body({**scope, name: item}) for item in items(scope)]
+    keeps = _truth(node.args[2])
+    return lambda scope: [item for item in items(scope) if keeps({**scope, name: item})]
+
+
+def _truth(node: Node) -> _Function:
+    if node.op in _COMPARISONS:
+        holds = _COMPARISONS[node.op]
+        left, right = map(_operand, node.args)
+        return lambda scope: holds(left(scope), right(scope))
+    if node.op not in ("&&", "||"):
+        raise NoSignature
+    combine = all if node.op == "&&" else any
+    parts = [_truth(child) for child in node.args]
+    return lambda scope: combine(part(scope) for part in parts)
 
 
 def _flat(values: tuple[JSON, ...]) -> list[float]:
