@@ -185,6 +185,12 @@ RULES: Final = (
         "add a condition that uses `result`",
     ),
     Rule(
+        "ignored-condition",
+        "the conditions of a `job` metric",
+        "the condition treats the Job's `result` as a single value, so it is ignored",
+        "remove the condition, or use a field such as `result.exitCode`",
+    ),
+    Rule(
         "hardly-fails",
         "`failureLimit` and `count`",
         "failureLimit is not less than count, so a single successful measurement passes the metric",
@@ -216,7 +222,7 @@ RULES: Final = (
     ),
     Rule(
         "rate-for-count",
-        "the Prometheus queries of a sequential test",
+        "the Prometheus queries or `scrape` series of a sequential test",
         "the query gives a rate per second, but the sequential test needs a number of requests",
         "use increase() instead of rate()",
     ),
@@ -243,6 +249,12 @@ RULES: Final = (
         "the conditions of a dry-run metric, and the result type of its query",
         "the query returns a list, but the condition expects a single value",
         "write result[0] instead of result",
+    ),
+    Rule(
+        "needs-plugin-form",
+        "`queries` of the `prometheus` provider",
+        "Argo's CRDs do not have this field, so a cluster with those CRDs rejects or drops it",
+        "write the provider under plugin, as bluegreen/prometheus",
     ),
     Rule(
         "needs-program",
