@@ -88,20 +88,12 @@ def backtest(
     reader = HistoryReader(selected.rollout, args or {}, None, spacing, zone, secrets_dir, progress)
     recordings, left_out, period = _read(reader, analyses, files, length, until)
     replays = [AnalysisReplay(key, metrics, period, spacing, excluded) for key, metrics in recordings.items()]
-    targets = [injection.targets(recordings, left_out) for injection in injections]
-    results = [
-        replay.result([(one.text, by.get(replay.name)) for one, by in zip(injections, targets, strict=True)], progress)
-        for replay in replays
-    ]
-    progress.finish()
-    return Backtest(
-        selected.rollout.name if selected.rollout else "",
-        tuple(results),
-        tuple(left_out),
-        tuple((as_datetime(start), as_datetime(stop)) for start, stop in excluded),
-        tuple(dict.fromkeys(_warnings(replays, results))),
-        tuple(dict.fromkeys([*reader.notes, *_notes(replays)])),
-    )
+    results = _results(replays, [(entry.text, entry.targets(recordings, left_out)) for entry in injections], progress)
+    rollout = selected.rollout.name if selected.rollout else ""
+    periods = tuple((as_datetime(start), as_datetime(stop)) for start, stop in excluded)
+    notes = tuple(dict.fromkeys([*reader.notes, *_notes(replays)]))
+    warnings = tuple(dict.fromkeys(_warnings(replays, results)))
+    return Backtest(rollout, results, tuple(left_out), periods, warnings, notes)
 
 
 @frozen
@@ -211,6 +203,20 @@ def _read(
     for place in (place for place in metrics if place in recordings):
         by_analysis.setdefault(place[0], []).append(recordings[place])
     return by_analysis, left_out, period
+
+
+def _results(
+    replays: Sequence[AnalysisReplay],
+    injections: Sequence[tuple[str, Mapping[str, tuple[str, Regression]]]],
+    progress: ProgressReporter,
+) -> tuple[AnalysisBacktest, ...]:
+    """Replay all analyses. Each injection has its text, and its metric and regression by analysis."""
+    results = tuple(
+        replay.result([(text, targets.get(replay.name)) for text, targets in injections], progress)
+        for replay in replays
+    )
+    progress.finish()
+    return results
 
 
 def _warnings(replays: Sequence[AnalysisReplay], results: Sequence[AnalysisBacktest]) -> Iterator[str]:

@@ -91,7 +91,7 @@ class Judge:
         if recording.metric.sequential_test is not None:
             counts = _counts(value)
             key = key if counts else None
-        bits, is_value = self._cached(key or repr((row, active)), row, active)
+        bits, is_value = self._cached(repr((row, active)) if key is None else key, row, active)
         if recording.metric.comparison is not None and is_value:
             sides = (numbers(value["preview"]), numbers(value["active"]))
             return bits, None if None in sides else sides

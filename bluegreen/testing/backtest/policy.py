@@ -104,7 +104,7 @@ def _reloaded(loaded: Loaded, rollout: Rollout, literals: Mapping[str, Mapping[s
     """Load the rollout again, as if its manifest passed these argument values to each analysis."""
     objects = list[Mapping[str, JSON]]()
     for obj in loaded.objects:
-        metadata = obj.get("metadata")
+        metadata: JSON = obj.get("metadata")
         if obj.get("kind") == "RolloutPolicy":
             target = (obj["spec"].get("rolloutRef") or {}).get("name")
             place = (target, metadata.get("namespace") or rollout.namespace)

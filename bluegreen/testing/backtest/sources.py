@@ -145,13 +145,13 @@ class HistoryReader:
 
 
 def _as_patterns(query: JSON, placeholders: Mapping[str, str]) -> JSON:
-    """Turn each PromQL label matcher whose value has one of these placeholders into a regular expression matcher."""
+    """Turn each PromQL label matcher whose value has one of these placeholders into a matcher for its pattern."""
     if isinstance(query, Mapping):
         return {name: _as_patterns(text, placeholders) for name, text in query.items()}
 
     def as_pattern(match: re.Match[str]) -> str:
-        is_used = filled(match[3], placeholders) != match[3]
-        return f"{match[1] or '='}~{match[2]}{match[3]}" if is_used else match[0]
+        pattern = filled(match[3], placeholders)
+        return f"{match[1] or '='}~{match[2]}{pattern}" if pattern != match[3] else match[0]
 
     return _MATCHER.sub(as_pattern, query) if isinstance(query, str) else query
 
