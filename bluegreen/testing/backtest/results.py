@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import os
 from datetime import datetime
 from typing import Final
 
@@ -215,6 +216,15 @@ class Backtest:
     excluded: tuple[tuple[datetime, datetime], ...] = ()
     warnings: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
+
+    def write(self, path: str | os.PathLike[str]) -> None:
+        """Write the HTML report, and create missing parent directories.
+
+        Raises `CommandError` if the name does not end with `.html` or `.htm`, and `OSError` if writing fails.
+        """
+        from bluegreen.reports.backtest import page
+
+        page.write(self, path)
 
     def to_json(self) -> dict[str, JSON]:
         """Return the result as JSON data, which `bluegreen backtest -o json` prints."""
