@@ -130,7 +130,7 @@ async def backtest(
         raise click.UsageError("--min-detection needs a regression to detect: add one, such as --inject 'latency=*1.2'")
     if report is not None:
         page.check_path(report)
-    loaded = _read(common, files)
+    loaded = _read(common, files, options["name"])
     with _progress_bar() as show:
         result = await _in_background(lambda: replay(loaded, secrets_dir=common.secrets, on_progress=show, **options))
     checks = summary.checks_of(result, max_false_rollbacks, min_detection)
@@ -149,12 +149,13 @@ async def backtest(
     return Exit.OK if all(check.passed for check in checks) else Exit.DEGRADED
 
 
-def _read(common: CommonOptions, files: Sequence[str]) -> Loaded:
+def _read(common: CommonOptions, files: Sequence[str], name: str | None) -> Loaded:
     """Read the manifests, which need no Service and no Rollout, and print their warnings."""
     from bluegreen.manifests import read
     from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE
 
-    loaded = read(*files, namespace=common.namespace or DEFAULT_NAMESPACE, elsewhere=("Rollout", "Service"))
+    namespace = common.namespace or DEFAULT_NAMESPACE
+    loaded = read(*files, namespace=namespace, elsewhere=("Rollout", "Service"), selected=name)
     for warning in loaded.warnings:
         if warning.rule != "not-in-files":
             click.echo(f"warning: {warning}", err=True)

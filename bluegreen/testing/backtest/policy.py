@@ -40,7 +40,7 @@ def select_analyses(policy: PolicyInput, name: str | None, args: Mapping[str, st
     Arguments that are resolved at measurement time are only validated here.
     """
     if isinstance(policy, str | os.PathLike):
-        policy = read(policy, elsewhere=("Rollout", "Service"))
+        policy = read(policy, elsewhere=("Rollout", "Service"), selected=name)
     if isinstance(policy, Loaded) and not policy.rollouts and name is None:
         problems = ProblemList()
         sources = list(_sources(policy.objects, DEFAULT_NAMESPACE, problems))
