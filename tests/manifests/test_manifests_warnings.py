@@ -36,6 +36,7 @@ def test_a_count_that_hardly_fails_is_warned_of() -> None:
     assert warning.path[-1] == "failureLimit"
     assert warning.message == "failureLimit is not less than count (2), so a single success passes the metric"
     assert not warnings_of(UP.format("successCondition: result, count: 2, interval: 1s, failureLimit: 1, "))
+    assert not warnings_of(UP.format("successCondition: result, count: 1, failureLimit: 1, ")), "one failure fails it"
 
 
 @pytest.mark.parametrize("condition", ["true", "'result' == \"result\"", "1 < 2", "labels.result == 1"])

@@ -68,7 +68,7 @@ def _warn_function_provider(entry: ResolvedMetric) -> None:
 
 def _warn_failure_limit(entry: ResolvedMetric) -> None:
     metric = entry.metric
-    if metric.count and metric.failure_limit >= metric.wanted and not metric.consecutive_success_limit:
+    if metric.failure_limit >= metric.wanted > 1 and not metric.consecutive_success_limit:
         message = f"failureLimit is not less than count ({metric.wanted}), so a single success passes the metric"
         entry.at.child("failureLimit").warn(message, "lower failureLimit", rule="hardly-fails")
 

@@ -46,7 +46,10 @@ def with_simulated_queries(rollout: Rollout) -> Rollout:
 
     def query(metric: Metric, gate: str) -> Metric:
         revision = {"revision": "{{revision}}"} if metric.both else {}  # which of the two revisions is measured
-        return evolve(metric, query={"metric": metric.name, "analysis": gate, **revision})
+        # A sequential test is valid only if the query still names its counts.
+        named = [key for key in ("queries", "series") if metric.sequential_test and key in metric.query]
+        counts = {key: {"errors": "", "requests": ""} for key in named}
+        return evolve(metric, query={"metric": metric.name, "analysis": gate, **revision, **counts})
 
     analyses = {
         gate: evolve(analysis, metrics=tuple(query(metric, gate) for metric in analysis.metrics), args=())
