@@ -1,7 +1,8 @@
 """Tools for testing rollout policies, adapters and the engine.
 
-All except `conformance` are simulations with no external I/O. In them, a "world" is the simulated environment
-(replicas, routers and metrics), a "build" is a simulated application version, and a "trace" is the log of one run.
+All except `conformance` and `backtest` are simulations with no external I/O. In them, a "world" is the simulated
+environment (replicas, routers and metrics), a "build" is a simulated application version, and a "trace" is the log of
+one run.
 
     world = SimulatedWorld.of(rollout, Build("v2", values={"errors": 0.05}))
     trace = simulate(rollout, world)
@@ -11,6 +12,7 @@ All except `conformance` are simulations with no external I/O. In them, a "world
 Which tool to use
     See what happens when a build is released              `simulator`, or `bluegreen simulate`
     Check whether a policy is good enough                  `verification`, or `bluegreen verify`
+    Measure false rollbacks on recorded metrics            `backtest`, or `bluegreen backtest`; `history` reads the data
     Check your own property under arbitrary faults         `strategies`: Hypothesis strategies for worlds and faults
     Keep a sequence of events as a regression test         `scripts`: text scripts with their expected output
     Test a router, backend or metric provider              `conformance`, against the real system
