@@ -29,7 +29,7 @@ Guarantees
     The same arguments produce the same trace. The engines are real; only the world and the clock are simulated.
     Every failure is reproducible: `explorer` prints a trace script, `soak` Python code, and Hypothesis the arguments.
 
-Read `simulator`, `trace` and `invariants` first, because every other tool except `conformance` builds on them.
+Read `simulator`, `trace` and `invariants` first, because the other simulations build on them.
 `parameter_space` lists the values that `soak` and `strategies` draw from. `pytest_plugin` provides the `virtual_time`
 fixture and adds a trace's timeline to the report of a failed test.
 """
