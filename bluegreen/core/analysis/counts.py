@@ -33,7 +33,7 @@ def counts_of(value: JSON) -> Counts:
     value = decoded(value)
     if isinstance(value, dict) and "requests" not in value and {"count", "success"} <= value.keys():
         requests = _total(value, "count")
-        return Counts(requests * max(0.0, 1 - _total(value, "success")), requests)
+        return Counts(requests * (1 - _success_share(value)), requests)
     if not isinstance(value, dict) or not {"errors", "requests"} <= value.keys():
         raise ValueError(f"the sequential test needs a result with `errors` and `requests`, but got {brief(value)}")
     errors = _total(value, "errors")
@@ -41,6 +41,16 @@ def counts_of(value: JSON) -> Counts:
     if errors and not requests:
         raise ValueError(f"got {errors:g} errors but no requests: `requests` must count all requests, also failed ones")
     return Counts(min(errors, requests), requests)
+
+
+def _success_share(value: dict[str, JSON]) -> float:
+    """Return the field `success`. A count, a percentage or a sum of shares would hide the errors, so it is rejected."""
+    share = _total(value, "success")
+    found = value["success"]
+    if share > 1 or (isinstance(found, list) and len(found) > 1):
+        problem = f"the sequential test needs one share from 0 to 1 in `success`, but got {brief(found)}"
+        raise ValueError(f"{problem}: return the counts as `errors` and `requests`")
+    return share
 
 
 def _total(value: dict[str, JSON], name: str) -> float:

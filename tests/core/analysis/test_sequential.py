@@ -112,6 +112,10 @@ def test_counts_are_read_from_the_results_of_each_provider(value, expected):
         ({"requests": 60}, "needs a result with `errors` and `requests`"),
         ({"errors": 3, "requests": []}, "got 3 errors but no requests"),
         *(
+            ({"count": [500, 500], "success": success}, "needs one share from 0 to 1 in `success`")
+            for success in (3, 97.5, [0.5, 0.5], [0.1, 0.1])
+        ),
+        *(
             ({"errors": errors, "requests": 60}, "needs a number of 0 or more in `errors`")
             for errors in (-1, "3", True, math.nan, [math.inf], [[1]], 10**400)
         ),
