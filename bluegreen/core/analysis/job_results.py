@@ -4,7 +4,7 @@ Argo Rollouts ignores the conditions of a Job metric, so templates written for i
 evaluated. bluegreen evaluates conditions, because a Job can print a result. These rules keep such templates correct:
 
 - A condition that treats the Job's `result` as a scalar is ignored.
-- A failed Job fails, unless a condition reads `result.succeeded` or `result.failed`.
+- A failed Job fails, unless a condition reads `result.succeeded` or `result.failed` as a boolean.
 - A Job that could not start never passes.
 - A missing field never passes, unless a condition tests whether the field exists.
 
@@ -61,15 +61,23 @@ def overriding_verdict(metric: Metric, outcome: Outcome, phase: AnalysisPhase) -
     job = _job_result(metric, outcome)
     if job is None:
         return None
-    read = {path for use in _uses(metric) for path in use.read}
-    reads_outcome = any((*_prefix(metric), name) in read for name in _OUTCOME_FIELDS)
-    conditions_decide = reads_outcome and phase is not AnalysisPhase.ERROR
+    conditions_decide = _reads_outcome(metric) and phase is not AnalysisPhase.ERROR
     why = brief(job.get("why") or "no reason is known", _WHY_MAX)
     if job["failed"] and not conditions_decide:
         return AnalysisPhase.FAILED, f"ran {_label(job)}, which failed: {why}"
     if not (job["failed"] or job["succeeded"] or (conditions_decide and phase is AnalysisPhase.FAILED)):
         return AnalysisPhase.INCONCLUSIVE, f"{_label(job)} could not run: {why}"
     return _passed_job_verdict(metric, job) if phase is AnalysisPhase.SUCCESSFUL else None
+
+
+def _reads_outcome(metric: Metric) -> bool:
+    """Return True if the conditions read `succeeded` or `failed`, and only as booleans.
+
+    In a Job's own status these fields are numbers of pods, but here `result.failed == 1` is false for every Job.
+    """
+    outcome = {(*_prefix(metric), name) for name in _OUTCOME_FIELDS}
+    uses = _uses(metric)
+    return any(outcome & use.read for use in uses) and not any(outcome & use.not_boolean for use in uses)
 
 
 def _passed_job_verdict(metric: Metric, job: dict[str, JSON]) -> _Verdict | None:

@@ -27,12 +27,14 @@ class FieldUse:
     - `has_fields`: whether the condition may depend on a field, even on one whose name is not a literal.
     - `read`: the fields whose values it reads. Testing whether a field exists does not count.
     - `defaulted`: the fields that it reads with `default()`, `??` or `?.`, and whose existence it never tests.
+    - `not_boolean`: the fields that it tests for equality with a number or a string, which no boolean equals.
     """
 
     for_map: str
     has_fields: bool = False
     read: frozenset[FieldPath] = frozenset()
     defaulted: frozenset[FieldPath] = frozenset()
+    not_boolean: frozenset[FieldPath] = frozenset()
 
 
 @memoized(1024, per_rollout=4)
@@ -55,7 +57,16 @@ def field_use(source: str) -> FieldUse:
         _has_fields(kept),
         frozenset(path for _, path in paths),
         frozenset(path for node, path in paths if node.op == "call" and path not in tested),
+        frozenset(path for node in nodes if _equals_non_boolean(node) for path in map(_path, node.args) if path),
     )
+
+
+def _equals_non_boolean(node: Node) -> bool:
+    """Return True if the node is `==`, `!=` or `in` with a number or a string, alone or in a list."""
+    if node.op not in ("==", "!=", "in"):
+        return False
+    operands = (item for child in node.args for item in (child.args if child.op == "list" else (child,)))
+    return any(item.op == "literal" and type(item.value) in (int, float, str) for item in operands)
 
 
 def _accepts_map(node: Node, source: str) -> bool:

@@ -231,3 +231,25 @@ def test_a_failed_command_fails_unless_a_condition_uses_a_field(success: str, fa
     result = {"exitCode": 1, "output": 0, "stderr": ""}
     assert judged(result, success, failure, "command").phase is phase
     assert judged(result | {"exitCode": 0}, success, failure, "command").phase is SUCCESSFUL
+
+
+@pytest.mark.parametrize(
+    ("success", "failure"),
+    [
+        ("", "result.failed == 1"),
+        ("", "0 == result.succeeded"),
+        ("", 'result["failed"] == "true"'),
+        ("", "result.failed in [1, 2]"),
+        ("", "default(result.failed, 0) == 1.0"),
+        ("result.succeeded != 0", ""),
+        ("!(result.failed == 1) || result.succeeded", ""),
+        ('result.failed != "true"', "result.p99 > 250"),
+    ],
+)
+def test_a_failed_job_fails_if_its_outcome_is_compared_with_a_number_or_a_string(success: str, failure: str) -> None:
+    assert [judged(job, success, failure).phase for job in (COMPLETED, EXITED_1)] == [SUCCESSFUL, FAILED]
+
+
+@pytest.mark.parametrize("condition", ["result.failed == true", "result.failed in [true]", "false == result.succeeded"])
+def test_a_condition_that_compares_the_outcome_with_a_boolean_can_accept_a_failed_job(condition: str) -> None:
+    assert judged(EXITED_1, f"{condition} && result.exitCode == 1").phase is SUCCESSFUL

@@ -229,12 +229,17 @@ def _start_problem(pod: Object) -> tuple[str, float]:
 
 
 def _failed_container(pod: Object) -> tuple[str, str, int | None]:
-    """Return the name of the container that failed, the reason and the exit code. Each may be empty or None."""
+    """Return the name of the container that failed, the reason and the exit code. Each may be empty or None.
+
+    Sidecars are ignored. They are killed when the other containers have ended, and never fail a pod.
+    """
+    init_containers = pod["spec"].get("initContainers") or ()
+    sidecars = {each["name"] for each in init_containers if each.get("restartPolicy") == "Always"}
     for container in _container_statuses(pod):
         terminated = (
             container.get("state", {}).get("terminated") or container.get("lastState", {}).get("terminated") or {}
         )
-        if code := terminated.get("exitCode"):
+        if container["name"] not in sidecars and (code := terminated.get("exitCode")):
             why = terminated.get("reason") or "Error"
             return container["name"], f"exit code {code}" + (f" ({why})" if why != "Error" else ""), code
     status = pod.get("status", {})

@@ -1,0 +1,50 @@
+"""The result of a Job whose pod has a sidecar. The test cluster runs no sidecars, so the pod's status is given here."""
+
+from typing import Any
+
+import pytest
+
+from bluegreen.backends.kubernetes.jobs.completion import JobResult, JobWatcher
+
+TIME = "2026-01-01T00:00:00Z"
+
+
+class FinishedJob:
+    """An API server with one finished Job. Its pod has the sidecar `proxy`, the init container `setup`, and `test`."""
+
+    def __init__(self, condition: str, **codes: int) -> None:
+        self._condition = {"type": condition, "status": "True", "lastTransitionTime": TIME}
+        self._statuses = [{"name": name, "state": {"terminated": {"exitCode": code}}} for name, code in codes.items()]
+
+    async def get(self, *_: Any) -> Any:
+        return {"metadata": {"name": "smoke"}, "status": {"startTime": TIME, "conditions": [self._condition]}}
+
+    async def list(self, *_: Any, **__: Any) -> Any:
+        spec = {
+            "initContainers": [{"name": "proxy", "restartPolicy": "Always"}, {"name": "setup"}],
+            "containers": [{"name": "test"}],
+        }
+        status = {"initContainerStatuses": self._statuses[:2], "containerStatuses": self._statuses[2:]}
+        return [{"metadata": {"name": "smoke-1", "creationTimestamp": TIME}, "spec": spec, "status": status}], ""
+
+    async def log(self, *_: Any, container: str, lines: int) -> str:
+        return f"log of {container}"
+
+
+async def result_of(api: Any) -> JobResult:
+    result = await JobWatcher(api, api, "shop").result("smoke")
+    assert result is not None
+    return result
+
+
+@pytest.mark.parametrize(
+    ("condition", "codes", "expected"),
+    [
+        ("Complete", {"setup": 0, "test": 0}, (0, "", "log of test")),
+        ("Failed", {"setup": 0, "test": 4}, (4, "exit code 4", "log of test")),
+        ("Failed", {"setup": 2}, (2, "exit code 2", "log of setup")),
+    ],
+)
+async def test_the_exit_of_a_sidecar_is_not_the_result_of_its_job(condition: str, codes: Any, expected: Any) -> None:
+    result = await result_of(FinishedJob(condition, proxy=137, **codes))
+    assert (result.exit_code, result.error, result.log) == expected
