@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import logging
-import re
 import time
 from collections.abc import Callable, Mapping
 from typing import Any, Final
@@ -18,23 +16,19 @@ from bluegreen.metrics import promql
 from bluegreen.metrics.context import Context
 from bluegreen.metrics.fields import Fields, parse_query
 from bluegreen.metrics.http import Access, HttpProvider, HttpRequest, Reply, parsing
+from bluegreen.metrics.prometheus.replies import NO_PARTIAL_RESPONSE, check_not_histogram, data_of, refuses_parameters
 from bluegreen.metrics.prometheus.times import duration, moment
 from bluegreen.ports import NoData, Reading
 from bluegreen.ports.options import MISSING
 
 __all__ = ["Prometheus", "duration", "moment"]
 
-log = logging.getLogger(__name__)
 TIMEOUT_S: Final = 30.0
 """Default request timeout, in seconds. It is the same as Argo's."""
 ADDRESS_VARIABLE: Final = "ARGO_ROLLOUTS_PROMETHEUS_ADDRESS"
 """The environment variable with the default server address. Argo uses the same one."""
 QUERIES_MAX: Final = 20
 """Maximum number of named queries in one metric."""
-_QUERY_WARNING: Final = re.compile(r"PromQL (?:warning|info)\b|[0-9]+ more (?:warning|info) annotations")
-"""Matches warnings about the query itself. Any other warning means that a data source did not respond."""
-_NO_PARTIAL_RESPONSE: Final = {"partial_response": "false", "deny_partial_response": "1"}
-"""Parameters that disable partial responses. Thanos and VictoriaMetrics otherwise omit data from unavailable stores."""
 
 
 @frozen
@@ -96,17 +90,19 @@ class Prometheus(HttpProvider):
                 raise BackendError("the server did not return its time for the query time()")
 
     async def _run(self, parsed: _PrometheusQuery, form: dict[str, str]) -> NoData | Reading:
-        path = "query" if parsed.range is None else "query_range"
+        return _parse_reply(await self._request(parsed, "query" if parsed.range is None else "query_range", form))
+
+    async def _request(self, parsed: _PrometheusQuery, path: str, form: dict[str, str], **optional: str) -> Reply:
+        """Send a query that refuses partial responses, with `optional` parameters unless the server rejects them."""
         url = parsed.address / "api/v1" / path
-        extra_parameters = {} if url in self._strict else _NO_PARTIAL_RESPONSE
-        reply = await self._send(parsed, url, form | extra_parameters)
-        if extra_parameters and _refuses_parameters(reply):
-            reply = await self._send(parsed, url, form)
-            if reply.ok:
-                self._strict.add(url)
-        if not reply.ok:
-            raise reply.refused()
-        return _parse_reply(reply)
+        if url not in self._strict:
+            reply = await self._send(parsed, url, form | NO_PARTIAL_RESPONSE | optional)
+            if not refuses_parameters(reply):
+                return reply
+        reply = await self._send(parsed, url, form)
+        if reply.ok:
+            self._strict.add(url)
+        return reply
 
     async def _send(self, parsed: _PrometheusQuery, url: URL, form: Mapping[str, str]) -> Reply:
         reply = await self._http.request(HttpRequest(url, "POST", form=form, timeout_s=parsed.timeout_s), parsed.access)
@@ -194,43 +190,11 @@ def _check_time(fields: Fields, key: str, read: Callable[[JSON], object], messag
             fields.wrong(message, remedy, key)
 
 
-def _refuses_parameters(reply: Reply) -> bool:
-    """Return True if the server rejected the request because it has URL parameters that the server does not know.
-
-    Google's Managed Prometheus does this, and uses its own error format.
-    """
-    return reply.status == 400 and (
-        '"errorType"' not in reply.text or any(name in reply.text for name in _NO_PARTIAL_RESPONSE)
-    )
-
-
 def _parse_reply(reply: Reply) -> NoData | Reading:
-    """Parse a 2xx response. Raises `BackendError` if it is partial, reports a failure, or has the wrong format."""
-    document = reply.json()
-    if not isinstance(document, dict) or document.get("status") != "success":
-        raise reply.refused()
-    _check_complete(document, reply)
+    """Parse a response. Raises `BackendError` if it is partial, reports a failure, or has the wrong format."""
+    data = data_of(reply)
     with parsing(reply, "Prometheus"):
-        data = document["data"]
         return _parse_result(data["resultType"], data["result"], reply)
-
-
-def _check_complete(document: Mapping[str, Any], reply: Reply) -> None:
-    """Raise `BackendError` if a Prometheus response is partial, for example because a Thanos store was down.
-
-    Partial data is not evaluated, because the missing part could be what shows that the revision is unhealthy.
-    """
-    if document.get("isPartial"):
-        raise BackendError(f"{reply.place} returned a partial response, because some of its data stores are down")
-    warnings = document.get("warnings") or []
-    warnings = [str(warning) for warning in (warnings if isinstance(warnings, list) else [warnings])]
-    for warning in warnings:
-        if not _QUERY_WARNING.match(warning):
-            raise BackendError(f"{reply.place} returned a partial response: {reply.excerpt(warning)}")
-    if warnings:  # their text is not logged, because it may quote a secret from the query
-        log.warning(
-            "%s returned query warnings (%d): to read them, run the query on that server", reply.place, len(warnings)
-        )
 
 
 def _parse_result(kind: Any, result: Any, reply: Reply) -> NoData | Reading:
@@ -246,11 +210,7 @@ def _parse_result(kind: Any, result: Any, reply: Reply) -> NoData | Reading:
     values = list[float]()
     labels = list[JSON]()
     for series in result:
-        if "histogram" in series or "histograms" in series:
-            raise PermanentBackendError(
-                "the query returns native histograms, which conditions cannot evaluate",
-                remedy="make the query return a number, for example with histogram_quantile(0.99, ...)",
-            )
+        check_not_histogram(series)
         shared = dict(series["metric"])
         for _, value in [series["value"]] if kind == "vector" else series["values"]:
             values.append(float(value))

@@ -4,26 +4,32 @@ from __future__ import annotations
 
 import re
 from collections.abc import AsyncIterator, Mapping
-from typing import Any, Final
+from typing import Final
 
 from attrs import frozen
 
 from bluegreen.core.spec import JSON
-from bluegreen.errors import BackendError, PermanentBackendError
+from bluegreen.errors import BackendError
 from bluegreen.io.http_client import HttpFailure, HttpFailureKind
 from bluegreen.metrics.context import Context
 from bluegreen.metrics.fields import parse_query
 from bluegreen.metrics.http import Reply, parsing
-from bluegreen.metrics.prometheus import _NO_PARTIAL_RESPONSE, Prometheus, _check_complete, _refuses_parameters
+from bluegreen.metrics.prometheus import Prometheus
+from bluegreen.metrics.prometheus.replies import check_not_histogram, data_of, error_text
 
 RANGE_POINTS_MAX: Final = 11_000
 """The number of points of each series that Prometheus accepts in one range query."""
 _TOO_MUCH: Final = re.compile(
     r"too many (?:samples|points)|exceeded maximum resolution|time range exceeds|max(?:Samples|Points)Per|"
-    r"max(?:imum)?[- ](?:number of )?(?:samples|chunks)|(?:samples|chunks) limit",
+    r"max(?:imum)?[- ](?:number of )?(?:samples|chunks|series)|(?:samples|chunks|series|bytes|size) limit|"
+    r"matching (?:unique )?timeseries exceeds|memory (?:for processing|consumed by)",
     re.IGNORECASE,
 )
-"""Matches the errors of Prometheus and compatible servers that a shorter range avoids."""
+"""Matches the errors of Prometheus and compatible servers that a shorter range avoids.
+
+A limit on series is one of them, because a long range includes the series of pods that no longer exist.
+"""
+_TIMED_OUT: Final = re.compile(r"query timed out|timeout exceeded|HTTP 504")
 _SLOW_POINTS_MIN: Final = 500
 """A range with more points is split after a timeout. So a server that hangs causes at most three timeouts."""
 _GROW_AFTER: Final = 8
@@ -58,7 +64,7 @@ class PrometheusHistory(Prometheus):
         A range query does not show it, because it always returns a matrix.
         """
         reply = await self._reply("query", {"query": expression, "time": f"{time_ms / 1000:.3f}"})
-        data = _data(reply)
+        data = data_of(reply)
         with parsing(reply, "Prometheus"):
             return str(data["resultType"])
 
@@ -71,10 +77,12 @@ class PrometheusHistory(Prometheus):
         successes = 0
         while times_ms:
             part = times_ms[:size]
+            reply = None
             try:
-                series = _matrix(await self._reply("query_range", _range_form(expression, part)))
+                reply = await self._reply("query_range", _range_form(expression, part))
+                series = _matrix(reply)
             except BackendError as error:
-                size = _smaller_size(error, len(part))
+                size = _smaller_size(error, reply, len(part))
                 if not size:
                     raise
                 successes = 0
@@ -86,16 +94,8 @@ class PrometheusHistory(Prometheus):
                 size = min(2 * size, RANGE_POINTS_MAX)
 
     async def _reply(self, path: str, form: dict[str, str]) -> Reply:
-        url = self.settings.address / "api/v1" / path
-        if url not in self._strict:
-            # Without `nocache`, VictoriaMetrics moves the times to multiples of the step.
-            reply = await self._send(self.settings, url, form | _NO_PARTIAL_RESPONSE | {"nocache": "1"})
-            if not _refuses_parameters(reply):
-                return reply
-        reply = await self._send(self.settings, url, form)
-        if reply.ok:
-            self._strict.add(url)
-        return reply
+        # Without `nocache`, VictoriaMetrics moves the times to multiples of the step.
+        return await self._request(self.settings, path, form, nocache="1")
 
 
 def _range_form(expression: str, times_ms: range) -> dict[str, str]:
@@ -107,34 +107,24 @@ def _range_form(expression: str, times_ms: range) -> dict[str, str]:
     }
 
 
-def _smaller_size(error: BackendError, size: int) -> int:
+def _smaller_size(error: BackendError, reply: Reply | None, size: int) -> int:
     """Return the number of points to request after a range of `size` points failed, or 0 if fewer would not help."""
     cause = error.__context__  # the HTTP client translates its errors, and keeps the original only here
-    if (isinstance(cause, HttpFailure) and cause.kind is HttpFailureKind.TOO_LARGE) or _TOO_MUCH.search(str(error)):
+    # The error has only the start of the server's message, and the limit is often named at its end.
+    text = f"{error} {error_text(reply) if reply is not None and not reply.ok else ''}"
+    if (isinstance(cause, HttpFailure) and cause.kind is HttpFailureKind.TOO_LARGE) or _TOO_MUCH.search(text):
         return size // 2
-    is_timeout = isinstance(cause, TimeoutError) or "query timed out" in str(error) or "HTTP 504" in str(error)
+    is_timeout = isinstance(cause, TimeoutError) or _TIMED_OUT.search(text)
     return size // 8 if is_timeout and size > _SLOW_POINTS_MIN else 0
 
 
-def _data(reply: Reply) -> Any:
-    """Return the `data` of a response. Raises `BackendError` if the response is a failure or is partial."""
-    document = reply.json() if reply.ok else None
-    if not isinstance(document, dict) or document.get("status") != "success":
-        raise reply.refused()
-    _check_complete(document, reply)
-    return document.get("data")
-
-
 def _matrix(reply: Reply) -> list[tuple[dict[str, str], list[tuple[float, float]]]]:
-    data = _data(reply)
+    data = data_of(reply)
     with parsing(reply, "Prometheus"):
         if data["resultType"] != "matrix" or not isinstance(data["result"], list):
             raise BackendError(f"{reply.place} did not return a matrix for a range query")
-        if any("histograms" in series for series in data["result"]):
-            raise PermanentBackendError(
-                "the query returns native histograms, which conditions cannot evaluate",
-                remedy="make the query return a number, for example with histogram_quantile(0.99, ...)",
-            )
+        for series in data["result"]:
+            check_not_histogram(series)
         return [
             (
                 {name: str(value) for name, value in series["metric"].items()},

@@ -58,11 +58,11 @@ async def _prometheus(
 
 
 @asynccontextmanager
-async def victoria_metrics(folder: Path, target: str) -> AsyncGenerator[tuple[str, Server]]:
-    """`host:port` of a VictoriaMetrics that scrapes `target`, and the server itself."""
+async def victoria_metrics(folder: Path, target: str, *flags: str) -> AsyncGenerator[tuple[str, Server]]:
+    """`host:port` of a VictoriaMetrics with these flags that scrapes `target`, if any, and the server itself."""
     program, port = needed("victoria-metrics", "victoria-metrics"), free_port()
     config = folder / "scrape.yml"
-    config.write_text(SCRAPE.format(target=target))
+    config.write_text(SCRAPE.format(target=target) if target else "{}")
     command = [
         program,
         f"-promscrape.config={config}",
@@ -72,6 +72,7 @@ async def victoria_metrics(folder: Path, target: str) -> AsyncGenerator[tuple[st
         "-search.disableCache",
         "-memory.allowedBytes=64MB",
         "-loggerLevel=WARN",
+        *flags,
     ]
     async with Server(command, f"http://127.0.0.1:{port}/health", folder) as server:
         yield f"127.0.0.1:{port}", server

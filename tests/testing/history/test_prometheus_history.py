@@ -5,6 +5,8 @@ from __future__ import annotations
 import math
 from collections.abc import AsyncGenerator, Callable
 from contextlib import asynccontextmanager
+from datetime import UTC, datetime
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -20,6 +22,7 @@ from bluegreen.testing.history.prometheus import HistoryUnavailable, read_promet
 from bluegreen.testing.history.series import MetricHistory
 from tests.metrics.servers.backfill import backfilled_prometheus
 from tests.metrics.servers.faults import Fault, fault_proxy
+from tests.metrics.servers.prometheus import victoria_metrics
 
 pytestmark = [pytest.mark.real, pytest.mark.servers, pytest.mark.asyncio(loop_scope="module")]
 START = 1_700_000_007
@@ -107,6 +110,50 @@ async def test_a_range_that_times_out_is_split(server: str) -> None:
 
     async with gateway(server, time_out) as url:
         assert list((await read(url, "latency", 1000)).series[0].times) == TIMES[:1000]
+
+
+@pytest.mark.parametrize(
+    "message",
+    [
+        "expanding series: the query hit the aggregated data size limit (limit: 5 bytes)",
+        "the query hit the aggregated chunks size limit (limit: 5 bytes)",
+        "the query hit the max number of series limit (limit: 5 series)",
+        "the query exceeded the maximum allowed estimated amount of memory consumed by a single query",
+        f"receive series from {'a store, ' * 50}: exceeded bytes limit: limit 5 violated (got 6)",
+        "not enough memory for processing 6 data points across 1 time series",
+        "the number of matching timeseries exceeds 5",
+        "has requested 6MiB of memory for processing queries on one Monarch node (limit 5MiB)",
+        "timeout exceeded during query execution: 30.000 seconds",
+    ],
+    ids=lambda message: message[-40:],
+)
+async def test_a_range_that_exceeds_a_limit_of_a_compatible_server_is_split(server: str, message: str) -> None:
+    def limit(form: dict[str, str], document: Any) -> Any:
+        refusal = web.json_response({"status": "error", "errorType": "execution", "error": message}, status=422)
+        return refusal if float(form["end"]) - float(form["start"]) > 9000 else document
+
+    async with gateway(server, limit) as url:
+        assert list((await read(url, "latency", 600)).series[0].times) == TIMES[:600]
+
+
+async def test_victoria_metrics_is_read_in_parts_and_its_errors_show_their_cause(tmp_path: Path) -> None:
+    times = [round(datetime.now(UTC).timestamp()) - 30 * step for step in range(700, 100, -1)]
+    samples = {"metric": {"__name__": "latency"}, "values": [1] * 600, "timestamps": [1000 * each for each in times]}
+    selector = f'latency{{service!="{"shop" * 50}"}}'
+    async with victoria_metrics(tmp_path, "", "-search.maxPointsPerTimeseries=250") as (address, _):
+        url = f"http://{address}"
+        async with ClientSession(raise_for_status=True) as session:
+            await session.post(f"{url}/api/v1/import", json=samples)
+            while not await (await session.get(f"{url}/api/v1/export", params={"match[]": "latency"})).read():
+                await session.get(f"{url}/internal/force_flush")
+
+        async def history_of(query: str) -> MetricHistory:
+            metric = Metric("m", "prometheus", {"address": url, "query": query})
+            return await read_prometheus(metric, times[0], times[-1], step_s=30)
+
+        assert list((await history_of(selector)).series[0].times) == times
+        with pytest.raises(BackendError, match='unknown func "typo"'):
+            await history_of(f"typo({selector})")
 
 
 @pytest.mark.parametrize(("status", "text"), [(504, ""), (422, "query processing would load too many samples")])
