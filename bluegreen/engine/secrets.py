@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import html
 import json
 import re
 from collections.abc import Callable, Mapping
@@ -69,7 +70,7 @@ def _forms(secret: str) -> set[str]:
     """Return every form in which a secret could appear in a result or an error, so that each can be masked.
 
     The forms are: unchanged, without surrounding whitespace, as cleaned up for display in a hook's output, escaped
-    for a query, escaped inside quotes, URL-encoded and base64-encoded.
+    for a query, escaped inside quotes, URL-encoded, base64-encoded, and as quoted in a server's error.
     """
     exact = {secret, secret.strip()} - {""}
     plain = exact | {_as_displayed(text) for text in exact}
@@ -79,7 +80,20 @@ def _forms(secret: str) -> set[str]:
     urls = {form for text in escaped for form in _url_encoded(text)}
     derived = escaped | quoted | urls | {form for text in plain for form in _base64(text)}
     fragments = {fragment for text in plain | derived for fragment in _fragments(text)}
-    return plain | {text for text in derived if len(text) >= _DERIVED_MIN} | fragments | _starts(escaped)
+    return plain | {text for text in derived if len(text) >= _DERIVED_MIN} | fragments | _in_errors(exact, escaped)
+
+
+def _in_errors(exact: set[str], escaped: set[str]) -> set[str]:
+    """Return the further forms that a secret takes in the summary of a metric server's error.
+
+    The server may remove a level of backslashes, or escape the secret for HTML. The summary then has a space in place
+    of each tag and each run of whitespace.
+    """
+    received = escaped | {re.sub(r"""\\([\\"'/])""", r"\1", text) for text in exact}
+    received |= {html.escape(text, quote=quotes) for text in received for quotes in (False, True)}
+    starts = _starts(escaped)
+    shown = {" ".join(re.sub(r"<[^<>]*+>", " ", text).split()) for text in received | starts}
+    return starts | {text for text in received | shown if len(text) >= _FRAGMENT_MIN}
 
 
 def _starts(secrets: set[str]) -> set[str]:

@@ -1,5 +1,6 @@
 """An argument reaches the server as the user wrote it, whenever it is substituted."""
 
+import html
 import json
 from collections.abc import Mapping
 from typing import Any
@@ -75,6 +76,21 @@ def test_a_secret_is_masked_in_a_string_literal_that_an_error_quotes() -> None:
     ):
         sent = measured(provider, {"query": literal}, secret)["query"]
         assert "s3cret" not in redacted(f"{sent} {json.dumps(sent)}", {"args.v": secret})
+
+
+@pytest.mark.parametrize("middle", ["<a>", "\t", "  ", "\n", "&", "'&\"", "\\\\", '\\"'])
+@pytest.mark.parametrize("form", ["JSON", "HTML", "HTML without quotes"])
+async def test_a_secret_is_masked_after_the_server_has_decoded_it(middle: str, form: str) -> None:
+    async def handler(request: web.Request) -> web.Response:
+        message = f"unknown key {(await request.json())['key']}"
+        text = json.dumps({"error": message}) if form == "JSON" else html.escape(message, quote=form == "HTML")
+        return web.Response(status=400, text=text)
+
+    async with serving(web.post("/", handler)) as address, Measuring({"v": f"s3cret{middle}s3cret"}) as measuring:
+        query = {"url": f"http://{address}", "method": "POST", "body": '{"key": "{{args.v}}"}'}
+        outcome = await measuring.outcome("web", query)
+    assert "unknown key ***" in outcome.error
+    assert "s3cret" not in outcome.error
 
 
 def test_a_condition_is_not_escaped() -> None:
