@@ -12,6 +12,7 @@ POLICY = "---\napiVersion: bluegreen.dev/v1alpha1\nkind: RolloutPolicy\nmetadata
 SEQUENTIAL = {"sequentialTest": {"acceptableRate": 0.01, "unacceptableRate": 0.05}}
 LOAD = {"load": {"rate": 20, "duration": "5s"}}
 RATIO = '(sum(rate(http_requests_total{path="/a*",code=~"5.."}[1m])) or vector(0)) / sum(rate(http_requests_total[1m]))'
+ENVOY = 'sum(irate(envoy_rq_xx{app="a",envoy_response_code_class!="5"}[1m])) / sum(irate(envoy_rq_xx{app="a"}[1m]))'
 
 
 def read(provider, settings=None, **fields):
@@ -64,6 +65,14 @@ def test_a_mistake_in_a_sequential_test_is_reported_at_its_field(rates, count, f
         ("increase(sum(requests_total)[5m:15s])", ["overlapping-windows"]),
         ('sum(requests_total{instance="a:80"})', ["overlapping-windows"]),
         ("sum(rate(requests_total[1m]))", ["rate-for-count"]),
+        ("sum(rate(requests_total[1m]) * on (pod) group_left kube_pod_labels)", ["rate-for-count"]),
+        ("sum(rate(requests_total[1m]) * on (pod) group_left kube_pod_labels) * 60", []),
+        ("sum(job:requests:rate1m)", ["rate-for-count"]),
+        ("sum(job:requests:rate5m) * 60", ["overlapping-windows"]),
+        ("job:requests_total:increase5m", ["overlapping-windows"]),
+        ("sum(requests_total) - sum(requests_total offset 5m)", ["overlapping-windows"]),
+        ("sum(requests_total) - sum(requests_total offset 1m)", []),
+        ("sum(requests_total offset 1m) - sum(requests_total offset 2m)", []),
     ],
 )
 def test_a_sequential_test_needs_counts_from_windows_that_do_not_overlap(query, rules):
@@ -80,6 +89,8 @@ def test_a_sequential_test_needs_counts_from_windows_that_do_not_overlap(query, 
         (prometheus(query=f"1 - ({RATIO})"), "all(result, # >= 99.5)", "write 0.995 for 99.5%"),
         (prometheus(query="sum(rate(errors_total[1m]))/sum(rate(requests_total[1m]))"), "result[0] <= 500", "0 to 1"),
         (prometheus(query='max(job:errors:ratio_rate5m{job="shop"})'), "result[0] < 5", "write 0.05"),
+        (prometheus(query=ENVOY), "result[0] >= 95", "write 0.95"),
+        ({"datadog": {"query": "sum:requests.errors{a:b} / sum:requests{a:b}"}}, "result < 5", "write 0.05"),
         (LOAD, "result.success >= 99 && result.p99 < 250", "write 0.99"),
         ({"web": {"url": "http://a/"}}, "default(result.errors, 0) / result.requests < 5", "write 0.05"),
     ],
@@ -101,6 +112,9 @@ def test_a_ratio_that_is_compared_with_a_number_above_one_is_reported(provider, 
         ('sum(rate(latency_ms_sum{code="200"}[1m])) / sum(rate(latency_ms_count[1m]))', "result[0] < 250"),
         ('sum(rate(requests_total{code="500"}[1m])) / sum(rate(requests_total{code="500"}[1h]))', "result[0] < 2"),
         ('sum(rate(requests_total{code="200"}[1m])) / count(up)', "result[0] > 10"),
+        ('sum(rate(sent_bytes_total{code="200"}[1m])) / sum(rate(requests_total[1m]))', "result[0] < 5000"),
+        ('sum(rate(busy_seconds_total{code="200"}[1m])) / sum(rate(requests_total[1m]))', "result[0] < 2"),
+        ('sum(rate(rq_xx{a_code_class="2"}[1m])) / sum(rate(rq_xx{a_code_class="5"}[1m]))', "result[0] > 20"),
         ('sum(rate(requests_total{code="500"}[1m])) / 60', "result[0] < 5"),
         ('sum(rate(requests_total{code="500"}[1m]))', "result[0] < 5"),
     ],
@@ -116,3 +130,8 @@ def test_a_comparison_needs_the_revision_in_its_query_and_an_absolute_limit():
     assert not warnings_of(by_revision, settings, successCondition=limit)
     assert list(warnings_of(by_revision, settings)) == ["median-only"]
     assert list(warnings_of(prometheus(query="latency"), settings, successCondition=limit)) == ["same-data"]
+
+
+def test_a_quotient_of_sums_over_different_periods_is_not_a_ratio():
+    query = "moving_rollup(sum:requests.errors{a:b}, 60, 'sum') / sum:requests{a:b}"
+    assert not warnings_of({"datadog": {"query": query}}, successCondition="result < 10")

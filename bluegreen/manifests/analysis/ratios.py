@@ -14,11 +14,16 @@ from bluegreen.manifests.analysis.query_text import STRING_OR_COMMENT
 _COMPARISONS: Final = ("<", "<=", ">", ">=")
 _SAME_SCALE: Final = ("asFloat", "double", "default", "min", "max", "mean", "median")
 """The functions that return a ratio if their first argument is a ratio or a list of ratios."""
-_PART: Final = re.compile(r"err|fail|succe|\bok\b|[245]xx|\b(?:response_|status_|grpc_)?(?:code|status)\b", re.I)
+_PART: Final = re.compile(
+    r"err|fail|succe|\bok\b|[245]xx|\b(?:response_|status_|grpc_)?(?:code|status)\b|code_class", re.I
+)
 """Matches a word which suggests that a query counts only some of the requests."""
-_WHOLE: Final = re.compile(r"request|total|[_.]count\b|hits|\ball\b", re.I)
-_SCALED: Final = re.compile(r"\*|/\s*[0-9.]|\boffset\b|_sum\b|histogram_|\bvector\s*\(\s*100")
-"""Matches what can make a quotient greater than 1, such as `* 100` or a mean latency."""
+_WHOLE: Final = re.compile(r"request|total|[_.]count\b|hits|\ball\b|_rq_", re.I)
+_SCALED: Final = re.compile(
+    r"\*|/\s*[0-9.]|\boffset\b|_sum\b|[_.](?:bytes|(?:milli)?seconds)(?:_total)?\b|histogram_|rollup|"
+    r"\bvector\s*\(\s*100"
+)
+"""Matches what can make a quotient greater than 1, such as `* 100`, a mean latency or bytes per request."""
 _RECORDED_RATIO: Final = re.compile(r"\s*(?:(?:max|min|avg)\s*\(\s*)?[\w:]*[_:]ratio(?:_rate\w+)?\s*(?:\{\s*\})?[\s)]*")
 """Matches a query for one series that is named as Prometheus's conventions name a ratio."""
 
@@ -50,8 +55,8 @@ def _is_ratio(metric: Metric, node: Node) -> bool:
 
 
 def _query_gives_ratio(metric: Metric) -> bool:
-    text = metric.query.get({"prometheus": "query", "datadog": "formula"}.get(metric.provider, ""))
-    if not isinstance(text, str):
+    text = metric.query.get("formula") or metric.query.get("query")
+    if metric.provider not in ("prometheus", "datadog") or not isinstance(text, str):
         return False
     text = STRING_OR_COMMENT.sub("", text)
     part, *wholes = text.split("/")
