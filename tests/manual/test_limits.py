@@ -60,6 +60,7 @@ CONSTANTS = {
     "Requests in one measurement of `load`": "metrics.load.plan.REQUESTS_MAX",
     "Series in one metric's history": "testing.history.series.SERIES_MAX",
     "Samples in one metric's history": "testing.history.series.POINTS_MAX",
+    "Runs of one analysis in a backtest": "testing.backtest.replay.RUNS_MAX",
     "Size of a CSV file": "testing.history.csv_rows.FILE_MAX",
     "Length of a line in a CSV file": "testing.history.csv_rows.LINE_MAX",
     "Replicas of one revision on one machine": "backends.local.proxy.routes.REPLICAS_MAX",
