@@ -18,7 +18,8 @@ LINE_MAX: Final = 2_000_000
 """Maximum length of a line, in characters."""
 _SHOWN_MAX: Final = 40
 _SEPARATOR_LINE: Final = re.compile(r'"?sep=(.)"?[,;\t]*\s*', re.IGNORECASE)
-_COMMENT: Final = re.compile(r" *(?:#(?![,;\t|])|//)")
+_COMMENT: Final = re.compile(r" *(?:#++(?![,;\t|])|//)")
+"""A first cell with only `#` is a heading, or a time that did not fit into its column in a spreadsheet."""
 _TIME_OF_A_ROW: Final = re.compile(r"[0-9]{9}|[0-9]:[0-9]{2}|[0-9]{4}-[0-9]{2}")
 
 Row: TypeAlias = tuple[int, list[str]]

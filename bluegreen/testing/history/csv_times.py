@@ -31,6 +31,10 @@ _TIME: Final = re.compile(
     re.VERBOSE | re.IGNORECASE,
 )
 _BASIC_ISO: Final = re.compile(r"([0-9]{4})([0-9]{2})([0-9]{2})T([0-9]{2})([0-9]{2})([0-9]{2})(.*)")
+_WITH_DOTS: Final = re.compile(
+    r"([0-9]{1,4})\. ?([0-9]{1,2})\. ?([0-9]{1,4})\.?,? ([0-9]{1,2})[.:]([0-9]{2})(?:[.:]([0-9]{2}))?"
+)
+"""The forms of Czech, Finnish, Hungarian and similar locales: `31. 1. 2024 10:00`, `31.1.2024 10.00`."""
 _ONLY_CLOCK: Final = re.compile(_CLOCK + _ZONE, re.VERBOSE | re.IGNORECASE)
 _OFFSET: Final = re.compile(r"(?:UTC|GMT)?([-+])([01]?[0-9])(?::?([0-5][0-9]))?")
 _MONTHS: Final = "january february march april may june july august september october november december"
@@ -85,6 +89,8 @@ def _match(cell: str) -> re.Match[str] | None:
     match = _TIME.fullmatch(cell)
     if match is None and (basic := _BASIC_ISO.fullmatch(cell)):
         return _TIME.fullmatch("{}-{}-{}T{}:{}:{}{}".format(*basic.groups()))
+    if match is None and (dotted := _WITH_DOTS.fullmatch(cell)):
+        return _TIME.fullmatch("{}.{}.{} {}:{}:{}".format(*dotted.groups("00")))
     return match
 
 

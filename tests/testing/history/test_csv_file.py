@@ -52,6 +52,9 @@ ONE_SERIES = {
     "no header": "1706695200,0.5\n1706695260,2",
     "value first": "value,timestamp\n0.5,1706695200\n2,1706695260\n",
     "semicolons": "Zeit;Wert\r\n31.01.2024 10:00;0,5\r\n31.01.2024 10:01;2\r\n",
+    "Czech": "Čas;Hodnota\n31. 1. 2024 10:00;0,5\n31. 1. 2024 10:01;2\n",
+    "Finnish": "Aika;Arvo\n31.1.2024 10.00;0,5\n31.1.2024 10.01.00;2\n",
+    "Hungarian": "Idő;Érték\n2024. 01. 31. 10:00;0,5\n2024. 01. 31. 10:01;2\n",
     "semicolons without a header": "1706695200;0,5\n1706695260;2\n",
     "quoted decimal commas": 'time,value\r1706695200,"0,5"\r1706695260,2\r',
     "tabs": "time\tvalue\n1706695200\t0,5\n1706695260\t2\n",
@@ -311,3 +314,8 @@ def test_a_file_may_reach_each_limit_but_not_exceed_it(
     monkeypatch.setattr(module, limit, allowed - 1)
     with pytest.raises(SpecError, match=message):
         read(TWO_SERIES["columns"])
+
+
+def test_a_time_that_a_spreadsheet_replaced_with_hashes_is_an_error_and_not_a_comment(read: Read) -> None:
+    with pytest.raises(SpecError, match="line 4: '########' is not a time"):
+        read("time,value\n1706695200,1\n#### a comment, with a comma\n########,70\n1706695320,1\n")
