@@ -146,3 +146,14 @@ async def test_a_browser_draws_the_chart_on_any_screen_and_shows_hostile_text_as
 def overlap(first: dict[str, float], second: dict[str, float]) -> bool:
     sides = (("left", "right"), ("top", "bottom"))
     return all(first[low] < second[high] and second[low] < first[high] for low, high in sides)
+
+
+def test_a_rate_beside_its_limit_has_no_more_digits_than_it_needs() -> None:
+    result = result_of(series_of([1]), failed_at=(0,) * 4)
+    result = evolve(result, analyses=(evolve(result.analyses[0], runs=116),))
+    assert "rolls back 3.45% of" in summary.checks_of(result, 0.034, None)[0].message
+
+
+def test_a_long_series_name_is_shortened_in_the_legend(tmp_path: Path) -> None:
+    result_of(series_of([1, 2], "W" * 5000)).write(tmp_path / "a.html")
+    assert 100 < (tmp_path / "a.html").read_text().count("W") < 500

@@ -39,8 +39,9 @@ def checks_of(result: Backtest, max_false_rollbacks: float | None, min_detection
 
 
 def _check_rollbacks(analysis: AnalysisBacktest, limit: float) -> LimitCheck:
-    if analysis.inconclusive == analysis.runs:
-        return LimitCheck(False, f"{analysis.name} has no false rollback rate, because every run was inconclusive")
+    if analysis.inconclusive > analysis.runs / 2:
+        reason = f"{percent(analysis.inconclusive / analysis.runs)} of its runs were inconclusive"
+        return LimitCheck(False, f"{analysis.name} has no reliable false rollback rate, because {reason}")
     rate = analysis.false_rollback_rate
     message = f"{analysis.name} rolls back {_beside(rate, limit)} of good builds; the maximum is {100 * limit:.10g}%"
     return LimitCheck(rate <= limit, message)
@@ -57,10 +58,10 @@ def _check_detection(analysis: AnalysisBacktest, injected: InjectionBacktest, li
 
 def _beside(rate: float, limit: float) -> str:
     """Format a rate with enough digits to show on which side of the limit it is."""
-    text = percent(rate)
-    rounded = float(text.removesuffix("%"))
-    is_clear = (rounded - round(100 * limit, 10)) * (rate - limit) > 0
-    return text if is_clear else f"{100 * rate:.7g}%"
+    for text in (percent(rate), *(f"{100 * rate:.{digits}g}%" for digits in range(3, 7))):
+        if (float(text.removesuffix("%")) - round(100 * limit, 10)) * (rate - limit) > 0:
+            return text
+    return f"{100 * rate:.7g}%"
 
 
 def percent(rate: float) -> str:

@@ -20,6 +20,7 @@ from attrs import define, field, frozen
 from bluegreen.reports.chart import PLOT_HEIGHT, ValueAxis, axis_for, draw_grid, draw_threshold
 from bluegreen.reports.markup import add
 from bluegreen.reports.series import LARGEST
+from bluegreen.reports.text import cleaned
 
 if TYPE_CHECKING:
     from bluegreen.testing.history.series import TimeSeries
@@ -29,6 +30,7 @@ LINES_MAX: Final = 4
 """More series than this are drawn as one line, which covers the range of them all."""
 _GAP_STEPS: Final = 1.5
 """Two samples have a gap between them if they are further apart than this many usual steps."""
+_LABEL_MAX: Final = 200
 _ROW_HEIGHT: Final = 16
 _TICK_STEPS_S: Final = (1, 10, 60, 300, 900, 3600, 3 * 3600, 6 * 3600, 43200, 86400, 2 * 86400, 7 * 86400)
 _TICKS_MAX: Final = 8
@@ -174,7 +176,7 @@ def _legend(figure: Element, lines: Sequence[_Line], limits: Sequence[float]) ->
     for css, label in entries:
         entry = add(legend, "span")
         _path(add(entry, "svg", css="key", viewBox="0 0 16 16", aria_hidden="true"), css, "M0 8h16")
-        add(entry, "span", label)
+        add(entry, "span", cleaned(label, _LABEL_MAX))
 
 
 def _strokes(line: _Line, axis: ValueAxis) -> Iterator[str]:

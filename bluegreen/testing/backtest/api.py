@@ -92,7 +92,7 @@ def backtest(
     rollout = selected.rollout.name if selected.rollout else ""
     periods = tuple((as_datetime(start), as_datetime(stop)) for start, stop in excluded)
     notes = tuple(dict.fromkeys([*reader.notes, *_notes(replays)]))
-    warnings = tuple(dict.fromkeys(_warnings(replays, results)))
+    warnings = tuple(dict.fromkeys(_warnings(replays, results, length)))
     return Backtest(rollout, results, tuple(left_out), periods, warnings, notes)
 
 
@@ -219,18 +219,17 @@ def _results(
     return results
 
 
-def _warnings(replays: Sequence[AnalysisReplay], results: Sequence[AnalysisBacktest]) -> Iterator[str]:
+def _warnings(
+    replays: Sequence[AnalysisReplay], results: Sequence[AnalysisBacktest], length: int | None
+) -> Iterator[str]:
     for replay, result in zip(replays, results, strict=True):
-        for name, judge in replay.judges.items():
-            recording = judge.recording
-            interval = microseconds(recording.metric.interval_seconds)
-            if 0 < interval * 1.01 < recording.step:  # recorded times jitter
-                yield (
-                    f"metric {name}: the data's step ({duration_text(recording.step)}) is longer than the interval "
-                    f"({duration_text(interval)}), so one sample is counted several times"
-                )
-            if error := replay.recorded_errors[name]:
-                yield f"metric {name}: some measurements ended in an error: {error}"
+        yield from replay.warnings
+        covered = microseconds((result.end - result.start).total_seconds())
+        if length is not None and covered < 0.9 * length:
+            yield (
+                f"{result.name}: the history covers only {duration_text(covered)} of the {duration_text(length)} "
+                "that --last selects"
+            )
         if all(metric.dry_run for metric in result.metrics):
             yield f"{result.name}: all replayed metrics are dry runs, so no run can fail"
 

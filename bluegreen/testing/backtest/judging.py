@@ -39,8 +39,8 @@ class Judge:
 
     def __init__(self, recording: Recording) -> None:
         self.recording = recording
-        self.first_error = ""
-        """The explanation of the first measurement that ended in an error."""
+        self.explanations = dict[AnalysisPhase, str]()
+        """The explanation of the first measurement with each verdict, except those without data."""
         metric = recording.metric
         self._signature = signature_function(metric)
         self._cache: dict[Hashable, tuple[int, bool]] = {}
@@ -104,8 +104,8 @@ class Judge:
             if self.recording.both:
                 outcome = join_outcomes(outcome, self._outcome(active))
             judged = judge(self.recording.metric, outcome)
-            if judged.phase is AnalysisPhase.ERROR:
-                self.first_error = self.first_error or judged.why
+            if judged.phase is AnalysisPhase.ERROR or judged.came is not ResultKind.NO_DATA:
+                self.explanations.setdefault(judged.phase, judged.why)
             if len(self._cache) >= _CACHE_MAX:
                 self._cache.clear()
             entry = self._cache[key] = (_bits(judged), judged.came is ResultKind.VALUE)

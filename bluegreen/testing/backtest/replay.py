@@ -11,7 +11,6 @@ from typing import Final
 
 from attrs import frozen
 
-from bluegreen.core.json_values import printable
 from bluegreen.core.runs import AnalysisPhase
 from bluegreen.core.spec import JSON, Metric
 from bluegreen.testing.backtest.counting import MetricReplay
@@ -23,6 +22,7 @@ from bluegreen.testing.backtest.recording import SECOND, Recording, microseconds
 from bluegreen.testing.backtest.results import AnalysisBacktest, FailedPeriod, InjectionBacktest, MetricBacktest
 from bluegreen.testing.backtest.signatures import thresholds
 from bluegreen.testing.backtest.smallest import FAILING, smallest_regressions
+from bluegreen.testing.backtest.warnings import metric_warnings
 from bluegreen.testing.history.series import TimeSeries
 
 RUNS_MAX: Final = 2_000_000
@@ -71,19 +71,19 @@ class AnalysisReplay:
         self._check_fit(period)
         self.idle_exclusions = list[Period]()
         """The excluded periods that no run overlaps."""
-        self.recorded_errors = dict[str, str]()
-        """For each metric, the first measurement error in the data as recorded, or "". `result` sets it."""
+        self.warnings = list[str]()
+        """The reasons to distrust the figures. `result` adds those that concern a metric."""
         self.starts = self._without(excluded)
 
     def _check_fit(self, period: Period | None) -> None:
-        if len(self._fitting) > RUNS_MAX:
-            message = f"{len(self._fitting):,} runs are more than the limit of {RUNS_MAX:,}"
-            raise invalid(self.name, message, "pass a longer --step, or a shorter --last")
-        if self._fitting:
+        if 0 < len(self._fitting) <= RUNS_MAX:
             return
         spans = [(f"metric {entry.metric.name} has data", entry.first, entry.last) for entry in self._recordings]
         spans += [("--last and --end select the time", *period)] if period else []
         covered = "; ".join(f"{what} from {time_text(max(start, 0))} to {time_text(end)}" for what, start, end in spans)
+        if self._fitting:
+            message = f"{len(self._fitting):,} runs are more than the limit of {RUNS_MAX:,}: {covered}"
+            raise invalid(self.name, message, "pass a longer --step, or a shorter --last")
         if self._last < self._first:
             raise invalid(self.name, f"the periods do not overlap: {covered}", "pass data for one common period")
         lengths = (
@@ -139,7 +139,7 @@ class AnalysisReplay:
         for name in self.judges:
             progress.begin(f"Replaying {name}")
             by_metric[name] = self.endings(name, None, progress)
-            self.recorded_errors[name] = printable(self.judges[name].first_error)
+            self.warnings += metric_warnings(self.judges[name], self.starts, by_metric[name].phases)
         runs = self.combined(by_metric)
         injected = list[InjectionBacktest]()
         for text, target in injections:

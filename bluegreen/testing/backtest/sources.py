@@ -91,12 +91,13 @@ class HistoryReader:
             history = _completed(reading)
         except HistoryUnavailable as error:
             raise NoHistory(error.reason) from None
-        if not history.series:
+        if all(math.isnan(value) for series in history.series for value in series.values):
+            returned = "only NaN" if history.series else "nothing"
             remedy = f"check the query and its arguments (--arg), or pass {use_file}"
             if name == PRE_ANALYSIS:
                 remedy = "a preview has no history, so --arg NAME=VALUE must point the query at the live service"
-            raise NoHistory(f"the query returned nothing from {time_text(start)} to {time_text(end)}; {remedy}")
-        return self._recording(metric, history)
+            raise NoHistory(f"the query returned {returned} from {time_text(start)} to {time_text(end)}; {remedy}")
+        return self._recording(metric, history if history.is_list or history.queries else _trimmed(history))
 
     def _recording(self, metric: Metric, history: MetricHistory) -> Recording:
         self.notes.extend(f"{history.source}: {note}" for note in history.notes)
@@ -142,6 +143,14 @@ class HistoryReader:
         return Context(
             self.rollout.name, self.rollout.namespace, hosts=local.hosts, secrets=secrets, folder=local.folder
         )
+
+
+def _trimmed(history: MetricHistory) -> MetricHistory:
+    """Remove NaN from both ends of a scalar's history. `scalar()` gives NaN for times at which a server has no data."""
+    (series,) = history.series
+    numbers = [index for index, value in enumerate(series.values) if not math.isnan(value)]
+    kept = slice(numbers[0], numbers[-1] + 1)
+    return evolve(history, series=(evolve(series, times=series.times[kept], values=series.values[kept]),))
 
 
 def _as_patterns(query: JSON, placeholders: Mapping[str, str]) -> JSON:

@@ -166,12 +166,20 @@ def test_a_missed_limit_exits_with_code_3(arguments: str, code: Exit) -> None:
     assert backtest(*DATA, *arguments.split()).exit_code == code
 
 
-def test_a_limit_is_missed_if_every_run_is_inconclusive() -> None:
+def test_a_limit_is_missed_if_most_runs_are_inconclusive() -> None:
     undecided = "failureCondition: result[0] > 500\n    successCondition"
     Path("shop.yaml").write_text(TEMPLATE.replace("successCondition", undecided))
     result = backtest(*DATA, "--arg", "limit=50", "--max-false-rollbacks", "100%")
     assert result.exit_code == Exit.DEGRADED
-    assert "because every run was inconclusive" in result.stdout
+    assert "because 100% of its runs were inconclusive" in result.stdout
+
+
+def test_a_long_gap_does_not_dilute_the_rate_below_a_limit() -> None:
+    rows = [f"{1_772_409_600 + 60 * minute},{900 if minute == 5 else 1}" for minute in (*range(20), 1000)]
+    Path("gap.csv").write_text("\n".join(rows))
+    result = backtest("--data", "latency=gap.csv", "--max-false-rollbacks", "1%")
+    assert result.exit_code == Exit.DEGRADED
+    assert "of its runs were inconclusive" in result.stdout
 
 
 def test_a_limit_is_missed_if_only_dry_runs_were_replayed() -> None:

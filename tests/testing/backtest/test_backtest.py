@@ -2,45 +2,22 @@ import json
 import random
 import subprocess
 import sys
-from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from bluegreen.core.spec import Analysis, BlueGreen, Comparison, Direction, Metric, OnNoData, Rollout, SequentialTest
+from bluegreen.core.spec import Analysis, BlueGreen, Comparison, Direction, OnNoData, Rollout, SequentialTest
 from bluegreen.errors import SpecError
 from bluegreen.manifests import read_text
 from bluegreen.testing.backtest import backtest, judging
+from tests.testing.backtest.inputs import SPIKE, at, metric
 
-START = datetime(2026, 3, 1, tzinfo=UTC)
 PRE = "prePromotionAnalysis"
 POST = "postPromotionAnalysis"
-
-
-def at(minute):
-    return START + timedelta(minutes=minute)
-
-
-def metric(condition="result[0] < 100", name="latency", provider="prometheus", **settings):
-    settings = {"count": 3, "interval_seconds": 60, "query": {"query": "up"}} | settings
-    return Metric(name, provider, success_condition=condition, **settings)
 
 
 def rollout(pre, post):
     analyses = {"pre_promotion_analysis": Analysis(tuple(pre)), "post_promotion_analysis": Analysis(tuple(post))}
     return Rollout("shop", BlueGreen("shop", "shop-preview", **analyses), {"spec": {}})
-
-
-@pytest.fixture
-def csv(tmp_path):
-    """Return a function that writes one row for each value, a minute apart. None is a gap."""
-
-    def write(values, heading="value", step=1):
-        rows = [f"{at(index * step).isoformat()},{value}" for index, value in enumerate(values) if value is not None]
-        path = tmp_path / f"{len(list(tmp_path.iterdir()))}.csv"
-        path.write_text("\n".join([f"timestamp,{heading}", *rows]))
-        return path
-
-    return write
 
 
 def replay(declared, path, **options):
@@ -49,9 +26,6 @@ def replay(declared, path, **options):
 
 def counts(result):
     return result.runs, result.successful, result.failed, result.inconclusive
-
-
-SPIKE = [50] * 10 + [150] + [50] * 9
 
 
 def test_runs_start_at_every_interval_at_which_the_whole_analysis_fits(csv):
@@ -383,3 +357,8 @@ def test_the_package_imports_neither_hypothesis_nor_click():
     program = "import sys, bluegreen.testing.backtest; sys.exit(bool({'hypothesis', 'click'} & sys.modules.keys()))"
 
     subprocess.run([sys.executable, "-c", program], check=True)
+
+
+def test_too_many_runs_show_the_period_so_that_a_stray_time_can_be_found(csv):
+    with pytest.raises(SpecError, match=r"limit of 2,000,000: metric latency has data from 2026-03-01\S+ to 2036-"):
+        replay(metric(), csv([1, 1], step=10 * 366 * 24 * 60))

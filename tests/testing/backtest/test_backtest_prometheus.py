@@ -189,3 +189,24 @@ async def test_a_secret_comes_from_the_directory_and_stays_out_of_the_result(add
     assert "hunter2" not in repr((result, result.to_json(), result.analyses[0].metrics[0].series))
     with pytest.raises(SpecError, match=r"needs the secret prometheus/token.*--secrets"):
         backtest(path, **hour)
+
+
+def test_a_scalar_query_has_no_history_before_and_after_its_series(address, tmp_path):
+    options = {"last": "1d", "args": LIVE}
+    for end in (datetime.fromtimestamp(time, UTC) for time in (START + 3600, END + 23 * 3600)):
+        (vector,) = backtest(manifest(tmp_path, address), **options, end=end).analyses
+        path = manifest(tmp_path, address, f"query: 'scalar(latency{SELECTOR})'", "result < 230")
+
+        (scalar,) = backtest(path, **options, end=end).analyses
+
+        assert (scalar.start, scalar.end, scalar.runs) == (vector.start, vector.end, vector.runs)
+
+
+@pytest.mark.parametrize("query", [f"scalar(latency{SELECTOR})", 'requests{hash="{{args.hash}}"} * 0 / 0'])
+def test_a_query_that_is_always_nan_has_no_history(address, tmp_path, query):
+    path = manifest(
+        tmp_path, address, f"query: '{query}'", "asFloat(result) < 230" if "scalar" in query else "result[0] < 1"
+    )
+
+    with pytest.raises(SpecError, match=r"returned only NaN.*must point the query at the live service"):
+        backtest(path, last="1h", end=PERIOD["end"], args={"hash": "abc"})
