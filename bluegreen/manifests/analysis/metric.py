@@ -45,6 +45,8 @@ _ELSEWHERE: Mapping[str, str] = {
     "measurementRetention": "the template's spec, next to metrics",
     "args": "the template's spec, next to metrics",
 }
+_LOOP = re.compile(r"\b(?:all|any|none|one|filter|map|count|sum)\(")
+"""Matches the start of an expr-lang function whose second argument uses `#`."""
 _RELATED_FIELDS = ("count", "interval", "failureLimit", "inconclusiveLimit", "consecutiveSuccessLimit")
 """The metric fields whose values must be consistent with each other."""
 
@@ -181,7 +183,10 @@ def _condition(at: Field, texts: Mapping[Path, SubstitutedText]) -> str:
             if substituted and not substituted.guessed
             else ""
         )
-        at.error(f"{error.message}{suffix}", error.remedy, index=substituted.origin(index) if substituted else index)
+        is_cut = "end of condition" in error.message and _LOOP.search(source)
+        remedy = "put the condition in quotes, because in YAML a # after a space starts a comment" if is_cut else ""
+        remedy = error.remedy or remedy
+        at.error(f"{error.message}{suffix}", remedy, index=substituted.origin(index) if substituted else index)
     return source
 
 
