@@ -11,11 +11,13 @@ from bluegreen.core.spec.check import PRE_ANALYSIS
 from bluegreen.manifests.analysis.job_conditions import warn_of_job_conditions
 from bluegreen.manifests.analysis.metric import ResolvedMetric
 from bluegreen.manifests.analysis.provider import FUNCTION
+from bluegreen.manifests.analysis.provider_fields import provider_fields, unknown_fields
 from bluegreen.manifests.analysis.resolution import ResolvedAnalysis
 from bluegreen.manifests.analysis.statistics import warn_of_statistics
 from bluegreen.manifests.analysis.substitution import placeholder_names
 from bluegreen.manifests.analysis.templates import DeclaredAnalysis
 from bluegreen.manifests.schema.fields import Field
+from bluegreen.manifests.syntax.problems import shortened
 
 _STRING_LITERAL = re.compile(r""""(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'""")
 _RESULT = re.compile(r"(?<![\w.])result\b")
@@ -82,6 +84,10 @@ def _warn_conditions(entry: ResolvedMetric) -> None:
             if target.value is not None:
                 message = "the condition does not depend on the measured result"
                 target.warn(message, "use the variable `result` in the condition", rule="nothing-judged")
+        if unknown := unknown_fields(metric, source):
+            message = f'the result of the {metric.provider} provider has no field "{shortened(unknown[0])}"'
+            remedy = f"use one of: {shortened(', '.join(provider_fields(metric)), 100)}"
+            entry.at.child(key).warn(message, remedy, rule="unknown-result-field")
     if not (metric.success_condition or metric.failure_condition or metric.comparison or metric.sequential_test):
         message = "the metric has no conditions, so every measurement succeeds"
         entry.at.child("name").warn(message, "add a successCondition or a failureCondition", rule="nothing-judged")

@@ -91,6 +91,16 @@ class SampleSearch:
             and math.prod(map(len, self._candidates.values())) <= TRIES_MAX
         )
 
+    @property
+    def related_fields(self) -> list[list[str]]:
+        """The groups of fields that one comparison reads together, as in `result.errors < 0.05 * result.requests`."""
+        depth = int(self._metric.both)
+        paths = (
+            [[key for key in slot[depth:] if isinstance(key, str)] for slot in _slots(test)] for test in self._tests
+        )
+        groups = ([*dict.fromkeys(".".join(path) for path in group if path)] for group in paths)
+        return [group for group in groups if len(group) > 1]
+
     def results(self) -> tuple[JSON, JSON]:
         """Return a passing and a failing result. Either is None if none was found."""
         start = self._closest_to_passing()

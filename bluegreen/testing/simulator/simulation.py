@@ -18,7 +18,7 @@ from bluegreen.testing.simulator.faults import NO_FAULTS, Crash, Faults, Happeni
 from bluegreen.testing.simulator.harness import Harness
 from bluegreen.testing.simulator.simulated_providers import SimulatedProviders, partial_levels, with_simulated_queries
 from bluegreen.testing.simulator.value_draws import validate_values
-from bluegreen.testing.simulator.world_spec import ScheduledRelease, SimulatedWorld, unknown_fault
+from bluegreen.testing.simulator.world_spec import Build, ScheduledRelease, SimulatedWorld, unknown_fault
 from bluegreen.testing.trace import Trace
 
 LONGEST_S = 86_400.0
@@ -44,6 +44,8 @@ def simulate(
     Raises `NotHealthy` if the rollout's own template does not become Healthy.
     Raises `ValueError` if a build's values do not fit the rollout's metrics, for example because of an unknown name.
     """
+    if isinstance(world, Build):
+        raise TypeError("simulate needs a SimulatedWorld; write simulate(rollout, SimulatedWorld.of(rollout, build))")
     return simulate_with_providers(rollout, world or SimulatedWorld.of(rollout), faults, for_s)[0]
 
 

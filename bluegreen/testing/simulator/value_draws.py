@@ -13,12 +13,14 @@ from typing import Final
 
 from attrs import evolve, frozen
 
+from bluegreen.core.analysis.job_results import JOB
 from bluegreen.core.analysis.measurement import Judged, judge, numbers
 from bluegreen.core.json_values import encoded
 from bluegreen.core.runs import AnalysisPhase
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, Direction, Metric, RevisionId, Rollout
 from bluegreen.core.units import UnitError, duration_s
+from bluegreen.manifests.analysis.provider_fields import provider_fields
 from bluegreen.testing.simulator.engine_process import START
 from bluegreen.testing.simulator.metric_series import Series, Silence
 from bluegreen.testing.simulator.metric_values import (
@@ -31,7 +33,7 @@ from bluegreen.testing.simulator.metric_values import (
     drawn_counts,
     recorded_at,
 )
-from bluegreen.testing.simulator.result_shapes import as_result, fields_of
+from bluegreen.testing.simulator.result_shapes import as_result, fields_of, ignores_revision
 from bluegreen.testing.simulator.world_spec import Build, SimulatedWorld
 
 _COUNTS: Final[Mapping[str, ErrorUnit]] = {"errors": "errors", "requests": "requests"}
@@ -53,9 +55,25 @@ def measured(metric: Metric, value: Value, age_s: float, seed: str) -> JSON | Si
     `metric` has its real query. The same `seed` gives the same result.
     """
     try:
-        return as_result(metric, _ValueDraw(metric, age_s, seed).result(value))
+        return _result_of(metric, _ValueDraw(metric, age_s, seed).result(value))
     except _Missing as missing:
         return missing.silence
+
+
+def _result_of(metric: Metric, drawn: JSON) -> JSON:
+    """Return the provider's result. That of a Job always says how the Job ended, because that overrides conditions."""
+    if metric.provider != JOB:
+        return as_result(metric, drawn)
+    if isinstance(drawn, bool):
+        drawn = {"succeeded": drawn}
+    if not isinstance(drawn, Mapping):
+        if set(fields_of(metric)) <= {"", "succeeded", "failed"}:
+            raise ValueError('give True for a Job that completes, False for one that fails, or {"exitCode": 1}')
+        drawn = as_result(metric, drawn)
+    failed = drawn.get("failed", not drawn.get("succeeded", drawn.get("exitCode", 0) == 0))
+    if not isinstance(failed, bool) or not isinstance(drawn.get("succeeded", True), bool):
+        raise ValueError("`succeeded` and `failed` must be True or False")
+    return as_result(metric, {"succeeded": not failed, "failed": failed, "exitCode": int(failed), **drawn})
 
 
 @frozen
@@ -109,6 +127,8 @@ class _ValueDraw:
         if not path and counts and value.unit is None:
             return {name: self._errors(value, name) for name in counts}
         unit = value.unit or counts.get(path) or self._default_unit()
+        if self.checks:
+            _check_request_rate(self.metric, value)
         # The seed leaves out the path, so that the fields of one result describe the same requests.
         errors, requests = drawn_counts(value, value.window_s or _window_s(self.metric), Random(self.seed))
         if unit in ("errors", "requests"):
@@ -128,6 +148,15 @@ class _ValueDraw:
                 'or "requests"'
             )
         return "error ratio"
+
+
+def _check_request_rate(metric: Metric, value: Errors) -> None:
+    """Reject more requests than a load test sends, because they would hide how noisy its measurements are."""
+    rate = metric.query.get("rate") if metric.provider == "load" else None
+    if isinstance(rate, int | float) and value.requests_per_s > rate:
+        raise ValueError(
+            f"the load test sends only {rate:g} requests per second; write Errors({value.rate:g}, {rate:g})"
+        )
 
 
 def _count_fields(metric: Metric) -> Mapping[str, ErrorUnit]:
@@ -169,9 +198,7 @@ def validate_values(rollout: Rollout, world: SimulatedWorld) -> None:
     for build in (world.stable, *(release.build for release in world.releases)):
         for name, value in (*build.values.items(), *build.live_values.items()):
             if name not in names:
-                raise ValueError(
-                    f"build {build.name}: unknown metric {name!r}; the rollout has: {', '.join(names) or 'no metrics'}"
-                )
+                raise ValueError(f"build {build.name}: unknown metric {name!r}; {_remedy_for_name(name, names)}")
             try:
                 for metric in (metric for metric in metrics if metric.name == name):
                     _check_value(metric, value)
@@ -181,6 +208,13 @@ def validate_values(rollout: Rollout, world: SimulatedWorld) -> None:
     for release in world.releases:
         for metric in (metric for metric in metrics if metric.both):
             _check_both_sides(metric, release.build, world.stable, _runs_before_promotion(rollout, metric))
+
+
+def _remedy_for_name(name: str, names: Sequence[str]) -> str:
+    metric, _, field = name.rpartition(".")
+    if metric in names:
+        return f'give the fields of {metric} as a map, such as {{"{field}": VALUE}}'
+    return f"the rollout has: {', '.join(names) or 'no metrics'}"
 
 
 def _runs_before_promotion(rollout: Rollout, metric: Metric) -> bool:
@@ -211,19 +245,31 @@ def _check_levels_apply(build: Build, names: Sequence[str]) -> None:
 
 
 def _check_value(metric: Metric, value: Value) -> None:
+    if ignores_revision(metric):
+        raise ValueError("its query has no {{revision}}, so a real comparison gets the same data for both revisions")
     for age_s in {0.0, *_change_times(value)}:
         try:
             drawn = _ValueDraw(metric, age_s, "trial", checks=True).result(value)
         except _Missing:
             continue
-        result = as_result(metric, drawn)
-        if isinstance(drawn, Mapping):
+        result = _result_of(metric, drawn)
+        _check_provider_has(metric, result)
+        has_failed = metric.provider == JOB and not result["succeeded"]  # such a Job may have printed nothing
+        if isinstance(drawn, Mapping) and not has_failed:
             _check_fields(metric, result)
         judged = _judged(metric, result, active=result)
         if judged.phase is AnalysisPhase.ERROR:
             raise ValueError(judged.why)
         if metric.comparison and numbers(result) is None:
             raise ValueError(f"a comparison needs a number or a list of numbers, not {result!r}")
+
+
+def _check_provider_has(metric: Metric, result: JSON) -> None:
+    """Reject a field that the real provider never returns, even if a condition reads it."""
+    known = provider_fields(metric)
+    for name in result if known and isinstance(result, Mapping) else ():
+        if name.partition(".")[0] not in known and name not in known:
+            raise ValueError(f"the {metric.provider} provider returns no field `{name}`; it has: {', '.join(known)}")
 
 
 def _check_fields(metric: Metric, result: JSON) -> None:

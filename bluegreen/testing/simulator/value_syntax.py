@@ -6,6 +6,7 @@ import ast
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final
 
+from bluegreen.testing.simulator.metric_series import Silence
 from bluegreen.testing.simulator.metric_values import Errors, Noise, Recorded, StepChange, Value
 
 _CALLS: Final[Mapping[str, Callable[..., Value]]] = {
@@ -17,7 +18,8 @@ _CALLS: Final[Mapping[str, Callable[..., Value]]] = {
 }
 _FORMS: Final = (
     "use a number such as 0.05, a quoted string, true or false, a CSV file, Noise(MEAN, DEVIATION), "
-    "Errors(RATE, REQUESTS_PER_S), StepChange(BEFORE, AFTER, AT_S), or a map such as {p99: 200, success: 1}"
+    "Errors(RATE, REQUESTS_PER_S), StepChange(BEFORE, AFTER, AT_S), Silence.NO_DATA, Silence.NAN, Silence.ERROR, "
+    "or a map such as {p99: 200, success: 1}"
 )
 
 
@@ -54,6 +56,8 @@ def _value(node: ast.expr) -> Any:
             return [_value(item) for item in items]
         case ast.Name("true" | "false" as word):
             return word == "true"
+        case ast.Attribute(ast.Name("Silence"), name) if name in Silence.__members__:
+            return Silence[name]
         case ast.Constant(int() | float() | str() as constant):
             return constant
         case ast.UnaryOp(ast.USub(), ast.Constant(int() | float() as number)):

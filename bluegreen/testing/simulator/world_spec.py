@@ -60,7 +60,7 @@ class Build:
 
     def __attrs_post_init__(self) -> None:
         """Raise an error if levels and real values are mixed up, or if `bad_after_s` is not a duration."""
-        if any(isinstance(levels, Mapping | int | float) for levels in (self.metrics, self.live_metrics)):
+        if not all(isinstance(levels, Series | None) for levels in (self.metrics, self.live_metrics)):
             raise TypeError(
                 f"build {self.name}: `metrics` and `live_metrics` take a level such as steady(1); "
                 "put real values in `values` or `live_values`, by metric name"

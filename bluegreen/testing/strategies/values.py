@@ -58,14 +58,20 @@ def builds_with(
     if good and bad and (missing := sorted(bad.keys() - good.keys())):
         raise ValueError(f"`good` has no values for {', '.join(missing)}, which a build needs until it turns faulty")
     onset_s = st.none() | seconds(within_s) if good and bad else st.none()
-    return st.builds(_build, _drawn(good or {}), _drawn(bad or {}), onset_s, first(1.0, 0.0, 5.0, 20.0))
+    drawn = st.tuples(_drawn(good or {}), _drawn(bad or {}), onset_s, first(1.0, 0.0, 5.0, 20.0))
+    return drawn.flatmap(lambda parts: _build(*parts))
 
 
-def _build(good: Mapping[str, Value], bad: Mapping[str, Value], onset_s: float | None, ready_s: float) -> Build:
-    if onset_s is None:
-        return Build("next", ready_s, values={**good, **bad}, bad_after_s=0.0 if bad else NEVER)
-    live_values = {name: StepChange(good[name], value, onset_s) for name, value in bad.items()}
-    return Build("next", ready_s, values=good, live_values=live_values, bad_after_s=onset_s)
+def _build(
+    good: Mapping[str, Value], bad: Mapping[str, Value], onset_s: float | None, ready_s: float
+) -> st.SearchStrategy[Build]:
+    """Return a strategy for one build. With `st.builds`, Hypothesis prints it as a call that can be put in a test."""
+    fields: dict[str, Any] = {"values": {**good, **bad}, "bad_after_s": 0.0 if bad else NEVER}
+    if onset_s is not None:
+        live_values = {name: StepChange(good[name], value, onset_s) for name, value in bad.items()}
+        fields = {"values": good, "live_values": live_values, "bad_after_s": onset_s}
+    named = {"name": "next", "ready_after_s": ready_s, **fields}
+    return st.builds(Build, **{name: st.just(value) for name, value in named.items()})
 
 
 def _drawn(value: Any) -> st.SearchStrategy[Any]:

@@ -18,9 +18,10 @@ from bluegreen.core.analysis.verdict import add_measurement
 from bluegreen.core.json_values import brief
 from bluegreen.core.runs import AnalysisPhase, MetricResult
 from bluegreen.core.spec import JSON, Metric, Rollout
+from bluegreen.manifests.analysis.provider_fields import provider_fields
 from bluegreen.testing.simulator import SampleResults, Silence, sample_results_of
 from bluegreen.testing.simulator.result_shapes import as_result, fields_of
-from bluegreen.testing.simulator.sample_search import FAILED_JOB, outcome_with
+from bluegreen.testing.simulator.sample_search import FAILED_JOB, SampleSearch, outcome_with
 from bluegreen.testing.verification.assumptions import Assumptions
 from bluegreen.testing.verification.declaration import LOAD, DeclaredMetric, declared_metrics, load_of
 from bluegreen.testing.verification.result_fields import flattened, with_field
@@ -178,9 +179,23 @@ def _assumed(declared: DeclaredMetric, good_fields: dict[str, JSON], bad_fields:
         return AssumedMetric(declared, good, bad, bool(good_fields), bool(bad_fields))
     if good_fields:
         good = _with_given(metric, "good", bad if good is None else good, good_fields)
+        _check_related(metric, "good", good_fields)
     if bad_fields:
         bad = _with_given(metric, "bad", bad if good is None else good, bad_fields)
+        _check_related(metric, "bad", good_fields | bad_fields)
     return AssumedMetric(declared, good, bad, bool(good_fields), bool(bad_fields))
+
+
+def _check_related(metric: Metric, kind: str, fields: dict[str, JSON]) -> None:
+    """Reject a real value that a condition compares with a made-up one, because the verdict would mean nothing."""
+    search = SampleSearch(metric.provider, metric.success_condition, metric.failure_condition, metric.both)
+    for group in search.related_fields:
+        given = [path for path in group if any(f".{path}".endswith(f".{name}") for name in fields)]
+        if given and (missing := [path for path in group if path not in given]):
+            raise ValueError(
+                f"{kind} value of metric {metric.name}: a condition compares {given[0]} with {missing[0]}, "
+                f"so give {metric.name}.{missing[0]}=VALUE too"
+            )
 
 
 def _with_given(metric: Metric, kind: str, template: JSON, fields: dict[str, JSON]) -> JSON:
@@ -209,6 +224,8 @@ def _with_fields(metric: Metric, template: JSON, fields: dict[str, JSON]) -> JSO
     if metric.provider == JOB and any(name in named and named[name] != template[name] for name in FAILED_JOB):
         template = {**template, **FAILED_JOB}  # one field is enough to say that the Job failed
     for name, value in named.items():
+        if name in provider_fields(metric) and not any(name in path.split(".") for path in read):
+            template = {name: value, **(template if isinstance(template, dict) else {})}  # no condition reads it
         template = with_field(template, name, value)
     return template
 

@@ -75,7 +75,15 @@ CASES = {
         {"values": NOISY, "live_values": {"latency": StepChange(0, Noise(0.04, 0.01), 10)}},
     ),
     "a comparison": (
-        shop(evolve(SHORT, success_condition="", count=7, comparison=Comparison(Direction.HIGHER, 0.1))),
+        shop(
+            evolve(
+                SHORT,
+                success_condition="",
+                query={"q": "{{revision}}"},
+                count=7,
+                comparison=Comparison(Direction.HIGHER, 0.1),
+            )
+        ),
         {"values": {"errors": Noise(125, 10)}},
     ),
     "a sequential test with few requests": (

@@ -26,12 +26,17 @@ from bluegreen.testing.simulator import (
     step,
 )
 from bluegreen.testing.simulator.value_draws import measured
+from bluegreen.testing.simulator.value_syntax import parse_values
 from tests.testing.simulator.policies import error_metric, shop
 
 ERRORS = error_metric(count=4)
 SEQUENTIAL = evolve(ERRORS, success_condition="", sequential_test=SequentialTest(0.01, 0.05))
 LOAD = Metric("errors", "load", {"duration": "2m"}, "result.success >= 0.99")
-COMPARED = evolve(ERRORS, success_condition="", count=6, comparison=Comparison(Direction.HIGHER))
+COMPARED = evolve(
+    ERRORS, success_condition="", query={"q": "{{revision}}"}, count=6, comparison=Comparison(Direction.HIGHER)
+)
+JOB = Metric("errors", "job", {}, "result.succeeded", "result.failed")
+TIMED_JOB = Metric("errors", "job", {}, "result.p99 < 250")
 
 
 def released(rollout, stable=None, seed=0, **build):
@@ -76,6 +81,28 @@ def test_metrics_without_values_follow_the_level_and_an_outage_affects_all():
 def test_the_stable_revision_has_its_own_values(metric, stable, phase):
     trace = released(shop(metric), {"errors": Noise(stable, 2)}, values={"errors": Noise(200, 2)})
     assert isinstance(trace.phase, phase), trace
+
+
+@pytest.mark.parametrize(
+    ("metric", "value", "phase"),
+    [
+        (JOB, True, Healthy),
+        (JOB, False, Degraded),
+        (JOB, {"exitCode": 2}, Degraded),
+        (TIMED_JOB, 200, Healthy),
+        (TIMED_JOB, False, Degraded),
+        (TIMED_JOB, {"p99": 200, "exitCode": 1}, Degraded),
+        (TIMED_JOB, {"p99": 200, "failed": True}, Degraded),
+    ],
+)
+def test_one_field_says_whether_a_job_failed_and_a_failed_job_fails(metric, value, phase):
+    trace = released(shop(metric), values={"errors": value})
+    assert isinstance(trace.phase, phase), trace
+
+
+def test_a_missing_value_can_be_written_on_the_command_line():
+    values = parse_values(["a=Silence.NAN", "b=StepChange(1, Silence.ERROR, 5)"])
+    assert values == {"a": Silence.NAN, "b": StepChange(1, Silence.ERROR, 5)}
 
 
 def test_the_same_seed_gives_the_same_trace_and_another_seed_another():
@@ -177,6 +204,12 @@ def test_a_recording_is_read_from_a_csv_file(tmp_path):
         (COMPARED, {"values": {"errors": 1}}, "build stable has no values"),
         (COMPARED, {"stable": {"errors": 1}}, "build v2 has no values"),
         (COMPARED, {"stable": {"errors": 1}, "values": {"errors": "slow"}}, "needs a number"),
+        (evolve(COMPARED, query={}), {"stable": {"errors": 1}, "values": {"errors": 9}}, "same data for both"),
+        (LOAD, {"values": {"errors": {"success": 1, "p95": 900}}}, "returns no field `p95`"),
+        (LOAD, {"values": {"errors.p99": 900}}, "give the fields of errors as a map"),
+        (evolve(LOAD, query={"rate": 2}), {"values": {"errors": Errors(0.01, 500)}}, "only 2 requests per second"),
+        (JOB, {"values": {"errors": 1}}, "False for one that fails"),
+        (JOB, {"values": {"errors": {"failed": 1}}}, "must be True or False"),
     ],
 )
 def test_values_that_do_not_fit_are_rejected_instead_of_causing_a_rollback(metric, build, message):
@@ -197,6 +230,8 @@ def test_values_that_do_not_fit_are_rejected_instead_of_causing_a_rollback(metri
         (lambda: Recorded([1, 2]), "pairs of seconds and a number"),
         (lambda: Recorded([(0, 1)], skip_s=5), "within the recording"),
         (lambda: Build("v2", metrics={"errors": 0.05}), "put real values in `values`"),
+        (lambda: Build("v2", live_metrics=Noise(400, 1)), "put real values in `values`"),
+        (lambda: simulate(shop(ERRORS), Build("v2")), "SimulatedWorld.of"),
         (lambda: Build("v2", values=0.05), "by metric name"),
         (lambda: Build("v2", bad_after_s=-1), "0 or more"),
     ],

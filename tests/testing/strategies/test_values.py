@@ -53,6 +53,19 @@ def test_invalid_arguments_are_rejected_at_once(make, message):
         make()
 
 
+def test_a_counterexample_is_printed_as_a_call_of_build():
+    @settings(database=None, derandomize=True, phases=[Phase.generate])
+    @given(builds_with(bad={"errors": 0.5}))
+    def rule(build):
+        assert not build.bad
+
+    with pytest.raises(AssertionError) as caught:
+        rule()
+    printed = "".join(caught.value.__notes__)
+    assert "Build(" in printed
+    assert "values={'errors': 0.5}" in printed
+
+
 def check_three_minutes(condition):
     rollout = shop(error_metric(condition, count=10))
 

@@ -15,7 +15,9 @@ from tests.testing.verification.analyses import ERRORS, JOB, SEQUENTIAL, faults,
 
 TYPO = evolve(ERRORS, success_condition="result[0] < 5")
 FIELDS = metric("web", 'result.status == "200" && result.latency.p99 < 250')
-COMPARED = metric("prometheus", name="latency", count=8, comparison=Comparison())
+COMPARED = metric("prometheus", name="latency", query={"q": "{{revision}}"}, count=8, comparison=Comparison())
+SHARE = metric("web", "sum(result.errors) < 0.05 * sum(result.requests)")
+LATENCY = metric("load", "result.p99 < 250")
 LOAD = evolve(SEQUENTIAL, provider="load", query={"rate": 2, "duration": "5s"})
 
 
@@ -48,6 +50,9 @@ def test_derived_values_are_shown_in_the_units_of_the_metric(subject, good, bad)
         (FIELDS, {"check.status": 503}, {"status": "503", "latency": {"p99": 225}}),
         (FIELDS, {"check.p99": 900}, {"status": "200", "latency": {"p99": 900}}),
         (FIELDS, {"check": {"latency": {"p99": 900}}}, {"status": "200", "latency": {"p99": 900}}),
+        (LATENCY, {"check.success": 0.5}, {"success": 0.5, "p99": 225}),
+        (metric("load"), {"check.success": 0.5}, {"success": 0.5}),
+        (SHARE, {"check": {"errors": 9, "requests": 60}}, {"errors": [9], "requests": [60]}),
         (JOB, {"smoke.exitCode": 2}, {"succeeded": False, "failed": True, "exitCode": 2}),
         (metric("command", "result.exitCode == 0"), {"check": 2}, {"exitCode": 2}),
         (SEQUENTIAL, {"errors": 0.1, "errors.requests": 60}, {"errors": 6, "requests": 60}),
@@ -70,6 +75,8 @@ def test_a_given_value_gets_the_shape_that_the_conditions_read(subject, bad, res
         (FIELDS, {"check": 1}, "several fields; write METRIC.FIELD=VALUE with one of: status, latency.p99"),
         (FIELDS, {"check.p95": 1}, "unknown field 'p95'"),
         (metric("web", "result == true"), {"check": "no"}, "expected true or false"),
+        (LATENCY, {"check.p95": 1}, "unknown field 'p95'"),
+        (SHARE, {"check.errors": 1}, "compares errors with requests, so give check.requests=VALUE too"),
         (SEQUENTIAL, {"errors": 5}, "an error rate from 0 to 1"),
         (SEQUENTIAL, {"errors.requests": 0}, "requests must be a number above 0"),
         (COMPARED, {"latency": 300}, "needs a good and a bad value"),
@@ -114,6 +121,8 @@ GIVEN = {
     "sequential test with little traffic": (SEQUENTIAL, {"errors.requests": 5}, {}, ["rejects"]),
     "comparison": (COMPARED, {"latency": 200}, {"latency": 400}, []),
     "comparison misses": (COMPARED, {"latency": 200}, {"latency": 202}, ["accepts"]),
+    "comparison of the same data": (evolve(COMPARED, query={}), {"latency": 200}, {"latency": 400}, ["cannot"]),
+    "success is not checked": (LATENCY, {}, {"check.success": 0.5}, ["accepts"]),
     "dry run": (evolve(TYPO, dry_run=True), {"errors": 6}, {"errors": 0.08}, []),
 }
 
@@ -134,6 +143,20 @@ def test_a_bad_value_that_is_inconclusive_or_stopped_by_the_other_analysis_is_a_
         rollout_with([TYPO], [ERRORS]),
     ):
         assert only(findings(rollout, assumptions=assumptions), "accepts-bad-value").verdict is Verdict.WARNING
+
+
+def test_a_good_value_is_not_judged_against_a_made_up_one():
+    with pytest.raises(ValueError, match=r"give check\.requests=VALUE too"):
+        assumed(SHARE, good={"check.errors": 1})
+    both = assumed(SHARE, good={"check.errors": 1, "check.requests": 60}, bad={"check.errors": 9})
+    assert both.bad == {"errors": [9], "requests": [60]}
+
+
+@pytest.mark.search
+def test_a_condition_that_fails_only_for_negative_values_is_a_warning():
+    answers = findings(rollout_with([metric("prometheus", "result[0] >= 0")]))
+    assert "only with a negative value" in only(answers, "cannot-fail").says
+    assert not faults(answers)
 
 
 @pytest.mark.search

@@ -62,7 +62,10 @@ SOUND_ANALYSES = {
     "dry run before and numbers after": ([DRY], [ERRORS]),
     "dry run beside a string": ([DRY, STRING], []),
     "query for firing alerts": ([metric("prometheus", "len(result) == 0", min_samples=0)], []),
-    "comparison of ranges": ([metric("graphite", comparison=Comparison(), failure_limit=1)], []),
+    "comparison of ranges": (
+        [metric("graphite", query={"q": "{{revision}}"}, comparison=Comparison(), failure_limit=1)],
+        [],
+    ),
     "sequential test with a failure limit": ([evolve(SEQUENTIAL, failure_limit=5)], []),
 }
 

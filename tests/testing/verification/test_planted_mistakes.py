@@ -39,6 +39,7 @@ FAULTS = {
     "promotes-what-is-bad": case(rollout_with([evolve(JOB, dry_run=True)]), "no-data", "nan", "errors"),
     "forgives-everything": case(rollout_with([evolve(JOB, count=2, failure_limit=2)]), "good-once"),
     "cannot-fail": case(rollout_with([metric("prometheus")])),
+    "unknown-result-field": case(rollout_with([metric("load", "result.sucess > 0.99")])),
     "accepts-bad-value": case(rollout_with([evolve(ERRORS, success_condition="result[0] < 5")]), bad={"errors": 0.08}),
     "rejects-good-value": case(rollout_with([ERRORS]), good={"errors": 0.06}),
     "live-too-long": case(rollout_with([], [SEQUENTIAL]), "bad-after-0s", assume="detect=0s,tolerate=10s"),

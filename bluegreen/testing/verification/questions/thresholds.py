@@ -6,10 +6,13 @@ from collections.abc import Iterator
 
 from bluegreen.core.runs import AnalysisPhase
 from bluegreen.core.spec import Metric
+from bluegreen.manifests.analysis.provider_fields import provider_fields, unknown_fields
+from bluegreen.testing.simulator.result_shapes import ignores_revision
 from bluegreen.testing.simulator.sample_search import TRIES_MAX, SampleSearch
 from bluegreen.testing.verification.assumed_metrics import AssumedMetric, written_value
 from bluegreen.testing.verification.phrases import counted, listed, span, with_verb
 from bluegreen.testing.verification.report import (
+    FROM_MANIFEST,
     Answer,
     AnswerBuilder,
     Evidence,
@@ -84,7 +87,7 @@ def check_bad_metrics(evidence: Evidence) -> Iterator[Answer]:
     """
     if not evidence.metrics:
         return
-    checks = (_check_bad_values, _check_limits, _check_conditions, _check_bad_from_the_start)
+    checks = (_check_bad_values, _check_limits, _check_conditions, _check_unreal_results, _check_bad_from_the_start)
     answers = [answer for check in checks for answer in check(evidence)]
     yield from answers
     bad = evidence.results["bad-from-the-start"]
@@ -177,6 +180,33 @@ def _check_conditions(evidence: Evidence) -> Iterator[Answer]:
         )
         remedy = f"{_CHECK_CONDITIONS}, or give a passing value with --good"
         yield BAD_METRICS.warning("cannot-pass", message, remedy, rests_on=_SAMPLES)
+
+
+def _check_unreal_results(evidence: Evidence) -> Iterator[Answer]:
+    """Yield a finding for each metric whose simulated results are not like those of its real query."""
+    deciding = _once(evidence.deciding)
+    for assumed in deciding:
+        metric = assumed.metric
+        good, bad = assumed.values.good, assumed.values.bad
+        conditions = (metric.success_condition, metric.failure_condition)
+        if unknown := [name for condition in conditions for name in unknown_fields(metric, condition)]:
+            message = (
+                f"Metric {metric.name} reads the field {unknown[0]}, which the {metric.provider} provider never "
+                "returns. The other findings assume that you have corrected this."
+            )
+            remedy = f"use one of: {', '.join(provider_fields(metric))}"
+            yield BAD_METRICS.fault("unknown-result-field", message, remedy, rests_on=FROM_MANIFEST)
+        elif ignores_revision(metric) and not any(conditions):
+            message = (
+                f"The query of metric {metric.name} has no {{{{revision}}}}, so both revisions get the same data and "
+                "the comparison always passes. The other findings assume that you have corrected this."
+            )
+            finding = BAD_METRICS.fault if assumed.bad_given or len(deciding) == 1 else BAD_METRICS.warning
+            yield finding("cannot-fail", message, "select the revision with {{revision}}", rests_on=FROM_MANIFEST)
+        elif not assumed.bad_given and isinstance(good, float) and isinstance(bad, float) and bad < 0 <= good:
+            message = f"Metric {metric.name} fails only with a negative value, such as {written_value(bad)}."
+            remedy = f"correct {_threshold(metric)}, or give a failing value with --bad"
+            yield BAD_METRICS.warning("cannot-fail", message, remedy, rests_on=_SAMPLES)
 
 
 def _names(metrics: list[AssumedMetric]) -> str:
