@@ -251,6 +251,12 @@ RULES: Final = (
         "write result[0] instead of result",
     ),
     Rule(
+        "unknown-result-field",
+        "the conditions of a `load`, `scrape` or `command` metric, or of one with named queries",
+        "the condition reads a field that the provider's result does not have",
+        "correct the field's name",
+    ),
+    Rule(
         "needs-plugin-form",
         "`queries` of the `prometheus` provider",
         "Argo's CRDs do not have this field, so a cluster with those CRDs rejects or drops it",

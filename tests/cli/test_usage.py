@@ -71,8 +71,8 @@ def test_errors_have_the_same_prefix(arguments: str, tmp_path: Path) -> None:
 
 def test_the_summary_of_verify_has_correct_plurals() -> None:
     report = Report(rollout="shop", assumptions=Assumptions(), answers=(), scenarios=1, took_s=0)
-    lines = _format_report(report, "").plain.strip().splitlines()
-    assert (lines[0], lines[-1]) == ("shop: 1 scenario in 0 s", "shop: 0 faults, 0 warnings, 0 ok")
+    lines = _format_report(report, "", verbose=True).plain.strip().splitlines()
+    assert (lines[0], lines[-1]) == ("shop: 0 faults, 0 warnings, 0 ok", "Simulated 1 scenario in 0 s.")
 
 
 def test_get_accepts_argos_form_and_a_rollout_named_rollout(tmp_path: Path) -> None:

@@ -162,12 +162,6 @@ def test_the_articles_conditions_are_taken_as_they_are(condition: str) -> None:
     assert analysis_of(block).metrics[0].success_condition == condition
 
 
-def test_a_condition_that_a_yaml_comment_cuts_off_asks_for_quotes() -> None:
-    block = "        metrics:\n        - name: up\n          provider: {web: {}}\n"
-    with pytest.raises(ManifestError, match="put the condition in quotes"):
-        analysis_of(f"{block}          successCondition: all(result, # < 1)")
-
-
 def test_every_field_arrives() -> None:
     assert analysis_of(BLOCK, WHOLE) == Analysis(
         metrics=(

@@ -189,3 +189,9 @@ spec:
     assert warning.remedy == "available: service"
     with pytest.raises(ManifestError, match=r"did you mean service\?"):
         warnings_of(f"{block}        - {{name: servce, value: north}}", template)
+
+
+def test_a_condition_that_a_yaml_comment_cuts_off_asks_for_quotes() -> None:
+    block = "        metrics:\n        - name: up\n          provider: {web: {}}\n"
+    with pytest.raises(ManifestError, match="put the condition in quotes"):
+        warnings_of(f"{block}          successCondition: all(result, # < 1)")
