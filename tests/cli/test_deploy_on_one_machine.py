@@ -14,7 +14,7 @@ from bluegreen import deploy, deploy_async
 from bluegreen.backends import local
 from tests.cli.support import PATIENCE_S, ROOT, environment, eventually
 
-pytestmark = [pytest.mark.real, pytest.mark.timeout(180)]
+pytestmark = [pytest.mark.real, pytest.mark.search, pytest.mark.timeout(180)]
 JOB = """
 import multiprocessing, sys, time, bluegreen
 

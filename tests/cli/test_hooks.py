@@ -13,7 +13,7 @@ import pytest
 from bluegreen.cli.exit_codes import Exit
 from tests.cli.support import Cli, Manifest, ask, eventually, read_until
 
-pytestmark = [pytest.mark.real, pytest.mark.timeout(120)]
+pytestmark = [pytest.mark.real, pytest.mark.search, pytest.mark.timeout(120)]
 SECRET = "battery-staple-horse"
 PATIENT = {"scaleDownDelaySeconds": 600}
 

@@ -17,7 +17,7 @@ from bluegreen.errors import PermanentBackendError
 from tests.backends.local.support import MakeRollout, active_url
 from tests.metrics.servers.running import free_port
 
-pytestmark = pytest.mark.real
+pytestmark = [pytest.mark.real, pytest.mark.search]
 
 
 def listening(rollout: Rollout, **more: object) -> Rollout:

@@ -12,7 +12,7 @@ import yaml
 from bluegreen.cli.exit_codes import Exit
 from tests.cli.support import Cli, Manifest, ask, eventually, read_until
 
-pytestmark = pytest.mark.real
+pytestmark = [pytest.mark.real, pytest.mark.search]
 MANUAL = {"autoPromotionEnabled": False}
 
 

@@ -10,7 +10,7 @@ from bluegreen.cli.exit_codes import Exit
 from tests.cli.support import Cli, Manifest, ask, eventually, read_until
 from tests.metrics.servers.running import free_port
 
-pytestmark = pytest.mark.real
+pytestmark = [pytest.mark.real, pytest.mark.search]
 MANUAL = {"autoPromotionEnabled": False}
 
 

@@ -26,7 +26,7 @@ from tests.backends.local.support import MakeRollout
 from tests.metrics.servers.running import free_port
 
 __all__ = ["make_rollout", "state_dir"]
-pytestmark = pytest.mark.real
+pytestmark = [pytest.mark.real, pytest.mark.search]
 NAMES = tuple(RevisionId(name * 10) for name in "abc")
 
 

@@ -10,7 +10,7 @@ from tests.backends.gateways.alb.load_balancer import data_plane, load_balancer,
 from tests.metrics.servers.running import free_port
 from tests.support.load import load
 
-pytestmark = [pytest.mark.real, pytest.mark.filterwarnings("ignore::DeprecationWarning:botocore")]
+pytestmark = [pytest.mark.real, pytest.mark.search, pytest.mark.filterwarnings("ignore::DeprecationWarning:botocore")]
 SWITCHES, LATE_S = 20, 0.1
 
 

@@ -21,7 +21,7 @@ from tests.backends.local.old_proxies import start_old_proxies
 from tests.backends.local.support import MakeRollout, active_url, available, point
 from tests.support.load import load
 
-pytestmark = pytest.mark.real
+pytestmark = [pytest.mark.real, pytest.mark.search]
 Shown = tuple[RevisionId, RevisionId]
 
 

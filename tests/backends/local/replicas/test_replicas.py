@@ -20,7 +20,7 @@ from bluegreen.core.snapshot import Target
 from bluegreen.errors import Conflict, PermanentBackendError
 from tests.backends.local.support import MakeRollout, active_url, available, eventually, point, rows, start
 
-pytestmark = pytest.mark.real
+pytestmark = [pytest.mark.real, pytest.mark.search]
 
 
 async def test_a_killed_replica_comes_back_on_a_new_port_and_the_others_stay(

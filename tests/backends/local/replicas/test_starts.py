@@ -29,7 +29,7 @@ from bluegreen.core.spec import BlueGreen
 from bluegreen.ports import Backend
 from tests.backends.local.support import APP, MakeRollout, active_url, available, end, eventually, point, rows, start
 
-pytestmark = pytest.mark.real
+pytestmark = [pytest.mark.real, pytest.mark.search]
 
 
 async def begin(backend: Backend, rollout: Rollout) -> str:
