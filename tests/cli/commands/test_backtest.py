@@ -244,7 +244,10 @@ async def test_history_from_prometheus_shows_no_secret(tmp_path: Path) -> None:
 
 @pytest.mark.real
 @pytest.mark.search
-def test_a_terminal_shows_progress_and_ctrl_c_does_not_wait_for_prometheus() -> None:
+def test_a_terminal_shows_progress_and_ctrl_c_does_not_wait_for_prometheus(request) -> None:
+    # A test run in the background ignores SIGINT, and the command would inherit that.
+    inherited = signal.signal(signal.SIGINT, signal.default_int_handler)
+    request.addfinalizer(lambda: signal.signal(signal.SIGINT, inherited))
     leader, follower = pty.openpty()
     with socket.create_server(("127.0.0.1", 0)) as silent:
         address = f'127.0.0.1:{silent.getsockname()[1]}", timeout: 600'

@@ -53,7 +53,10 @@ def test_a_policy_that_looks_often_enough_keeps_two_minutes(tmp_path: Path, monk
 def test_a_policy_that_looks_only_once_does_not_and_the_time_line_says_why(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    quickly = settings(database=None, derandomize=True, phases=[Phase.generate], report_multiple_bugs=False)
+    # The search ends at the first counterexample. A third of the cases are one, but Hypothesis draws them in clusters.
+    quickly = settings(
+        max_examples=500, database=None, derandomize=True, phases=[Phase.generate], report_multiple_bugs=False
+    )
     rule = quickly(the_rule(tmp_path, monkeypatch, POLICY.replace('"45"', '"1"')))
     with pytest.raises(AssertionError) as failed:
         rule()
