@@ -67,7 +67,9 @@ async def verify(
     thresholds, give real values with --good and --bad. The exit code is 3 if there is a fault, or with --strict if
     there is a warning. See docs/reference/verify.md.
 
-    Example: bluegreen verify -f shop.yaml --good errors=0.001 --bad errors=0.08 --assume ready=60s,detect=2m
+    With real values: `bluegreen verify -f shop.yaml --good errors=0.001 --bad errors=0.08`
+
+    Example: bluegreen verify -f shop.yaml --assume ready=60s,detect=2m
     """
     from bluegreen.testing.verification import Assumptions, Verdict  # The simulator is slow to import.
     from bluegreen.testing.verification.assumptions import parse_values
