@@ -77,7 +77,9 @@ async def simulate(
     manifest's template is live under the name `stable`. A revision named `next` is then released. The same seed gives
     the same output. See docs/reference/verify.md.
 
-    Example: bluegreen simulate -f shop.yaml --value errors=0.05 --scenario crash --seed 7
+    With real values: `bluegreen simulate -f shop.yaml --value errors=0.05`
+
+    Example: bluegreen simulate -f shop.yaml --scenario crash --seed 7
     """
     from bluegreen.testing import invariants
     from bluegreen.testing.simulator import NotHealthy, scenarios
