@@ -21,7 +21,7 @@ from bluegreen.core.spec import JSON
 
 Escape: TypeAlias = Callable[[str], str]
 Syntax: TypeAlias = Callable[[str], Iterator[tuple[int, int, Escape]]]
-"""Yields the start, the end and the escape function of each part of a text in which values are escaped, in order."""
+"""Scans a query for places that need escaping, such as quoted strings. Yields `(start, end, escape)` in order."""
 
 _ESCAPE_SEQUENCE: Final = re.compile(r"\\(.)", re.DOTALL)
 _PERCENT_ENCODED: Final = re.compile(r"(?:[^%&#\s]|%(?!3[0-9]|[46][1-9A-F]|[57][0-9A])[0-9A-F]{2})*+", re.IGNORECASE)
@@ -201,7 +201,7 @@ def syntax_of(provider: str, query: JSON, path: Sequence[str | int]) -> Syntax |
 
 
 def escapes_of(syntax: Syntax | None, text: str, spans: Sequence[tuple[int, int]]) -> list[Escape]:
-    """Return the escape function for each placeholder in a text. `spans` has their start and end positions."""
+    """Return one escape function for each placeholder. `spans` lists the placeholders' `(start, end)` in `text`."""
     plain = list(text)
     for begin, end in spans:
         plain[begin:end] = "_" * (end - begin)

@@ -119,12 +119,15 @@ def _due(metric: Metric, result: MetricResult, run: AnalysisRun) -> datetime:
     if result.last_finished_at is None:
         return run.started_at + timedelta(seconds=metric.initial_delay_seconds)
     if result.consecutive_error:
-        wait_s = metric.error_backoff_seconds * 2 ** min(result.consecutive_error - 1, 10)
-        return result.last_finished_at + timedelta(
-            seconds=min(wait_s, max(ERROR_BACKOFF_MAX_S, metric.error_backoff_seconds))
-        )
+        return result.last_finished_at + timedelta(seconds=error_backoff_s(metric, result.consecutive_error))
     wait_s = metric.interval_seconds or metric.error_backoff_seconds  # no interval: retry until there is data
     return result.last_finished_at + timedelta(seconds=wait_s)
+
+
+def error_backoff_s(metric: Metric, errors: int) -> float:
+    """Return the seconds to wait after this many consecutive measurement errors."""
+    first_s = metric.error_backoff_seconds
+    return min(first_s * 2.0 ** min(errors - 1, 10), max(ERROR_BACKOFF_MAX_S, first_s))
 
 
 def _tasks(

@@ -53,11 +53,16 @@ class Cusum:
         variance = bad * (1 - bad) * (per_error - per_success) ** 2
         return Cusum(limit, per_error, per_success, mean, variance, limit / (MEASUREMENTS_TO_FAIL * mean))
 
+    def weigh(self, counts: Counts) -> tuple[float, float]:
+        """Return the weight and the step of a measurement that has at least one request."""
+        weight = min(1.0, self.cap / counts.requests)
+        step = weight * (counts.errors * self.per_error + (counts.requests - counts.errors) * self.per_success)
+        return weight, step
+
     def added(self, before: SequentialScore | None, counts: Counts) -> SequentialScore:
         """Return the score after one more measurement, which must have at least one request."""
         before = before or SequentialScore()
-        weight = min(1.0, self.cap / counts.requests)
-        step = weight * (counts.errors * self.per_error + (counts.requests - counts.errors) * self.per_success)
+        weight, step = self.weigh(counts)
         return SequentialScore(
             score=max(0.0, before.score + step),
             errors=before.errors + counts.errors,

@@ -16,7 +16,7 @@ from bluegreen.core.runs import AnalysisPhase, Measurement, MetricResult, Result
 from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import Metric, SequentialTest
 
-_WORST = (AnalysisPhase.FAILED, AnalysisPhase.ERROR, AnalysisPhase.INCONCLUSIVE)
+WORST_FIRST = (AnalysisPhase.FAILED, AnalysisPhase.ERROR, AnalysisPhase.INCONCLUSIVE)
 """The phases that are worse than Successful, worst first. Argo uses this order to combine the metrics of a run."""
 
 
@@ -208,7 +208,7 @@ def verdict(results: Iterable[MetricResult]) -> AnalysisPhase:
     """
     all_results = list(results)
     phases = {result.phase for result in all_results if not result.dry_run}
-    for phase in _WORST:
+    for phase in WORST_FIRST:
         if phase in phases:
             return phase
     return (

@@ -11,7 +11,7 @@ from bluegreen.errors import Problem
 COUNT_MIN: Final = 4
 """With fewer measurements, no number of requests is enough to pass. See `core/analysis/sequential.py`."""
 _KEY: Final = "sequentialTest"
-_NAMED_VALUES: Final = {"prometheus": "queries", "scrape": "series"}
+NAMED_VALUES: Final = {"prometheus": "queries", "scrape": "series"}
 """For each provider that returns a map of the user's own names, the field of the query that holds those names."""
 _WITHOUT_COUNTS: Final = ("job", "command", "datadog", "graphite", "influxdb", "cloudWatch")
 """The providers whose result never has `errors` and `requests`."""
@@ -55,7 +55,7 @@ def _query_problems(metric: Metric) -> Iterator[Problem]:
     if metric.provider in _WITHOUT_COUNTS:
         message = f"metric {metric.name} uses the {metric.provider} provider, which does not return counts of requests"
         yield Problem((_KEY,), message, "use a sequential test with prometheus, scrape, load or web")
-    elif key := _NAMED_VALUES.get(metric.provider):
+    elif key := NAMED_VALUES.get(metric.provider):
         names = metric.query.get(key)
         if not isinstance(names, Mapping) or not {"errors", "requests"} <= names.keys():
             message = f"a sequential test needs the numbers of errors and of requests from metric {metric.name}"

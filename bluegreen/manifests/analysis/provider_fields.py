@@ -7,18 +7,17 @@ from typing import Final
 
 from bluegreen.core.conditions.result_fields import field_use
 from bluegreen.core.spec import Metric
+from bluegreen.core.spec.sequential_check import NAMED_VALUES
 
 _FIXED: Final[Mapping[str, tuple[str, ...]]] = {
     "load": ("count", "rps", "success", "statuses", "p50", "p90", "p99", "p999", "max", "late", "errors"),
     "command": ("exitCode", "output", "stderr"),
 }
-_NAMED_IN: Final = {"scrape": "series", "prometheus": "queries"}
-"""The field of the query whose keys name the fields of the result, by provider."""
 
 
 def provider_fields(metric: Metric) -> tuple[str, ...]:
     """Return the top-level fields of the result for one revision. The tuple is empty if they are not known."""
-    named = metric.query.get(_NAMED_IN.get(metric.provider, ""))
+    named = metric.query.get(NAMED_VALUES.get(metric.provider, ""))
     return tuple(named) if isinstance(named, Mapping) else _FIXED.get(metric.provider, ())
 
 

@@ -44,7 +44,7 @@ _UNCLOSED_ERRORS = (
 
 
 def explain_error(error: yaml.YAMLError, source: Source) -> tuple[Mark, str, str]:
-    """Explain why a text is neither YAML nor JSON. The language in which more of it is valid is taken to be meant."""
+    """Explain a syntax error. For JSON-like text, report the JSON error unless the YAML parser got further."""
     explained = _explain_yaml(error, source)
     as_json = json_error(source.text)
     if as_json is None or explained[1:] == _UNRENDERED or not re.match(r'[\s\[-]*+\{\s*+"', source.text):

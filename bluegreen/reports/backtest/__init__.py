@@ -1,4 +1,4 @@
 """Presents the result of a backtest.
 
-`summary` words the figures, for the command line and for `page`, the HTML report. `timeline` draws the page's charts.
+`summary` formats the figures, for the command line and for `page`, the HTML report. `timeline` draws the page's charts.
 """

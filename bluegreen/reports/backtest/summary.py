@@ -1,4 +1,4 @@
-"""Words the figures of a backtest, and compares them with the user's limits."""
+"""Formats the figures of a backtest, and compares them with the user's limits."""
 
 from __future__ import annotations
 

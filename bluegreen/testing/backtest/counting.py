@@ -16,7 +16,7 @@ from typing import Final
 from attrs import define
 
 from bluegreen.core.analysis.comparison import SAMPLES_MAX, _quantile, _sigma, median
-from bluegreen.core.analysis.run import ERROR_BACKOFF_MAX_S
+from bluegreen.core.analysis.run import error_backoff_s
 from bluegreen.core.analysis.sequential import Cusum
 from bluegreen.core.analysis.verdict import settled
 from bluegreen.core.runs import AnalysisPhase, MetricResult, SequentialScore
@@ -85,12 +85,9 @@ class MetricReplay:
             phase = self._phase(tally)
             if phase is not AnalysisPhase.RUNNING:
                 return phase, time
-            wait = self._backoff(tally.consecutive_error) if tally.consecutive_error else spacing
+            errors = tally.consecutive_error
+            wait = microseconds(error_backoff_s(self._metric, errors)) if errors else spacing
             time += wait
-
-    def _backoff(self, errors: int) -> int:
-        first_s = self._metric.error_backoff_seconds
-        return microseconds(min(first_s * 2 ** min(errors - 1, 10), max(ERROR_BACKOFF_MAX_S, first_s)))
 
     def _stretch_at(self, time: int) -> tuple[Stretch, int]:
         """Return a stretch with a measurement at `time` and at least `count` more, and that measurement's position."""

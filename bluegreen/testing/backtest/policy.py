@@ -18,6 +18,7 @@ from bluegreen.manifests.syntax.files import from_text
 from bluegreen.manifests.syntax.problems import ProblemList
 from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE, Source
 from bluegreen.testing.backtest.periods import invalid
+from bluegreen.testing.simulator.simulated_providers import analyses_of
 
 PolicyInput: TypeAlias = Rollout | Analysis | Loaded | str | os.PathLike[str]
 
@@ -76,11 +77,10 @@ def _named(rollouts: Sequence[Rollout], name: str | None) -> Rollout:
 
 
 def _of_rollout(rollout: Rollout) -> SelectedAnalyses:
-    strategy = rollout.strategy
-    declared = {PRE_ANALYSIS: strategy.pre_promotion_analysis, POST_ANALYSIS: strategy.post_promotion_analysis}
-    analyses = {key: analysis for key, analysis in declared.items() if analysis is not None}
+    analyses = analyses_of(rollout)
     if not analyses:
-        raise invalid(f"rollout {rollout.name}", "it has no analysis to replay", f"add {' or '.join(declared)}")
+        remedy = f"add {PRE_ANALYSIS} or {POST_ANALYSIS}"
+        raise invalid(f"rollout {rollout.name}", "it has no analysis to replay", remedy)
     return SelectedAnalyses(rollout, analyses)
 
 

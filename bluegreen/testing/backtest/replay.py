@@ -11,6 +11,7 @@ from typing import Final
 
 from attrs import frozen
 
+from bluegreen.core.analysis.verdict import WORST_FIRST
 from bluegreen.core.runs import AnalysisPhase
 from bluegreen.core.spec import JSON, Metric
 from bluegreen.testing.backtest.counting import MetricReplay
@@ -27,7 +28,7 @@ from bluegreen.testing.history.series import TimeSeries
 
 RUNS_MAX: Final = 2_000_000
 """Maximum number of runs of one analysis."""
-_SEVERITY: Final = {AnalysisPhase.FAILED: 0, AnalysisPhase.ERROR: 1, AnalysisPhase.INCONCLUSIVE: 2}
+_SEVERITY: Final = {phase: rank for rank, phase in enumerate(WORST_FIRST)}
 """Among metrics that end at the same time, the lowest number gives the run's verdict."""
 _REPORT_EVERY: Final = 2000
 

@@ -64,10 +64,8 @@ class Scores:
         self.weighted_requests = [0.0]
         self.squared_weights = [0.0]
         for entry in counts:
-            errors = entry.errors if entry else 0.0
             requests = entry.requests if entry else 0.0
-            weight = cusum.cap / requests if requests > cusum.cap else 1.0
-            step = weight * (errors * cusum.per_error + (requests - errors) * cusum.per_success)
+            weight, step = cusum.weigh(entry) if entry else (1.0, 0.0)
             self._steps.append(step)
             self._sums.append(self._sums[-1] + step)
             self.weighted_requests.append(self.weighted_requests[-1] + weight * requests)

@@ -16,11 +16,11 @@ from bluegreen.core.placeholders import filled, unfilled
 from bluegreen.core.spec import Arg, Metric
 from bluegreen.engine.secrets import redacted
 from bluegreen.errors import BackendError, PermanentBackendError, Problem, SpecError
+from bluegreen.manifests.analysis.query_text import STRING_OR_COMMENT
 from bluegreen.metrics.context import Context
 from bluegreen.metrics.prometheus.history import PrometheusHistory, RangePart
 from bluegreen.testing.history.series import POINTS_MAX, SERIES_MAX, MetricHistory, TimeSeries
 
-_STRINGS: Final = re.compile(r""""(?:\\.|[^"\\])*+"?|'(?:\\.|[^'\\])*+'?|`[^`]*`?|#[^\n]*""", re.DOTALL)
 _RANGE_BOUND: Final = re.compile(r"@\s*(?:start|end)\s*\(", re.IGNORECASE)
 _ORDERING: Final = re.compile(r"\b(?:sort\w*\s*\(|topk\b|bottomk\b)", re.IGNORECASE)
 _OUTER_ORDERING: Final = re.compile(r"\s*(sort|sort_desc|topk|bottomk)\s*\((.*)\)\s*", re.IGNORECASE | re.DOTALL)
@@ -137,7 +137,7 @@ async def _read(
             done += part.steps
             on_progress(done / (len(times_ms) * len(expressions)))
         own_series = collector.series_of(name, secrets)
-        bare = _STRINGS.sub(" ", expression)
+        bare = STRING_OR_COMMENT.sub(" ", expression)
         if len(own_series) > 1 and (sign := _order_of(bare)):
             own_series = _by_rank(own_series, sign, name or metric.name)
         elif len(own_series) > 1 and _ORDERING.search(bare):
@@ -151,7 +151,7 @@ async def _read(
 
 async def _returns_list(client: PrometheusHistory, metric: Metric, expression: str, time_ms: int) -> bool:
     """Return True for a vector and False for a scalar. Raises `HistoryUnavailable` for any other expression."""
-    if _RANGE_BOUND.search(_STRINGS.sub(" ", expression)):
+    if _RANGE_BOUND.search(STRING_OR_COMMENT.sub(" ", expression)):
         message = "@ start() and @ end() mean other times in a range query than in a measurement"
         raise HistoryUnavailable(metric.name, message, f"remove them, or {_use_file(metric)}")
     kind = await client.result_type(expression, time_ms)
@@ -210,9 +210,11 @@ class _SeriesCollector:
 
     def series_of(self, query: str, secrets: Mapping[str, str]) -> list[TimeSeries]:
         """Return the series of one query, sorted by their labels, in which the secrets are masked."""
+        keys = sorted(key for key, (times, _) in self._samples.items() if key[0] == query and times)
+        masked = redacted([[value for _, value in pairs] for _, pairs in keys], secrets)
         series = list[TimeSeries]()
-        for key in sorted(key for key, (times, _) in self._samples.items() if key[0] == query and times):
-            labels = {name: str(redacted(value, secrets)) for name, value in key[1]}
+        for key, values in zip(keys, masked, strict=True):
+            labels = {name: value for (name, _), value in zip(key[1], values, strict=True)}
             series.append(TimeSeries(_name(labels, query or self._metric.name), *self._samples[key], labels, query))
         return series
 

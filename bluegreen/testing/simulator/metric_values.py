@@ -32,7 +32,7 @@ STALE_S: Final = 300.0
 
 @frozen
 class Noise:
-    """A value that is drawn anew for each measurement, from a normal distribution.
+    """A normally distributed random value. Each measurement gets a new sample.
 
     `Noise(200, 15)` is a latency of 200 with a standard deviation of 15. A value outside the range from `at_least` to
     `at_most` is replaced by the nearer bound.
@@ -56,7 +56,7 @@ class Errors:
     Each measurement counts the requests of its own window, so its error ratio varies more when there are few requests.
     A ratio of no requests is NaN.
 
-    - `unit`: what the metric's query returns: `error ratio`, `error percent`, `success ratio`, `success percent`, or
+    - `unit`: the unit of the query's result: `error ratio`, `error percent`, `success ratio`, `success percent`, or
       the number of `errors` or of `requests`. By default, a metric that reads one number gets the error ratio. A
       sequential test, conditions on `errors` and `requests`, and `load` get the counts.
     - `window_s`: the seconds of traffic in one measurement. The default is the metric's interval, or the duration of

@@ -6,8 +6,6 @@ from collections.abc import Iterator, Mapping
 from functools import lru_cache
 from typing import Final, TypeAlias
 
-from attrs import evolve
-
 from bluegreen.core.conditions import VARIABLES, ConditionError
 from bluegreen.core.conditions.parser import parse
 from bluegreen.core.conditions.syntax_tree import Node
@@ -52,11 +50,6 @@ def fields_of(metric: Metric) -> tuple[str, ...]:
     The result is `("",)` if the conditions read a number or a list of numbers, or if there are none.
     """
     return tuple(dict.fromkeys(".".join(names) for names in _field_names(_shape_of(metric))))
-
-
-def ignores_revision(metric: Metric) -> bool:
-    """Return True if the metric has a comparison, but its query is the same for both revisions."""
-    return metric.comparison is not None and not evolve(metric, comparison=None).both
 
 
 class _SeveralFields(Exception):

@@ -12,6 +12,8 @@ from attrs import Factory, define, evolve, field
 from bluegreen.backends.memory import NEVER, World
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, Analysis, Metric, RevisionId, Rollout
+from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
+from bluegreen.core.spec.sequential_check import NAMED_VALUES
 from bluegreen.errors import BackendError
 from bluegreen.ports import NoData
 from bluegreen.testing.simulator.engine_process import START
@@ -21,13 +23,13 @@ from bluegreen.testing.simulator.value_draws import measured
 from bluegreen.testing.simulator.world_spec import Build, SimulatedWorld
 from bluegreen.testing.trace.measured_values import MeasuredValue
 
-_PRE = "prePromotionAnalysis"
-_POST = "postPromotionAnalysis"
-
 
 def analyses_of(rollout: Rollout) -> dict[str, Analysis]:
     """Return the rollout's analyses in the order in which they run, by the names of their gates."""
-    analyses = {_PRE: rollout.strategy.pre_promotion_analysis, _POST: rollout.strategy.post_promotion_analysis}
+    analyses = {
+        PRE_ANALYSIS: rollout.strategy.pre_promotion_analysis,
+        POST_ANALYSIS: rollout.strategy.post_promotion_analysis,
+    }
     return {name: analysis for name, analysis in analyses.items() if analysis}
 
 
@@ -47,7 +49,7 @@ def with_simulated_queries(rollout: Rollout) -> Rollout:
     def query(metric: Metric, gate: str) -> Metric:
         revision = {"revision": "{{revision}}"} if metric.both else {}  # which of the two revisions is measured
         # A sequential test is valid only if the query still names its counts.
-        named = [key for key in ("queries", "series") if metric.sequential_test and key in metric.query]
+        named = [key for key in NAMED_VALUES.values() if metric.sequential_test and key in metric.query]
         counts = {key: {"errors": "", "requests": ""} for key in named}
         return evolve(metric, query={"metric": metric.name, "analysis": gate, **revision, **counts})
 
@@ -56,7 +58,9 @@ def with_simulated_queries(rollout: Rollout) -> Rollout:
         for gate, analysis in analyses_of(rollout).items()
     }
     strategy = evolve(
-        rollout.strategy, pre_promotion_analysis=analyses.get(_PRE), post_promotion_analysis=analyses.get(_POST)
+        rollout.strategy,
+        pre_promotion_analysis=analyses.get(PRE_ANALYSIS),
+        post_promotion_analysis=analyses.get(POST_ANALYSIS),
     )
     hooks = tuple(evolve(hook, options={"name": hook.name}, secrets={}) for hook in rollout.policy.hooks)
     return evolve(rollout, strategy=strategy, policy=evolve(rollout.policy, hooks=hooks))

@@ -17,11 +17,10 @@ from bluegreen.core.analysis.job_results import JOB
 from bluegreen.core.analysis.measurement import Judged, judge, numbers
 from bluegreen.core.json_values import encoded
 from bluegreen.core.runs import AnalysisPhase
-from bluegreen.core.snapshot import Key, Outcome
-from bluegreen.core.spec import JSON, Direction, Metric, RevisionId, Rollout
+from bluegreen.core.spec import JSON, Direction, Metric, Rollout
 from bluegreen.core.units import UnitError, duration_s
 from bluegreen.manifests.analysis.provider_fields import provider_fields
-from bluegreen.testing.simulator.engine_process import START
+from bluegreen.manifests.analysis.statistics import ignores_revision
 from bluegreen.testing.simulator.metric_series import Series, Silence
 from bluegreen.testing.simulator.metric_values import (
     Errors,
@@ -33,7 +32,8 @@ from bluegreen.testing.simulator.metric_values import (
     drawn_counts,
     recorded_at,
 )
-from bluegreen.testing.simulator.result_shapes import as_result, fields_of, ignores_revision
+from bluegreen.testing.simulator.result_shapes import as_result, fields_of
+from bluegreen.testing.simulator.sample_search import outcome_with
 from bluegreen.testing.simulator.world_spec import Build, SimulatedWorld
 
 _COUNTS: Final[Mapping[str, ErrorUnit]] = {"errors": "errors", "requests": "requests"}
@@ -188,7 +188,7 @@ def _window_s(metric: Metric) -> float:
 
 def _judged(metric: Metric, result: JSON, active: JSON) -> Judged:
     value = {"preview": result, "active": active} if metric.both else result
-    return judge(metric, Outcome(Key(RevisionId(""), 0, ""), START, START, encoded(value)))
+    return judge(metric, outcome_with(encoded(value)))
 
 
 def validate_values(rollout: Rollout, world: SimulatedWorld) -> None:

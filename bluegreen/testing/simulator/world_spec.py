@@ -28,7 +28,7 @@ class Build:
     - `ready_after_s`: seconds until a replica is ready. With `NEVER`, it never becomes ready.
     - `dies_after_s`: seconds for which a replica stays ready before it fails permanently.
     - `gives_up_after_s`: seconds without a ready replica until the revision reports that it cannot start.
-    - `values`: what each metric measures, by metric name and in the metric's own units, as in `{"errors": 0.05}`. A
+    - `values`: a map from metric name to simulated result, in the metric's own units, such as `{"errors": 0.05}`. A
       value is a constant, `Noise`, `Errors`, `StepChange` or `Recorded`, or a map of those for a result with several
       fields. It is timed from when the first replica is available.
     - `live_values`: values that replace those in `values` once this version has live traffic, timed from that point.

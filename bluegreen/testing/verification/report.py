@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from enum import StrEnum
+from functools import cached_property
 
 from attrs import asdict, field, frozen
 
@@ -184,7 +185,7 @@ class Evidence:
         """Return the results whose scenario names start with `prefix`, in the order they were simulated."""
         return [result for name, result in self.results.items() if name.startswith(prefix)]
 
-    @property
+    @cached_property
     def metrics(self) -> list[AssumedMetric]:
         """The rollout's metrics, with the results that they have for a good and for a bad revision."""
         return assumed_metrics(self.rollout, self.assumptions)

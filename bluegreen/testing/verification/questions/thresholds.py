@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from bluegreen.core.runs import AnalysisPhase
 from bluegreen.core.spec import Metric
 from bluegreen.manifests.analysis.provider_fields import provider_fields, unknown_fields
-from bluegreen.testing.simulator.result_shapes import ignores_revision
+from bluegreen.manifests.analysis.statistics import ignores_revision
 from bluegreen.testing.simulator.sample_search import TRIES_MAX, SampleSearch
 from bluegreen.testing.verification.assumed_metrics import AssumedMetric, written_value
 from bluegreen.testing.verification.phrases import counted, listed, span, with_verb
