@@ -151,14 +151,16 @@ async def backtest(
 
 def _read(common: CommonOptions, files: Sequence[str], name: str | None) -> Loaded:
     """Read the manifests, which need no Service and no Rollout, and print their warnings."""
+    from bluegreen.cli.commands.preflight import show_skipped_rollouts
     from bluegreen.manifests import read
     from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE
+    from bluegreen.manifests.warning_groups import grouped_warnings
 
     namespace = common.namespace or DEFAULT_NAMESPACE
     loaded = read(*files, namespace=namespace, elsewhere=("Rollout", "Service"), selected=name)
-    for warning in loaded.warnings:
-        if warning.rule != "not-in-files":
-            click.echo(f"warning: {warning}", err=True)
+    show_skipped_rollouts(loaded)
+    for text in grouped_warnings(warning for warning in loaded.warnings if warning.rule != "not-in-files"):
+        click.echo(f"warning: {text}", err=True)
     return loaded
 
 

@@ -11,7 +11,7 @@ from bluegreen.errors import Problem, SpecError
 from bluegreen.testing.backtest.judging import EPOCH
 from bluegreen.testing.backtest.recording import SECOND, microseconds
 from bluegreen.testing.history.csv_rows import CsvProblem
-from bluegreen.testing.history.csv_times import TimeReader, is_date, is_epoch, zone_named
+from bluegreen.testing.history.csv_times import TimeReader, is_date, is_epoch, local_zone
 
 Period: TypeAlias = tuple[int, int]
 """A start and an end, both included."""
@@ -28,7 +28,7 @@ def invalid(place: str, message: str, remedy: str) -> SpecError:
 
 def read_zone(zone: str | tzinfo | None) -> tzinfo | None:
     """Return the time zone with this name. Raises `SpecError`."""
-    known = zone_named(zone) if isinstance(zone, str) else zone
+    known = local_zone(zone) if isinstance(zone, str) else zone
     if known is None and zone is not None:
         remedy = "use a name such as Europe/Berlin or UTC, or an offset such as +01:00"
         raise invalid("--timezone", f"unknown time zone {zone!r}", remedy)

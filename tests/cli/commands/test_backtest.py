@@ -269,3 +269,18 @@ def test_a_terminal_shows_progress_and_ctrl_c_does_not_wait_for_prometheus(reque
                 process.kill()
                 os.close(leader)
     assert b"Traceback" not in shown
+
+
+def test_the_time_zone_cet_includes_daylight_saving_time() -> None:
+    Path("latency.csv").write_text("".join(f"2026-07-01 12:0{minute},100\n" for minute in range(5)))
+    assert "2026-07-01 10:00 to 2026-07-01 10:04 UTC" in backtest(*DATA, "--timezone", "CET").stdout
+
+
+def test_a_skipped_canary_is_named_and_a_repeated_warning_is_explained_once() -> None:
+    canary = ROLLOUT.replace("{name: shop}", "{name: cart}").partition("    blueGreen:")[0] + "    canary: {}\n"
+    lenient = TEMPLATE.replace("count: 3", "count: 3\n    failureLimit: 3")
+    lenient = lenient.replace("- name: smoke\n", "- name: smoke\n    interval: 1m\n    count: 2\n    failureLimit: 2\n")
+    Path("shop.yaml").write_text(lenient + ROLLOUT + canary)
+    errors = backtest(*DATA).stderr
+    assert "skipped Rollout cart" in errors
+    assert (errors.count("warning: "), errors.count("also at ")) == (1, 1)
