@@ -11,7 +11,7 @@ import pytest
 from bluegreen.backends.kubernetes.cache.entry import CachedObject
 from bluegreen.backends.kubernetes.cache.managed_fields import ARGO
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.kinds import MANAGER, ROLLOUT, Kind, Object
+from bluegreen.backends.kubernetes.client.kinds import INSTANCE, MANAGER, ROLLOUT, Kind, Object
 from bluegreen.controller.argo.presence import ArgoPresence
 from bluegreen.controller.status.conditions import RECORD, STANDBY
 from bluegreen.engine.clock import Clock
@@ -42,11 +42,13 @@ class Shops:
         body = merged({}, self.there[name])
         return CachedObject.of(ROLLOUT, body, None).body
 
-    def write(self, name: str, by: str, status: Object, at: datetime | None = None) -> None:
-        """Somebody writes a status."""
-        entry = {"manager": by, "time": f"{at or self.clock.now():%Y-%m-%dT%H:%M:%SZ}", "fieldsV1": {"f:status": {}}}
-        one = self.there[name] = merged(self.there[name], {"status": status})
-        others = [each for each in one["metadata"].get("managedFields", ()) if each["manager"] != by]
+    def write(self, name: str, by: str, values: Object, at: datetime | None = None, *, part: str = "status") -> None:
+        """Patch the status or another part, and record the write in `managedFields` as the API server does."""
+        writer = {"manager": by, **({"subresource": part} if part == "status" else {})}
+        entry = {**writer, "time": f"{at or self.clock.now():%Y-%m-%dT%H:%M:%SZ}", "fieldsV1": {f"f:{part}": {}}}
+        one = self.there[name] = merged(self.there[name], {part: values})
+        entries = one["metadata"].get("managedFields", ())
+        others = [old for old in entries if (old["manager"], old.get("subresource")) != (by, writer.get("subresource"))]
         one["metadata"]["managedFields"] = [*others, entry]
 
     async def patch(self, _: Kind, __: str, name: str, body: Any, *, part: str) -> None:
@@ -171,6 +173,18 @@ async def test_a_late_write_does_not_delay_the_first_rollout_that_is_moved() -> 
     await asyncio.sleep(1)
     shops.write("shop", ARGO, {"phase": "Paused"})
     assert await shops.taken_over_s("shop") == pytest.approx(11)
+
+
+@virtual
+async def test_a_rollout_that_the_bluegreen_cli_moves_is_probed_too() -> None:
+    shops = Shops()
+    for name in ("first", "later"):
+        shops.arrive(name, LONG_AGO)
+        shops.write(name, MANAGER, {"labels": {INSTANCE: "bluegreen"}}, part="metadata")
+        assert await shops.wait_s(name)
+        await asyncio.sleep(1)
+        shops.write(name, ARGO, {"phase": "Paused"})  # Argo's controller had begun this before the label changed
+        assert await shops.taken_over_s(name) == pytest.approx(11)
 
 
 @virtual

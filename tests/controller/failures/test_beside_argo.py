@@ -11,7 +11,7 @@ import pytest
 
 from bluegreen.backends.kubernetes.cache.managed_fields import written_by_argo
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.kinds import INSTANCE, LEASE, ROLLOUT, ROLLOUT_POLICY, SERVICE
+from bluegreen.backends.kubernetes.client.kinds import INSTANCE, LEASE, ROLLOUT, ROLLOUT_POLICY, SERVICE, Object
 from bluegreen.controller.argo import presence
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from bluegreen.controller.status.conditions import RECORD, STANDBY
@@ -38,9 +38,9 @@ async def declare(world: World, name: str, pods: dict[str, Any], **strategy: Any
     await world.make(ROLLOUT, name, spec=spec)
 
 
-async def move(world: World, name: str, instance: str | None) -> None:
-    """Give the Rollout this instance ID, or remove its ID."""
-    await world.api.patch(ROLLOUT, world.namespace, name, {"metadata": {"labels": {INSTANCE: instance}}})
+async def move(world: World, name: str, instance: str | None) -> Object:
+    """Give the Rollout this instance ID, or remove its ID. The write has the same field manager as the controller's."""
+    return await world.api.patch(ROLLOUT, world.namespace, name, {"metadata": {"labels": {INSTANCE: instance}}})
 
 
 async def taken_over(world: World, name: str) -> None:
@@ -84,6 +84,7 @@ async def promote(world: World, before: str) -> None:
 async def test_a_rollout_moves_over_and_back_under_load_while_argo_keeps_the_others(
     cluster: Cluster, api: Api, namespace: str, access: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr(presence, "FIRST_S", 5.0)  # on a busy machine, Argo's last write can come late
     monkeypatch.setattr(presence, "ANSWER_S", 2.0)
     monkeypatch.setattr(presence, "SILENT_S", 1000.0)  # a standby for the whole namespace would fail the test
     world = World(api, namespace, namespace)
@@ -106,7 +107,8 @@ async def test_a_rollout_moves_over_and_back_under_load_while_argo_keeps_the_oth
             assert await scaled_by_argo(world, "cart", 2)
             assert await traffic.reaches(first)
 
-            await move(world, "cart", namespace)
+            await asyncio.sleep(1)  # managedFields has whole seconds, and the label has to be the newest write
+            assert written_by_argo(await move(world, "cart", namespace))
             await promote(world, first)
             await shop.eventually(partial(traffic.reaches, second))
             await taken_over(world, "cart")
