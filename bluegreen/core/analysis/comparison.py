@@ -103,7 +103,7 @@ def shift(x: Sequence[float], y: Sequence[float], confidence: float) -> Shift:
     differences = sorted(x_value - y_value for x_value in x for y_value in y)
     pairs = len(differences)
     ties = [*Counter(x).values(), *Counter(y).values()]
-    reach = _quantile(confidence) * _sigma(len(x), len(y), ties) + 0.5
+    reach = critical_distance(len(x), len(y), confidence, ties)
     first = max(math.ceil(pairs / 2 - reach), 0)
     low, high = (differences[first - 1], differences[pairs - first]) if first else (-math.inf, math.inf)
     return Shift(low, median(differences), high)
@@ -121,18 +121,16 @@ def _newest(values: Sequence[float]) -> list[float]:
     return [value for value in values if math.isfinite(value)][-SAMPLES_MAX:]
 
 
-def _sigma(n: int, m: int, ties: Iterable[int] = ()) -> float:
-    """Return the standard deviation of the Mann-Whitney U statistic for samples of sizes `n` and `m`.
+def critical_distance(n: int, m: int, confidence: float, ties: Iterable[int] = ()) -> float:
+    """Return how far the Mann-Whitney U statistic must be from its mean to show a difference with this confidence.
 
-    It assumes that both samples have the same distribution. `ties` are the sizes of the groups of equal values.
+    `n` and `m` are the sizes of the samples, and `ties` are the sizes of the groups of equal values. The result
+    includes the continuity correction.
     """
     total = n + m
     tied = sum(size**3 - size for size in ties)
-    return math.sqrt(n * m / 12 * (total + 1 - tied / (total * (total - 1))))
-
-
-def _quantile(confidence: float) -> float:
-    return -NormalDist().inv_cdf((1 - confidence) / 2)
+    sigma = math.sqrt(n * m / 12 * (total + 1 - tied / (total * (total - 1))))
+    return -NormalDist().inv_cdf((1 - confidence) / 2) * sigma + 0.5
 
 
 def _reachable(n: int, m: int, confidence: float) -> bool:
@@ -140,7 +138,7 @@ def _reachable(n: int, m: int, confidence: float) -> bool:
 
     This assumes the best case, in which every value of one sample is higher than every value of the other.
     """
-    return n * m / 2 - 0.5 > _quantile(confidence) * _sigma(n, m)
+    return n * m / 2 > critical_distance(n, m, confidence)
 
 
 def _too_few(n: int, m: int, confidence: float) -> str:

@@ -15,7 +15,7 @@ from typing import Final
 
 from attrs import define
 
-from bluegreen.core.analysis.comparison import SAMPLES_MAX, _quantile, _sigma, median
+from bluegreen.core.analysis.comparison import SAMPLES_MAX, critical_distance, median
 from bluegreen.core.analysis.run import error_backoff_s
 from bluegreen.core.analysis.sequential import Cusum
 from bluegreen.core.analysis.verdict import settled
@@ -210,7 +210,7 @@ def _comparison_key(preview: Sequence[float], active: Sequence[float], compariso
     if comparison.direction is not Direction.HIGHER:
         tolerable = min(tolerable, _pairs_within(old, new, allowed))
     ties = [count for values in (new, old) if len(set(values)) < size for count in Counter(values).values()]
-    reach = _quantile(comparison.confidence) * _sigma(size, size, ties) + 0.5
+    reach = critical_distance(size, size, comparison.confidence, ties)
     return size, tolerable < size * size / 2 - reach
 
 

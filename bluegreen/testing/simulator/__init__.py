@@ -20,6 +20,7 @@ Modules
     simulated_providers    simulated metrics and hooks
     metric_values          a build's values in each metric's units; `value_draws` checks and measures them
     metric_series          a build's level from good to bad, for metrics without values
+    result_slots           finds the places in a result that a condition reads
     result_shapes          puts numbers into the shape that a metric's conditions read
     rates                  repeats a release with different random values
     value_syntax           values as `bluegreen simulate` accepts them

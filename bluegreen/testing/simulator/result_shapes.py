@@ -4,18 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
-from typing import Final, TypeAlias
+from typing import TypeAlias
 
 from bluegreen.core.conditions import VARIABLES, ConditionError
 from bluegreen.core.conditions.parser import parse
-from bluegreen.core.conditions.syntax_tree import Node
 from bluegreen.core.spec import JSON, Metric
+from bluegreen.testing.simulator.result_slots import LENGTH, Slot, slots_of
 
-_Path: TypeAlias = tuple[str | int, ...]
 _Shape: TypeAlias = Mapping[str | int, "_Shape"]
 """The keys or indexes that conditions read in a value, each with its own shape. A plain value has none."""
-
-_LIST_FUNCTIONS: Final = frozenset({"max", "mean", "median", "min", "sum"})
 
 
 def as_result(metric: Metric, value: JSON) -> JSON:
@@ -98,52 +95,19 @@ def _shape_of(metric: Metric) -> _Shape:
 @lru_cache(maxsize=1024)
 def _shape(success: str, failure: str, both: bool) -> _Shape:
     shape: dict[str | int, JSON] = {}
-    paths = [path for source in (success, failure) for path in _paths(source)]
-    # A length alone suggests a list, but maps have a length too. So those paths come last, and yield to the others.
-    for path in sorted(paths, key=lambda path: path[-1:] == (-1,)):
+    slots = [slot for source in (success, failure) for slot in _slots_in(source)]
+    # A length alone suggests a list, but maps have a length too. So those slots come last, and yield to the others.
+    for slot in sorted(slots, key=lambda slot: slot[-1:] == (LENGTH,)):
         branch = shape
-        for key in path[1:] if both else path:
-            if branch and (key == -1 or isinstance(key, int) != isinstance(next(iter(branch)), int)):
+        for key in slot[1:] if both else slot:
+            if branch and (key == LENGTH or isinstance(key, int) != isinstance(next(iter(branch)), int)):
                 break
-            branch = branch.setdefault(0 if key == -1 else key, {})
+            branch = branch.setdefault(0 if key == LENGTH else key, {})
     return shape
 
 
-def _paths(source: str) -> list[_Path]:
-    """Return the paths through which a condition reads the result. The index -1 marks a value whose length is read."""
-    paths: list[_Path] = []
+def _slots_in(source: str) -> list[Slot]:
     try:
-        _path_of(parse(source, VARIABLES), {"result": ()}, paths)
+        return slots_of(parse(source, VARIABLES))
     except ConditionError:
         return []
-    return paths
-
-
-def _path_of(node: Node, variables: Mapping[str, _Path | None], paths: list[_Path]) -> _Path | None:
-    """Return the part of the result that an expression yields, or None. Append all parts that it reads to `paths`."""
-    if node.op == "name":
-        return variables.get(node.value)
-    if node.op == "loop":
-        items = _path_of(node.args[0], variables, paths)
-        item = None if items is None else (*items, 0)
-        paths += [] if item is None else [item]
-        _path_of(node.args[2], {**variables, node.args[1].value: item}, paths)
-        return items if node.value == "filter" else None
-    parents = [_path_of(argument, variables, paths) for argument in node.args]
-    if not parents or parents[0] is None:
-        return None
-    function = node.value if node.op == "call" else ""
-    if function == "default":
-        return parents[0]
-    if function == "size" or (function in _LIST_FUNCTIONS and len(parents) == 1):
-        paths.append((*parents[0], -1 if function == "size" else 0))
-        return None
-    if node.op in ("field", "has"):
-        key = node.value
-    elif node.op == "index" or function == "lookup":
-        literal = node.args[1].value if node.args[1].op == "literal" else 0
-        key = literal if isinstance(literal, str) or (isinstance(literal, int) and 0 <= literal < 1000) else 0
-    else:
-        return None
-    paths.append((*parents[0], key))
-    return paths[-1]

@@ -22,18 +22,14 @@ from bluegreen.core.conditions.syntax_tree import Node, to_cel, walk
 from bluegreen.core.runs import AnalysisPhase
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, Metric, RevisionId
+from bluegreen.testing.simulator.result_slots import ITEMS_MAX, LENGTH, Slot, is_slot, slots_of
 
-_Slot: TypeAlias = tuple[str | int, ...]
-"""The keys and list indexes that lead to a value in a result. A final `_LENGTH` stands for the length of a list."""
-_Choice: TypeAlias = Mapping[_Slot, JSON]
+_Choice: TypeAlias = Mapping[Slot, JSON]
 
 TRIES_MAX: Final = 4000
 """The maximum number of combinations of values to try for one metric."""
-_LENGTH: Final = -1
-_ITEMS_MAX: Final = 1000
 _OTHER: Final = "other"
 _COMMON_VALUES: Final = (1.0, 0.0, 100.0, 1e6, -1.0, 1e15, _OTHER, True, False, "", None)
-_LIST_FUNCTIONS: Final = ("max", "mean", "median", "min", "sum")
 _SIMPLE: Final = frozenset({"==", "!=", "<", "<=", ">", ">=", "literal", "name", "field", "index", "isNaN", "isInf"})
 FAILED_JOB: Final[dict[str, JSON]] = {"succeeded": False, "failed": True, "exitCode": 1}
 _EXITS: Final[Mapping[str, tuple[dict[str, JSON], dict[str, JSON]]]] = {
@@ -87,7 +83,7 @@ class SampleSearch:
             all((node.value if node.op == "call" else node.op) in _SIMPLE for node in nodes)
             and not any(node.op == "literal" and node.value is None for node in nodes)
             and not any(node.op == "name" and node.value != "result" for node in nodes)
-            and all(len(_slots(test)) <= 1 for test in self._tests)
+            and all(len(slots_of(test)) <= 1 for test in self._tests)
             and math.prod(map(len, self._candidates.values())) <= TRIES_MAX
         )
 
@@ -96,7 +92,7 @@ class SampleSearch:
         """The groups of fields that one comparison reads together, as in `result.errors < 0.05 * result.requests`."""
         depth = int(self._metric.both)
         paths = (
-            [[key for key in slot[depth:] if isinstance(key, str)] for slot in _slots(test)] for test in self._tests
+            [[key for key in slot[depth:] if isinstance(key, str)] for slot in slots_of(test)] for test in self._tests
         )
         groups = ([*dict.fromkeys(".".join(path) for path in group if path)] for group in paths)
         return [group for group in groups if len(group) > 1]
@@ -113,7 +109,7 @@ class SampleSearch:
 
     def _passing_without_data(self) -> JSON:
         """Return an empty list if that passes, as it does for a query of firing alerts. Otherwise return None."""
-        is_read = (_LENGTH,) in self._candidates and not self._metric.both
+        is_read = (LENGTH,) in self._candidates and not self._metric.both
         return [] if is_read and judge(self._metric, outcome_with([])).phase is AnalysisPhase.SUCCESSFUL else None
 
     def _first(self, choices: Iterable[_Choice], phase: AnalysisPhase) -> _Choice | None:
@@ -140,7 +136,7 @@ class SampleSearch:
         ]
         try:
             checks = [
-                (CelEngine().compile(to_cel(part), VARIABLES), holds, _slots(part)) for part, holds in requirements
+                (CelEngine().compile(to_cel(part), VARIABLES), holds, slots_of(part)) for part, holds in requirements
             ]
         except ConditionError:
             checks = []
@@ -158,16 +154,16 @@ class SampleSearch:
 
     def _worsened(self, good: _Choice, fixed: _Choice) -> Iterator[_Choice]:
         """Yield results that are likely to fail: with every value changed for the worse, and then with only one."""
-        worse = dict[_Slot, JSON]()
+        worse = dict[Slot, JSON]()
         for slot, values in self._candidates.items():
             changes = [{**good, slot: value} for value in values if slot not in fixed]
             if found := self._first(changes, AnalysisPhase.FAILED) or self._first(changes, AnalysisPhase.INCONCLUSIVE):
                 worse[slot] = found[slot]
-        yield {**good, **{slot: value for slot, value in worse.items() if slot[-1:] != (_LENGTH,)}, **self._failed}
+        yield {**good, **{slot: value for slot, value in worse.items() if slot[-1:] != (LENGTH,)}, **self._failed}
         yield from ({**good, slot: value} for slot, value in worse.items())
 
 
-def _is_field(slot: _Slot) -> bool:
+def _is_field(slot: Slot) -> bool:
     return bool(slot) and isinstance(slot[0], str)
 
 
@@ -177,48 +173,13 @@ def _operands(node: Node, *operators: str) -> list[Node]:
     return [operand for child in node.args for operand in _operands(child, *operators)]
 
 
-def _slots(node: Node) -> list[_Slot]:
-    """Return the slots that an expression reads."""
-    slots: list[_Slot] = []
-    last = _slot_of(node, {"result": ()}, slots)
-    return list(dict.fromkeys(slots if last is None else [*slots, last]))
-
-
-def _slot_of(node: Node, variables: Mapping[str, _Slot | None], slots: list[_Slot]) -> _Slot | None:
-    """Return the slot whose value the expression is, or None. Append the slots that it only uses to `slots`."""
-    if node.op == "name":
-        return variables.get(node.value)
-    if node.op == "loop":
-        is_let = node.args[0].op == "list" and len(node.args[0].args) == 1
-        items = _slot_of(node.args[0].args[0] if is_let else node.args[0], variables, slots)
-        item = items if is_let or items is None else (*items, 0)
-        body = _slot_of(node.args[2], {**variables, node.args[1].value: item}, slots)
-        slots += [slot for slot in (item, body) if slot is not None]
-        return items if node.value == "filter" else None
-    parent, *others = [_slot_of(child, variables, slots) for child in node.args] or [None]
-    slots += [slot for slot in others if slot is not None]
-    operator = node.value if node.op == "call" else node.op
-    if parent is None or operator == "default":
-        return parent
-    if operator in ("field", "has"):
-        return (*parent, node.value)
-    if operator in ("index", "lookup"):
-        key = node.args[1].value if node.args[1].op == "literal" else 0
-        return (*parent, key if isinstance(key, str) or (type(key) is int and 0 <= key < _ITEMS_MAX) else 0)
-    if operator == "size":
-        slots.append((*parent, _LENGTH))
-    else:
-        slots.append((*parent, 0) if operator in _LIST_FUNCTIONS and not others else parent)
-    return None
-
-
-def _candidates(tests: list[Node]) -> dict[_Slot, list[JSON]]:
+def _candidates(tests: list[Node]) -> dict[Slot, list[JSON]]:
     """Return the values to try in each slot, the most likely first. `tests` are the parts of the conditions."""
-    readers = dict[_Slot, list[Node]]()
+    readers = dict[Slot, list[Node]]()
     for test in tests:
-        for slot in _slots(test):
+        for slot in slots_of(test):
             readers.setdefault(slot, []).append(test)
-    lengths = [slot for slot in readers if slot[-1:] == (_LENGTH,)]
+    lengths = [slot for slot in readers if slot[-1:] == (LENGTH,)]
     for length in lengths:
         if not any(slot[: len(length) - 1] == length[:-1] and slot not in lengths for slot in readers):
             readers[*length[:-1], 0] = []
@@ -226,7 +187,7 @@ def _candidates(tests: list[Node]) -> dict[_Slot, list[JSON]]:
     parents = {slot[:depth] for slot in values for depth in range(len(slot))}
     candidates = {slot: _distinct(_values_for(readers[slot])) for slot in values if slot not in parents}
     for slot in lengths:
-        numbers = [int(value) for value in _constants(readers[slot]) if _is_number(value) and 0 <= value < _ITEMS_MAX]
+        numbers = [int(value) for value in _constants(readers[slot]) if _is_number(value) and 0 <= value < ITEMS_MAX]
         candidates[slot] = _distinct([None, *(number + more for number in numbers for more in (0, 1)), 0])
     return candidates
 
@@ -245,14 +206,14 @@ def _values_for(tests: list[Node]) -> Iterator[JSON]:
     nodes = [node for test in tests for node in walk(test)]
     numbers = [value for value in constants if _is_number(value)]
     strings = [value for value in constants if isinstance(value, str)]
-    if any(node.op == "in" and _slots(node.args[1]) for node in nodes):
+    if any(node.op == "in" and slots_of(node.args[1]) for node in nodes):
         yield from (constants, *([value] for value in constants), [_OTHER])
     for node in nodes:
         if node.op in ("==", "!=") and (listed := [child for child in node.args if child.op == "list"]):
             yield from (_constants(listed), [_OTHER])
         if (node.op, node.value) == ("call", "matches"):
             yield from (*_matching(node.args[1].value), _OTHER)
-    is_flag = any(_slot_of(test, {"result": ()}, []) is not None for test in tests)
+    is_flag = any(is_slot(test) for test in tests)
     if is_flag or any(isinstance(value, bool) for value in constants):
         yield from (True, False)
     if strings:
@@ -286,19 +247,19 @@ def _distinct(values: Iterable[JSON]) -> list[JSON]:
 
 def _result(choice: _Choice) -> JSON:
     result: JSON = None
-    for slot in sorted(choice, key=lambda slot: slot[-1:] == (_LENGTH,)):
+    for slot in sorted(choice, key=lambda slot: slot[-1:] == (LENGTH,)):
         result = _with_value_at(result, slot, choice[slot])
     if isinstance(result, dict) and all(value == [] for value in result.values()):
         return {**result, _OTHER: True}  # a real response has more fields, and without them it would count as no data
     return result
 
 
-def _with_value_at(result: JSON, slot: _Slot, value: JSON) -> JSON:
+def _with_value_at(result: JSON, slot: Slot, value: JSON) -> JSON:
     """Return a copy of the JSON data `result` with `value` in the slot."""
     if not slot:
         return value
     key = slot[0]
-    if key == _LENGTH:
+    if key == LENGTH:
         is_resized = isinstance(result, list) and value is not None
         return list(itertools.islice(itertools.cycle(result), value)) if is_resized else result
     if isinstance(key, int):

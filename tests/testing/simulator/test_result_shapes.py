@@ -51,6 +51,10 @@ def test_a_metric_of_both_revisions_gets_the_shape_of_one_side():
     assert as_result(both, 3) == [3]
 
 
+def test_fields_are_listed_in_the_order_of_the_condition():
+    assert fields_of(metric("result.errors / result.total < max(result.limits)")) == ("errors", "total", "limits")
+
+
 def test_the_failure_condition_counts_too():
     assert fields_of(evolve(metric("result.a.b[0] < 1"), failure_condition="result.c > 1")) == ("a.b", "c")
 
