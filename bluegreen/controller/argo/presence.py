@@ -5,7 +5,10 @@ Argo Rollouts up to 1.9.1 uses the same Lease with and without an instance ID. W
 Lease. In those cases only new writes prove that Argo's controller is running, because old writes outlive it.
 
 To provoke such a write, this controller sends a *probe*: it writes a test message into one Rollout's status. A running
-Argo controller overwrites that message at once, and nothing else does. Each namespace is in one of these states:
+Argo controller overwrites that message at once, and nothing else does. For a healthy Rollout it only removes the
+message, which leaves no trace in `managedFields`, so the message itself is checked too.
+
+Each namespace is in one of these states:
 
     unknown     Argo wrote last, and its Lease was not seen to expire. A probe will be sent.
     probed      A probe was sent, and this controller is waiting to see whether Argo overwrites it.
@@ -24,6 +27,7 @@ from typing import Final
 
 from attrs import define, field
 
+from bluegreen.backends.kubernetes.cache.entry import is_newer
 from bluegreen.backends.kubernetes.cache.managed_fields import written_by_argo
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
@@ -64,6 +68,8 @@ class _Namespace:
     gone: bool = False
     at_work: bool = False
     arrivals: dict[str, _Arrival] = field(factory=dict[str, _Arrival])
+    unanswered: dict[str, str] = field(factory=dict[str, str])
+    """For each Rollout with an unanswered probe, its resourceVersion just before the probe."""
 
 
 class ArgoPresence:
@@ -91,6 +97,7 @@ class ArgoPresence:
         if (state := self._namespaces.get(namespace)) and name in state.written_at:
             del state.written_at[name]
             state.arrivals.pop(name, None)
+            state.unanswered.pop(name, None)
             if not state.written_at:
                 del self._namespaces[namespace]
 
@@ -118,7 +125,8 @@ class ArgoPresence:
         namespace = declared["metadata"]["namespace"]
         now_s = self._clock.uptime_s()
         state = self._namespaces.get(namespace) or self._init_namespace(namespace)
-        if self._is_new_write(state, declared):
+        answered = _take_answer(state, declared)
+        if self._is_new_write(state, declared) or answered:
             state.arrivals.clear()
             state.probed_at_s = None
             state.gone = False
@@ -127,7 +135,7 @@ class ArgoPresence:
         if state.gone:
             return await self._check_arrival(state, declared)
         if state.probed_at_s is None and now_s >= state.probe_at_s:
-            if not await self._probe(declared):
+            if not await self._probe(state, declared):
                 return AGAIN_S
             took_s = self._clock.uptime_s() - now_s
             state.probed_at_s = now_s + 3 * took_s  # if writes are slow, Argo's answer is slow too
@@ -136,7 +144,7 @@ class ArgoPresence:
             state.at_work = False
             log.info("namespace %s: the Argo Rollouts controller is no longer active; bluegreen takes over", namespace)
             return None
-        elif state.at_work and not _has_standby_condition(declared) and not await self._probe(declared):
+        elif state.at_work and not _has_standby_condition(declared) and not await self._probe(state, declared):
             return AGAIN_S
         return self.wait_s(namespace)
 
@@ -150,7 +158,7 @@ class ArgoPresence:
         before = state.written_at.get(name)
         state.written_at[name] = max(written_at, before or "")
         if before is None:
-            if written_at and state.gone and self.renews_lease() is not False:
+            if _is_from_argo(declared) and state.gone and self.renews_lease() is not False:
                 state.arrivals[name] = _Arrival(self._clock.uptime_s() + FIRST_S)
             return False
         if arrival := state.arrivals.get(name):
@@ -163,7 +171,7 @@ class ArgoPresence:
         if (arrival := state.arrivals.get(name)) is None:
             return None
         if arrival.probed_at_s is None:
-            if self._clock.uptime_s() < arrival.probe_at_s or not await self._probe(declared):
+            if self._clock.uptime_s() < arrival.probe_at_s or not await self._probe(state, declared):
                 return max(arrival.probe_at_s - self._clock.uptime_s(), AGAIN_S)
             arrival.probed_at_s = self._clock.uptime_s()
         if (wait_s := arrival.probed_at_s + ANSWER_S - self._clock.uptime_s()) > 0:
@@ -179,11 +187,15 @@ class ArgoPresence:
         taken over some Rollouts, only the others are tested.
         """
         written_at = dict[str, str]()
+        from_argo = list[str]()
         taken_over = False
         for body in self._rollouts(namespace):
-            written_at[body["metadata"]["name"]] = at = written_by_argo(body)
-            taken_over = taken_over or (not at and has_record(body))
-        from_argo = [] if self.renews_lease() is False else [name for name, at in written_at.items() if at]
+            name = body["metadata"]["name"]
+            written_at[name] = written_by_argo(body)
+            if not _is_from_argo(body):
+                taken_over = taken_over or has_record(body)
+            elif self.renews_lease() is not False:
+                from_argo.append(name)
         state = _Namespace(written_at, self._clock.uptime_s() + FIRST_S, gone=taken_over or not from_argo)
         if taken_over:
             state.arrivals = {name: _Arrival(state.probe_at_s) for name in from_argo}
@@ -204,7 +216,7 @@ class ArgoPresence:
             name,
         )
 
-    async def _probe(self, declared: Object) -> bool:
+    async def _probe(self, state: _Namespace, declared: Object) -> bool:
         """Test whether Argo's controller is running, by writing a message into the Rollout's status.
 
         A running Argo controller overwrites the message, which a later reconcile detects. The write also sets a
@@ -220,6 +232,7 @@ class ArgoPresence:
             await self._api.patch(ROLLOUT, metadata["namespace"], metadata["name"], body, part="status")
         except (Conflict, NotFound):
             return False
+        state.unanswered[metadata["name"]] = metadata["resourceVersion"]
         return True
 
 
@@ -234,3 +247,23 @@ _STANDBY_CONDITION: Final = Condition(
 def _has_standby_condition(declared: Object) -> bool:
     conditions = (declared.get("status") or {}).get("conditions") or ()
     return any(condition.get("type") == STANDBY for condition in conditions)
+
+
+def _is_from_argo(declared: Object) -> bool:
+    """Return True if Argo's controller wrote this Rollout last, apart from probes."""
+    return bool(written_by_argo(declared)) or _has_standby_condition(declared)
+
+
+def _take_answer(state: _Namespace, declared: Object) -> bool:
+    """Return True, once for each probe, if the probe's message was overwritten or removed.
+
+    This controller's own writes do not count. They remove the standby condition, which Argo's controller keeps.
+    """
+    name = declared["metadata"]["name"]
+    probed_version = state.unanswered.get(name)
+    if probed_version is None or not is_newer(declared["metadata"]["resourceVersion"], probed_version):
+        return False
+    if (declared.get("status") or {}).get("message") == QUESTION:
+        return False
+    del state.unanswered[name]
+    return _has_standby_condition(declared)

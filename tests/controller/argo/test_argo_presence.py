@@ -30,6 +30,10 @@ class Shops:
         self.there: dict[str, Any] = {}
         for name in names:
             self.arrive(name, LONG_AGO)
+        self.restart()
+
+    def restart(self) -> None:
+        """Start a controller that remembers nothing."""
         self.presence = ArgoPresence(cast(Api, self), lambda _: map(self.cached, self.there), self.clock)
 
     def arrive(self, name: str, at: datetime | None = None) -> None:
@@ -47,6 +51,9 @@ class Shops:
         writer = {"manager": by, **({"subresource": part} if part == "status" else {})}
         entry = {**writer, "time": f"{at or self.clock.now():%Y-%m-%dT%H:%M:%SZ}", "fieldsV1": {f"f:{part}": {}}}
         one = self.there[name] = merged(self.there[name], {part: values})
+        one["metadata"]["resourceVersion"] = str(int(one["metadata"]["resourceVersion"]) + 1)
+        if all(value is None for value in values.values()):  # a write that only removes fields is not recorded
+            return
         entries = one["metadata"].get("managedFields", ())
         others = [old for old in entries if (old["manager"], old.get("subresource")) != (by, writer.get("subresource"))]
         one["metadata"]["managedFields"] = [*others, entry]
@@ -113,6 +120,36 @@ async def test_while_it_answers_all_its_rollouts_are_left_to_it_and_say_so() -> 
     shops.write("cart", ARGO, {"phase": "Progressing"})
     shops.runs = False
     assert await shops.taken_over_s("cart") == pytest.approx(60, abs=1), "a minute after its last write"
+    assert await shops.wait_s("shop") is None
+
+
+@virtual
+async def test_an_answer_from_before_a_restart_still_counts() -> None:
+    shops = Shops("shop", runs=True)
+    for _ in range(3):
+        shops.restart()
+        for _ in range(10):
+            assert await shops.wait_s("shop")
+            await asyncio.sleep(2)
+        assert list(shops.presence.at_work()) == ["shops"]
+
+
+@virtual
+async def test_a_cache_that_lacks_the_probe_shows_no_answer() -> None:
+    shops = Shops("shop", runs=True)
+    for _ in range(3):
+        await asyncio.sleep(await shops.wait_s("shop") or 0)
+    shops.runs = False
+    stale = shops.cached("shop")
+    assert await shops.presence.stand_by(stale) == pytest.approx(10), "this sends the next probe"
+    assert await shops.presence.stand_by(stale) == pytest.approx(10)
+
+
+@virtual
+async def test_the_controllers_own_status_is_no_answer() -> None:
+    shops = Shops("shop")
+    await shops.taken_over_s("shop")
+    shops.write("shop", MANAGER, {"message": None, "conditions": [{"type": RECORD, "status": "True"}]})
     assert await shops.wait_s("shop") is None
 
 

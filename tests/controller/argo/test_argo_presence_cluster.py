@@ -88,6 +88,8 @@ async def taken_over(cluster: Cluster, both: Both) -> None:
     shop = await both.world.deploy(strategy={"scaleDownDelaySeconds": 1})
     with both.ours():
         await shop.until(shop.kind, lambda found: told(found["shop"]), "ours says that it stands by")
+        await asyncio.sleep(ANSWER_S + 2)  # for an idle, healthy Rollout, Argo only removes the probe's message
+        await stands_by(cluster, both, shop)
         await shop.upgrade("v2")
         await stands_by(cluster, both, shop)
         await asyncio.to_thread(both.argos.stop)
