@@ -155,6 +155,11 @@ def _by_query(metric: Metric, history: MetricHistory) -> dict[str, list[TimeSeri
 def _by_field(metric: Metric, series: Sequence[TimeSeries]) -> dict[str, list[TimeSeries]]:
     """Assign the columns of a file to the fields of the metric's result, by their headings."""
     headings = {entry.name.strip().casefold(): entry for entry in series}
+    if metric.both and {"preview", "active"} <= headings.keys():
+        raise ValueError(
+            f"metric {metric.name} reads one history for both revisions, so it cannot compare the columns preview and "
+            "active: remove one of them, and use --inject for a regression"
+        )
     fields = [name for name in fields_of(metric) if name]
     if metric.sequential_test is not None:
         from_load = "requests" not in headings and {"count", "success"} <= headings.keys()

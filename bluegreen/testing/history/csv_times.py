@@ -60,7 +60,7 @@ def zone_named(name: str) -> tzinfo | None:
 
 def local_zone(name: str) -> tzinfo | None:
     """Return the zone of a whole file. Unlike in a single time, CET then includes daylight saving time."""
-    return _iana_zone(name) or zone_named(name)
+    return _iana_zone(name) or _iana_zone(name.upper()) or zone_named(name)
 
 
 def _iana_zone(name: str) -> tzinfo | None:

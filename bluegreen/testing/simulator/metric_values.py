@@ -145,7 +145,10 @@ class Recorded:
         matches = [series for series in history.series if column in (None, series.name)]
         if len(matches) != 1:
             headings = ", ".join(repr(series.name) for series in history.series)
-            raise ValueError(f"{path}: select one series with `column`; choose from: {headings}")
+            raise ValueError(
+                f"{path}: select one series with `column`; choose from: {headings}. For a result with several fields, "
+                "give a map: {NAME: Recorded.from_csv(FILE, column=HEADING), ...}"
+            )
         return Recorded(zip(matches[0].times, matches[0].values, strict=True), skip_s)
 
 

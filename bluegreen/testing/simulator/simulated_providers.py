@@ -10,6 +10,8 @@ from collections.abc import Mapping
 from attrs import Factory, define, evolve, field
 
 from bluegreen.backends.memory import NEVER, World
+from bluegreen.core.analysis.measurement import judge
+from bluegreen.core.runs import AnalysisPhase
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, Analysis, Metric, RevisionId, Rollout
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
@@ -19,6 +21,7 @@ from bluegreen.ports import NoData
 from bluegreen.testing.simulator.engine_process import START
 from bluegreen.testing.simulator.metric_series import BAD, GOOD, Reading, Series, Silence
 from bluegreen.testing.simulator.sample_results import SampleResults, sample_results_of, with_numbers
+from bluegreen.testing.simulator.sample_search import outcome_with
 from bluegreen.testing.simulator.value_draws import measured
 from bluegreen.testing.simulator.world_spec import Build, SimulatedWorld
 from bluegreen.testing.trace.measured_values import MeasuredValue
@@ -236,10 +239,21 @@ def _result_without_value(silence: Silence, samples: SampleResults, metric: Metr
     example = samples.good if samples.good is not None else samples.bad
     match silence:
         case Silence.NO_DATA:
-            return NoData([] if isinstance(example, list) else None)
+            return NoData(_empty_result(metric, example))
         case Silence.NAN:
             return with_numbers(example, math.nan)
         case Silence.INFINITE:
             return with_numbers(example, math.inf)
         case Silence.ERROR:
             raise BackendError(f"the simulated provider of metric {metric.name} is unreachable")
+
+
+def _empty_result(metric: Metric, example: JSON) -> JSON:
+    """Return the provider's form of no data. A web service has several, so prefer one that passes the conditions."""
+    if metric.provider == "prometheus" and isinstance(named := metric.query.get("queries"), Mapping):
+        return {name: [] for name in named}
+    if isinstance(example, list):
+        return []
+    return (
+        {} if metric.provider == "web" and judge(metric, outcome_with({})).phase is AnalysisPhase.SUCCESSFUL else None
+    )

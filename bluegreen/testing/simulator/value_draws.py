@@ -63,7 +63,7 @@ def measured(metric: Metric, value: Value, age_s: float, seed: str) -> JSON | Si
 def _result_of(metric: Metric, drawn: JSON) -> JSON:
     """Return the provider's result. That of a Job always says how the Job ended, because that overrides conditions."""
     if metric.provider != JOB:
-        return as_result(metric, drawn)
+        return drawn if drawn in ([], {}) else as_result(metric, drawn)
     if isinstance(drawn, bool):
         drawn = {"succeeded": drawn}
     if not isinstance(drawn, Mapping):
@@ -126,6 +126,11 @@ class _ValueDraw:
         counts = _count_fields(self.metric)
         if not path and counts and value.unit is None:
             return {name: self._errors(value, name) for name in counts}
+        if self.checks and not path and len(fields := fields_of(self.metric)) > 1 and all(fields):
+            raise ValueError(
+                f"the conditions read several fields; give a map with a value for each of {', '.join(fields)}, such as "
+                'Errors(..., unit="errors") for a number of errors and Errors(..., unit="requests") for a total'
+            )
         unit = value.unit or counts.get(path) or self._default_unit()
         if self.checks:
             _check_request_rate(self.metric, value)
@@ -255,7 +260,7 @@ def _check_value(metric: Metric, value: Value) -> None:
         result = _result_of(metric, drawn)
         _check_provider_has(metric, result)
         has_failed = metric.provider == JOB and not result["succeeded"]  # such a Job may have printed nothing
-        if isinstance(drawn, Mapping) and not has_failed:
+        if isinstance(drawn, Mapping) and result and not has_failed:
             _check_fields(metric, result)
         judged = _judged(metric, result, active=result)
         if judged.phase is AnalysisPhase.ERROR:

@@ -271,9 +271,10 @@ def test_a_terminal_shows_progress_and_ctrl_c_does_not_wait_for_prometheus(reque
     assert b"Traceback" not in shown
 
 
-def test_the_time_zone_cet_includes_daylight_saving_time() -> None:
+@pytest.mark.parametrize("zone", ["CET", "cet"])
+def test_the_time_zone_cet_includes_daylight_saving_time(zone: str) -> None:
     Path("latency.csv").write_text("".join(f"2026-07-01 12:0{minute},100\n" for minute in range(5)))
-    assert "2026-07-01 10:00 to 2026-07-01 10:04 UTC" in backtest(*DATA, "--timezone", "CET").stdout
+    assert "2026-07-01 10:00 to 2026-07-01 10:04 UTC" in backtest(*DATA, "--timezone", zone).stdout
 
 
 def test_a_skipped_canary_is_named_and_a_repeated_warning_is_explained_once() -> None:

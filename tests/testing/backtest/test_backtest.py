@@ -138,6 +138,12 @@ def test_an_injection_changes_the_error_rate_of_a_sequential_test(csv, heading, 
     assert list(result.metrics[0].series[0].values) == pytest.approx([0.01] * 12)
 
 
+def test_a_file_with_a_column_for_each_revision_is_rejected(csv):
+    compared = metric("result.preview[0] <= result.active[0] * 1.2", query={"query": 'up{hash="{{revision}}"}'})
+    with pytest.raises(SpecError, match="one history for both revisions"):
+        replay(compared, csv(["9,2"] * 5, "Preview,active"))
+
+
 def test_a_comparison_gets_the_regression_only_in_the_new_revision(csv):
     compared = metric("", count=10, comparison=Comparison(Direction.HIGHER, 0.25))
 

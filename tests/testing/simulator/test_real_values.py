@@ -172,6 +172,12 @@ def test_a_sequential_test_judges_drawn_errors(rate, phase):
     assert isinstance(released(shop(SEQUENTIAL), values={"errors": Errors(rate, 300)}).phase, phase)
 
 
+@pytest.mark.parametrize("empty", [[], {}, Silence.NO_DATA])
+def test_an_empty_result_passes_a_condition_that_accepts_it(empty):
+    lenient = evolve(reading("len(result) == 0 || result.p99 < 5"), provider="web", min_samples=0)
+    assert isinstance(released(shop(lenient), values={"errors": empty}).phase, Healthy)
+
+
 def test_a_recording_gives_its_newest_sample_until_that_is_stale():
     recorded = Recorded([(1060, 2), (1000, 1), (1120, 3), (3000, 4)])
     seen = [measured(ERRORS, recorded, age_s, "") for age_s in (0, 59, 60, 420, 421, 2000, 2301)]
@@ -184,7 +190,7 @@ def test_a_recording_is_read_from_a_csv_file(tmp_path):
     path.write_text("time,blue,green\n2026-01-01T00:00:00Z,0.01,0.02\n2026-01-01T00:00:30Z,0.01,0.2\n")
     trace = released(shop(ERRORS), values={"errors": Recorded.from_csv(path, "green")})
     assert [entry.value for entry in trace.measured] == [[0.02], [0.02], [0.2], [0.2]]
-    with pytest.raises(ValueError, match="choose from: 'blue', 'green'"):
+    with pytest.raises(ValueError, match=r"choose from: 'blue', 'green'.*\{NAME: Recorded.from_csv"):
         Recorded.from_csv(path)
 
 
@@ -198,6 +204,7 @@ def test_a_recording_is_read_from_a_csv_file(tmp_path):
         (reading("result[0] >= 0.99"), {"values": {"errors": Errors(0.05, 3)}}, 'unit="success ratio"'),
         (reading("result.errors < 3"), {"values": {"errors": Errors(0.05, 3)}}, "say what the query returns"),
         (reading("result.a < result.b"), {"values": {"errors": 1}}, "a value for each of a, b"),
+        (reading("result.a < result.b"), {"values": {"errors": Errors(0.05, 3)}}, "give a map .* each of a, b"),
         (reading("default(result.a, 0) < 1"), {"values": {"errors": {"b": 1}}}, "no value for `a`"),
         (evolve(ERRORS, count=1, interval_seconds=0), {"values": {"errors": Errors(0.05, 3)}}, "window_s"),
         (SEQUENTIAL, {"values": {"errors": 0.05}}, "`errors` and `requests`"),

@@ -5,7 +5,17 @@ from attrs import evolve
 
 from bluegreen.core.spec import Hook, HookPoint, OnDeadline, OnFailure, OnHookFailure, OnNoData, RouterSpec
 from bluegreen.testing.verification import Assumptions, Verdict
-from tests.testing.verification.analyses import ERRORS, JOB, SEQUENTIAL, faults, findings, metric, only, rollout_with
+from tests.testing.verification.analyses import (
+    COUNTS,
+    ERRORS,
+    JOB,
+    SEQUENTIAL,
+    faults,
+    findings,
+    metric,
+    only,
+    rollout_with,
+)
 from tests.testing.verification.test_verify_page import rows
 
 GATED = rollout_with([JOB])
@@ -104,3 +114,15 @@ def test_a_planted_risk_is_a_warning(finding):
 def test_a_remedy_suggests_only_a_failure_limit_that_helps(finding, remedy):
     rollout, scenarios, assumptions = FAULTS[finding]
     assert remedy in only(findings(rollout, *scenarios, assumptions=assumptions), finding).remedy
+
+
+@pytest.mark.parametrize(
+    "blind",
+    [
+        metric("web", "len(result) == 0 || result.p99 < 5", min_samples=0),
+        metric("web", "result == nil || result.p99 < 5", min_samples=0),
+        metric("prometheus", "len(result.errors) == 0 || result.errors[0] < 5", min_samples=0, query=COUNTS),
+    ],
+)
+def test_a_condition_that_accepts_the_providers_empty_result_is_a_fault(blind):
+    assert faults(findings(rollout_with([blind]), "no-data")) == ["no-data"]
