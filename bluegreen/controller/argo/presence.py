@@ -192,9 +192,8 @@ class ArgoPresence:
         for body in self._rollouts(namespace):
             name = body["metadata"]["name"]
             written_at[name] = written_by_argo(body)
-            if not _is_from_argo(body):
-                taken_over = taken_over or has_record(body)
-            elif self.renews_lease() is not False:
+            taken_over = taken_over or (not written_at[name] and has_record(body))
+            if _is_from_argo(body) and self.renews_lease() is not False:
                 from_argo.append(name)
         state = _Namespace(written_at, self._clock.uptime_s() + FIRST_S, gone=taken_over or not from_argo)
         if taken_over:

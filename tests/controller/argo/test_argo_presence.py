@@ -135,6 +135,19 @@ async def test_an_answer_from_before_a_restart_still_counts() -> None:
 
 
 @virtual
+async def test_after_a_restart_a_rollout_that_argo_cannot_reconcile_does_not_decide_for_the_others() -> None:
+    shops = Shops("broken", "cart")
+    conditions = [{"type": RECORD, "status": "True", "message": "{}"}, {"type": STANDBY, "status": "True"}]
+    shops.write("broken", MANAGER, {"conditions": conditions})
+    for _ in range(10):
+        for name in ("broken", "cart"):
+            shops.runs = name == "cart"
+            assert await shops.wait_s(name)
+        await asyncio.sleep(2)
+    assert list(shops.presence.at_work()) == ["shops"]
+
+
+@virtual
 async def test_a_cache_that_lacks_the_probe_shows_no_answer() -> None:
     shops = Shops("shop", runs=True)
     for _ in range(3):
