@@ -1,6 +1,7 @@
 """Whatever is thrown at the reader: a rollout, or our own error whose places are places in the text."""
 
 import json
+import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
@@ -14,6 +15,7 @@ from bluegreen.core.spec import Analysis
 from bluegreen.manifests import ManifestError, ManifestProblem, read_text
 from bluegreen.manifests.assemble import assemble_analysis
 from bluegreen.manifests.syntax.files import from_text
+from bluegreen.manifests.syntax.json_syntax import is_json
 from bluegreen.manifests.syntax.problems import ProblemList
 from bluegreen.manifests.syntax.source import Mark, split_lines
 from tests.manifests.plugged import plug
@@ -68,6 +70,11 @@ def plugged() -> Iterator[None]:
         yield
 
 
+def lines_of(text: str) -> Sequence[str]:
+    """Split the text into lines. U+0085, U+2028 and U+2029 end a line in YAML, but not in JSON."""
+    return re.split("\r\n|[\n\r]", text) if is_json(text) else split_lines(text)
+
+
 def check(text: str) -> bool:
     """Whether the text loads; if not, that what is said of it is ours, and is true of the text."""
     try:
@@ -76,7 +83,7 @@ def check(text: str) -> bool:
     except ManifestError as error:
         said, loads = error.problems + error.warnings, False
     assert loads or said
-    lines = split_lines(text.removeprefix("\ufeff"))
+    lines = lines_of(text.removeprefix("\ufeff"))
     for problem in said:
         assert str(problem).startswith("fuzz.yaml:")
         check_place(problem, lines)
@@ -96,6 +103,7 @@ def check_place(problem: ManifestProblem, lines: Sequence[str]) -> None:
 @given(st.text())
 @example("\ufeff\ufeff")
 @example("\x85a: b")
+@example('"\x85"')
 @example("? a\n: b")
 @example("a: &x\n  <<: *x")
 def test_any_text_is_answered(text: str) -> None:
@@ -157,7 +165,7 @@ def test_any_template_is_measured_or_answered(documents: list[Any], args: dict[s
         found, problems = None, error.problems
     assert bool(problems) != bool(found and found.metrics)
     for problem in problems:
-        check_place(problem, split_lines(text))
+        check_place(problem, lines_of(text))
 
 
 def test_the_check_can_fail(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -274,6 +274,9 @@ def test_without_its_record_a_rollout_moves_no_traffic_that_it_would_not_move_wi
         extra = {one for one in adopting if isinstance(one, Point) and one not in known}
         # Only the record knows when an aborted revision's delay began, so that revision may get the preview again.
         allowed = {(Slot.PREVIEW, new.current)} if isinstance(new.phase, Degraded) else set()
+        # Nor does the status say whether an onAbort hook is still running, which delays moving the preview back.
+        if isinstance(new.phase, Degraded) and gates_of(play.rollout, Stage.ON_ABORT):
+            allowed.add((Slot.PREVIEW, new.stable))
         assert {(one.slot, one.revision) for one in extra} <= allowed
         assert not [one for one in adopting if isinstance(one, Retire)]
 

@@ -46,6 +46,16 @@ def run(kubectl: Kubectl, *command: str, within_s: float = 100) -> None:
     kubectl.cluster.processes.wait_for(CONTROLLER, lambda: answers(f"{PAGES}/readyz") == 200, within_s)
 
 
+def await_release(kubectl: Kubectl, image: str) -> None:
+    """Wait until all rollouts have released the image. On a timeout, report their state and the controller's log."""
+    try:
+        until(lambda: kubectl.released(image), f"{image} is released")
+    except AssertionError as error:
+        error.add_note(kubectl("get", "pods,jobs,rollouts.argoproj.io,rollouts.bluegreen.dev", "-owide"))
+        error.add_note(kubectl.cluster.processes.written(CONTROLLER)[-8000:])
+        raise
+
+
 def given(objects: Iterable[Any]) -> set[tuple[str, str, str]]:
     """Group, resource and verb of each right that the controller's account has, wherever it has it."""
     return {
@@ -93,9 +103,9 @@ def test_releases_take_every_right_and_no_other(kubectl: Kubectl, tmp_path: Path
     kubectl("wait", "deployment", "desk", "--for=condition=Available", "--timeout=100s")
     kubectl("delete", "deployment", "desk", "--cascade=orphan")
     kubectl("apply", "-f-", given=ROLLOUTS)
-    until(lambda: kubectl.released("app:v1"), "everything is live")
+    await_release(kubectl, "app:v1")
     kubectl("apply", "-f-", given=ROLLOUTS.replace("app:v1", "app:v2"))
-    until(lambda: kubectl.released("app:v2"), "everything is released")
+    await_release(kubectl, "app:v2")
     pods = names(kubectl)
     restart = json.dumps({"spec": {"restartAt": datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")}})
     kubectl("patch", "rollout.argoproj.io/shop", "--type=merge", "-p", restart)
@@ -152,7 +162,7 @@ def test_the_image_runs_with_nothing_to_write_to(kubectl: Kubectl, tmp_path: Pat
     )
     run(kubectl, "unshare", "--mount", "sh", "-c", steps, within_s=300)
     kubectl("apply", "-f-", given=ROLLOUTS)
-    until(lambda: kubectl.released("app:v1"), "everything is live")
+    await_release(kubectl, "app:v1")
     kubectl.cluster.processes.end(CONTROLLER)
     lease = kubectl.json("-nbluegreen", "lease", CONTROLLER)
     assert "holderIdentity" not in lease["spec"], "another one may lead at once"
