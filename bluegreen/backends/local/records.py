@@ -9,6 +9,7 @@ from bluegreen.backends.last_observed import LastObserved
 from bluegreen.backends.local.state import database
 from bluegreen.backends.local.state.lock import DriverLock
 from bluegreen.backends.local.state.state_dir import Place
+from bluegreen.backends.local.state.watch import DatabaseWatch
 from bluegreen.codec import dump_record, dump_rollout, load_record, load_rollout
 from bluegreen.core.gates import Gate
 from bluegreen.core.record import Record
@@ -31,7 +32,7 @@ class LocalRecords:
         try:
             token = secrets.token_hex(8)
             self._connection.execute("INSERT OR IGNORE INTO stored (id, version) VALUES (1, ?)", (token,))
-            self._watch = database.DatabaseWatch(place.database)
+            self._watch = DatabaseWatch(place.database)
         except BluegreenError:
             self._connection.close()
             raise

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Final, TypedDict
 from attrs import evolve
 
 from bluegreen.backends.local.state import logs
-from bluegreen.backends.local.state.database import DatabaseWatch
 from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.backends.local.state.store import ReplicaRow, RevisionRow, StateStore, age_s, now_s
+from bluegreen.backends.local.state.watch import DatabaseWatch
 from bluegreen.core.snapshot import RevisionState, WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.spec import revision_name as revision_of

@@ -9,14 +9,15 @@ from contextlib import ExitStack, suppress
 
 from bluegreen.backends.local.gateways import GatewayWatch
 from bluegreen.backends.local.proxy.proxy import Proxy
+from bluegreen.backends.local.replicas.launcher import Launcher
+from bluegreen.backends.local.replicas.markers import new_marker
 from bluegreen.backends.local.replicas.replica_ports import reserve_port
 from bluegreen.backends.local.runtime import process
 from bluegreen.backends.local.runtime.pod import LocalPod, Probe, TcpSocket
 from bluegreen.backends.local.runtime.probe import ReadinessCounter, perform
-from bluegreen.backends.local.runtime.process import Launch, Process, launch
+from bluegreen.backends.local.runtime.process import Launch, Process
 from bluegreen.backends.local.state import logs
-from bluegreen.backends.local.state.state_dir import Place
-from bluegreen.backends.local.state.store import ReplicaRow, RevisionRow, StateStore, age_s, now_s
+from bluegreen.backends.local.state.store import ReplicaRow, RevisionRow, age_s, now_s
 from bluegreen.errors import BackendError
 
 log = logging.getLogger("bluegreen")
@@ -42,12 +43,13 @@ class ReplicaSupervisor:
     """Starts, probes and stops one replica, according to its row in the database.
 
     An instance handles one run of the replica's process. A restart after a crash uses a new instance.
+    `changed` is set after each write to the database, and is cleared by this class.
     """
 
     def __init__(
         self,
-        place: Place,
-        store: StateStore,
+        launcher: Launcher,
+        changed: asyncio.Event,
         proxy: Proxy,
         revision: RevisionRow,
         pod: LocalPod,
@@ -55,13 +57,15 @@ class ReplicaSupervisor:
         gateways: GatewayWatch | None = None,
     ) -> None:
         self._gateways = gateways
-        self._store = store
+        self._launcher = launcher
+        self._changed = changed
+        self._store = launcher.store
         self._proxy = proxy
         self._revision = revision
         self._pod = pod
         self._number = number
-        self._place = place
-        self._log = logs.log_path(place, revision.id, number)
+        self._place = launcher.place
+        self._log = logs.log_path(self._place, revision.id, number)
         self._log_from = 0
 
     def _row(self) -> ReplicaRow | None:
@@ -99,7 +103,7 @@ class ReplicaSupervisor:
                 await self._wait_until_drained(row)
             deadline = loop.time() + self._pod.grace_s
             if self._pod.pre_stop is not None and process.alive(running):
-                failure = await perform(self._pod.pre_stop, self._launch(row), row.port, self._pod.grace_s)
+                failure = await perform(self._pod.pre_stop, await self._launch(row), row.port, self._pod.grace_s)
                 if failure:
                     log.warning("preStop hook of replica %s-%s failed: %s", row.revision, row.number, failure)
             await process.stop(running, max(deadline - loop.time(), 2.0 if self._pod.grace_s else 0.0))
@@ -107,9 +111,8 @@ class ReplicaSupervisor:
 
     # Private.
 
-    def _launch(self, row: ReplicaRow) -> Launch:
-        revision = self._revision
-        return launch(self._pod, revision.id, port=row.port, marker=row.marker, folder=revision.folder)
+    async def _launch(self, row: ReplicaRow) -> Launch:
+        return await self._launcher.launch(self._revision, self._pod, row)
 
     async def _find(self, row: ReplicaRow) -> Process | None:
         """Return the replica's running process, or None.
@@ -143,7 +146,7 @@ class ReplicaSupervisor:
         self._store.update(
             row,
             port=number,
-            marker=f"{row.revision}-{row.number}.{time.time_ns():x}",
+            marker=new_marker(self._place, row),
             started_at=now_s(),
             ready_since=None,
             reason="is starting",
@@ -151,10 +154,10 @@ class ReplicaSupervisor:
         marked = self._row()
         if marked is None or marked.leaving:
             return
-        start = self._launch(marked)
         try:
+            start = await self._launch(marked)
             started = process.spawn(start.argv, start.env, folder=start.folder, log=self._log)
-        except (OSError, ValueError) as error:
+        except (OSError, ValueError, BackendError) as error:
             failure = error.strerror if isinstance(error, OSError) else str(error)
             await self._record_crash(marked, f"failed to start: {failure}")
             return
@@ -217,7 +220,7 @@ class ReplicaSupervisor:
 
     async def _probe(self, row: ReplicaRow) -> None:
         probe = self._pod.readiness or DEFAULT_PROBE
-        start = self._launch(row)
+        start = await self._launch(row)
         count = ReadinessCounter(probe, ready=row.ready_since is not None)
         was_ready = count.ready
         if not was_ready:

@@ -8,12 +8,13 @@ from contextlib import closing
 
 from bluegreen.backends.local.gateways import GatewayWatch
 from bluegreen.backends.local.proxy.proxy import Proxy
+from bluegreen.backends.local.replicas.launcher import Launcher
 from bluegreen.backends.local.replicas.replica import ReplicaSupervisor
 from bluegreen.backends.local.runtime.pod import read_pod
-from bluegreen.backends.local.state.database import DatabaseWatch
 from bluegreen.backends.local.state.log_times import LogKeeper
 from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.backends.local.state.store import StateStore
+from bluegreen.backends.local.state.watch import DatabaseWatch
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, BluegreenError
 
@@ -31,6 +32,8 @@ class Supervisor:
         self._place = place
         self._store = store
         self._proxy = proxy
+        self._launcher = Launcher(place, store)
+        self._changed: dict[tuple[RevisionId, int], asyncio.Event] = {}
 
     async def run(self) -> None:
         """Supervise the replicas until cancelled. They keep running afterwards, and the next supervisor adopts them."""
@@ -41,6 +44,8 @@ class Supervisor:
                 while True:
                     try:
                         watch.mark()
+                        for changed in self._changed.values():
+                            changed.set()
                         for row in self._store.replicas():
                             key = (row.revision, row.number)
                             if key not in tasks or tasks[key].done():
@@ -88,4 +93,5 @@ class Supervisor:
         if pod is None:
             problems = "; ".join(map(str, findings.problems))
             raise BackendError(f"revision {revision} cannot run on the local backend: {problems}")
-        return ReplicaSupervisor(self._place, self._store, self._proxy, row, pod, number, self._gateways)
+        changed = self._changed.setdefault((revision, number), asyncio.Event())
+        return ReplicaSupervisor(self._launcher, changed, self._proxy, row, pod, number, self._gateways)

@@ -11,7 +11,7 @@ import os
 import re
 import signal
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -73,6 +73,21 @@ def launch(pod: LocalPod, revision: RevisionId, *, port: int, marker: str, folde
 def expand_all(texts: Sequence[str], env: Mapping[str, str]) -> tuple[str, ...]:
     """Expand `$(NAME)` references in the command of a probe or lifecycle hook, as in the container's command."""
     return tuple(expand(argument, env) for argument in texts)
+
+
+async def exited(process: Process) -> None:
+    """Wait until the process has exited. It need not be a child of this process."""
+    loop = asyncio.get_running_loop()
+    with suppress(OSError), ExitStack() as cleanup:  # the process is gone, or the kernel has no pidfd (before 5.3)
+        descriptor = os.pidfd_open(process.pid)
+        cleanup.callback(os.close, descriptor)
+        if alive(process):  # otherwise the pid may belong to another process
+            readable = asyncio.Event()
+            loop.add_reader(descriptor, readable.set)
+            cleanup.callback(loop.remove_reader, descriptor)
+            await readable.wait()
+    while alive(process):  # noqa: ASYNC110  there is no event without a pidfd
+        await asyncio.sleep(POLL_S)
 
 
 def exit_code(process: Process) -> int | None:

@@ -2,20 +2,16 @@
 
 from __future__ import annotations
 
-import asyncio
 import sqlite3
 from collections.abc import Generator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final, Self
 
-from bluegreen.backends.last_observed import LastObserved
 from bluegreen.errors import BackendError, BluegreenError, RecordDamaged
 
 _BUSY: Final = (sqlite3.SQLITE_BUSY, sqlite3.SQLITE_LOCKED)
 _TRANSIENT: Final = (sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR, sqlite3.SQLITE_NOMEM, sqlite3.SQLITE_READONLY)
-POLL_S = 0.1
-"""Seconds between checks for a write by another connection, in this process or another."""
 
 _SCHEMA = """
 CREATE TABLE IF NOT EXISTS stored (
@@ -33,6 +29,7 @@ CREATE TABLE IF NOT EXISTS replicas (
     PRIMARY KEY (revision, number)
 );
 CREATE TABLE IF NOT EXISTS ports (port INTEGER PRIMARY KEY, used_at REAL NOT NULL);
+CREATE TABLE IF NOT EXISTS declarations (revision TEXT PRIMARY KEY, settings TEXT NOT NULL);
 """
 _LATER_COLUMNS: Final = (
     ("revisions", "was_ready", "INTEGER NOT NULL DEFAULT 1"),
@@ -129,33 +126,3 @@ def _connection_class(path: Path) -> type[sqlite3.Connection]:
             return self.cursor(Cursor).execute(*args)
 
     return TypedConnection
-
-
-class DatabaseWatch:
-    """Detects writes to the SQLite database. Call `mark()` to set a baseline, then `changed()` to wait for a write.
-
-    It uses its own connection, which never writes.
-    """
-
-    def __init__(self, path: Path) -> None:
-        self._connection = connect(path, durable=False)
-        self._seen = LastObserved(-1)
-
-    def mark(self) -> None:
-        """Record the database's current version, so that the next `changed` call waits for a later write."""
-        self._seen.observe(self._version())
-
-    async def changed(self, timeout_s: float | None = None) -> None:
-        """Wait until the database has been written to since `mark()` was last called, or for `timeout_s` seconds."""
-        seen = self._seen.wait()
-        with suppress(TimeoutError):
-            async with asyncio.timeout(timeout_s):
-                while self._version() == seen:  # noqa: ASYNC110  a write by another process raises no event
-                    await asyncio.sleep(POLL_S)
-
-    def close(self) -> None:
-        """Close the watch's database connection."""
-        self._connection.close()
-
-    def _version(self) -> int:
-        return int(self._connection.execute("PRAGMA data_version").fetchone()[0])
