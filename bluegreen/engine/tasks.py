@@ -24,6 +24,7 @@ from bluegreen.errors import BackendError, PermanentBackendError, error_text, is
 from bluegreen.plugins import secret_refs_of
 from bluegreen.ports import Backend, MetricProvider, NoData, Reading
 from bluegreen.ports.functions import call_function
+from bluegreen.ports.hook_secrets import collect_secrets
 from bluegreen.ports.metric_secrets import allow_secrets
 from bluegreen.ports.task_obstacles import listen_for_obstacles
 
@@ -206,10 +207,11 @@ class Tasks:
         empty = isinstance(reading, NoData)
         return Outcome(task.key, started_at, self._clock.now(), value, no_data=empty, labels=labels)
 
-    async def _run_hook(self, task: RunHook, secrets: Mapping[str, str]) -> Outcome:
+    async def _run_hook(self, task: RunHook, secrets: dict[str, str]) -> Outcome:
         hooks = self._backend.hooks
         if hooks is None:
             raise LookupError("this backend does not support hooks")
+        collect_secrets(secrets)
         await hooks.start(task.key, filled(task.hook, secrets))
         while (ended := await hooks.poll(task.key)) is None:  # noqa: ASYNC110 (polls another process)
             await asyncio.sleep(POLL_S)

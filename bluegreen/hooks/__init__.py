@@ -33,7 +33,7 @@ from bluegreen import deprecated_names
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON
 from bluegreen.errors import PermanentBackendError
-from bluegreen.hooks.command import CommandHooks
+from bluegreen.hooks.command import CommandHooks, RevisionEnvironment
 from bluegreen.hooks.webhook import WebhookHooks
 from bluegreen.ports import Hooks
 
@@ -113,6 +113,13 @@ async def connect(folder: Path | str | os.PathLike[str]) -> AsyncGenerator[Local
         yield steps
     finally:
         await steps.close()
+
+
+@asynccontextmanager
+async def open_hooks(folder: Path, environment: RevisionEnvironment | None = None) -> AsyncGenerator[HooksByKind]:
+    """Like `connect`, but command hooks inherit the variables that `environment` returns. See `CommandHooks`."""
+    async with with_webhooks("command", CommandHooks(folder.absolute(), environment)) as steps:
+        yield steps
 
 
 if not TYPE_CHECKING:

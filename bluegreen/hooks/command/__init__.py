@@ -11,19 +11,23 @@ import hashlib
 import json
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 from attrs import asdict
 
 from bluegreen.core.snapshot import Key, Outcome
-from bluegreen.core.spec import JSON
+from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.hooks.command import runner
 from bluegreen.hooks.command.process import last_lines, reap, spawn, stop
 from bluegreen.io.processes import Process, alive, base_environment, session
+from bluegreen.ports.hook_secrets import mask_secrets
+
+RevisionEnvironment: TypeAlias = Callable[[RevisionId], Awaitable[Mapping[str, str]]]
+"""Returns the environment variables that the command hooks of a revision inherit. May raise `BackendError`."""
 
 GRACE_S: Final = 5.0
 """Seconds that a cancelled program gets to exit after SIGTERM, before it is killed."""
@@ -34,30 +38,37 @@ OUTPUTS_KEPT: Final = 50
 """The number of most recent hook runs whose output is kept. The start marker and result are kept for all runs."""
 _RUNNER_DIED = "the hook's runner process exited before it started the program"
 _INTERRUPTED = "the hook was interrupted and may have done part of its work, so it is not run again"
+_OUTPUT_WITHHELD = "(the output is not shown, because the secrets to mask in it cannot be read)"
 
 
 class CommandHooks:
     """Runs one rollout's command hooks as local processes. Implements the `Hooks` interface.
 
     `folder` records which hooks have already run, so that none runs twice. Keep it as long as the rollout's record.
+
+    `environment` is awaited with the hook's revision when a hook starts. Its result replaces the PATH, HOME and LANG of
+    this process, and is never written to a file. The engine masks each `SecretValue` in it.
     """
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, environment: RevisionEnvironment | None = None) -> None:
         self._folder = folder
+        self._environment = environment
+        self._unmaskable: set[Key] = set()
         self._children: dict[Key, Process] = {}
 
     async def start(self, key: Key, hook: Mapping[str, JSON]) -> None:
         """Start the hook's command (`argv`) as a detached process, for the hook run that `key` identifies.
 
-        The program's environment consists of PATH, HOME, LANG, the BLUEGREEN_* variables and the hook's own `env`.
+        The program's environment consists of the inherited variables, the hook's `env` and the BLUEGREEN_* variables.
         """
         argv = _argv(hook)
         cwd = _cwd(hook)
-        env = _environment(hook)
+        own = _environment(hook)
+        env = {**await self._inherited(key), **own}
         step = self._run_folder(key)
         self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         step.mkdir(mode=0o700, exist_ok=True)
-        if (step / runner.MARK).exists() or (key in self._children and alive(self._children[key])):
+        if self._has_started(key):
             return
         self._delete_old_outputs()
         job = {"folder": str(step), "argv": argv, "cwd": cwd, "env": sorted(env)}
@@ -94,7 +105,8 @@ class CommandHooks:
         if ended is None and alive(_process(mark)):
             return None
         ended = ended or _read_json(step / runner.END) or await self._interrupted(step, mark)
-        return _outcome(key, step, mark, ended)
+        output = _OUTPUT_WITHHELD if key in self._unmaskable else last_lines(step / runner.OUTPUT, LINES, CHARACTERS)
+        return _outcome(key, step, mark, ended, output)
 
     async def cancel(self, key: Key) -> None:
         """Stop the hook: send SIGTERM to its program and the program's children, and SIGKILL after 5 s.
@@ -109,6 +121,25 @@ class CommandHooks:
             return
         if mark := _read_json(step / runner.MARK):
             await stop(_process(mark), GRACE_S)
+
+    async def _inherited(self, key: Key) -> Mapping[str, str]:
+        """Return the variables that the program inherits. A run that has already started needs them for masking."""
+        if self._environment is None:
+            return base_environment()
+        try:
+            inherited = await self._environment(key.revision)
+        except BackendError:
+            if not self._has_started(key):
+                raise
+            self._unmaskable.add(key)  # an error would make the engine run the program again, under a new key
+            return {}
+        self._unmaskable.discard(key)
+        mask_secrets(inherited)
+        return {name: value for name, value in inherited.items() if name != runner.JOB}
+
+    def _has_started(self, key: Key) -> bool:
+        child = self._children.get(key)
+        return (child is not None and alive(child)) or (self._run_folder(key) / runner.MARK).exists()
 
     async def _interrupted(self, step: Path, mark: Mapping[str, Any]) -> dict[str, Any]:
         """Stop any remaining processes of an interrupted hook, and record that its result is unknown."""
@@ -146,10 +177,9 @@ def _process(mark: Mapping[str, Any]) -> Process:
     return Process(int(mark["pid"]), str(mark["started"]))
 
 
-def _outcome(key: Key, step: Path, mark: Mapping[str, Any], ended: Mapping[str, Any]) -> Outcome:
+def _outcome(key: Key, step: Path, mark: Mapping[str, Any], ended: Mapping[str, Any], output: str) -> Outcome:
     times = [datetime.fromtimestamp(float(entry["at"]), UTC) for entry in (mark, ended)]
     code = ended.get("exitCode")
-    output = last_lines(step / runner.OUTPUT, LINES, CHARACTERS)
     cancelled = (step / runner.CANCELLED).exists()  # a cancelled hook has failed, even if it exits with code 0
     if code == 0 and not cancelled:
         return Outcome(key, times[0], times[1], value={"exitCode": 0, "output": output})
@@ -177,7 +207,7 @@ def _cwd(hook: Mapping[str, JSON]) -> str:
 
 
 def _environment(hook: Mapping[str, JSON]) -> dict[str, str]:
-    """Return the program's complete environment. Only PATH, HOME and LANG are inherited from the engine."""
+    """Return the hook's own `env` and the BLUEGREEN_* variables."""
     declared = hook.get("env") or {}
     if not isinstance(declared, Mapping):
         raise PermanentBackendError("the command hook's env is not a mapping", remedy="write env as NAME: value pairs")
@@ -188,4 +218,4 @@ def _environment(hook: Mapping[str, JSON]) -> dict[str, str]:
     context = hook.get("release") or {}
     names = ("rollout", "namespace", "revision", "stable", "attempt", "hook")
     release = {f"BLUEGREEN_{name.upper()}": str(context.get(name) or "") for name in names}
-    return {**base_environment(), **{name: str(value) for name, value in declared.items()}, **release}
+    return {**{name: str(value) for name, value in declared.items()}, **release}
