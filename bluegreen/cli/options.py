@@ -41,7 +41,7 @@ secrets_option = click.option(
     "--secrets",
     type=click.Path(path_type=Path, file_okay=False, exists=True),
     metavar="DIRECTORY",
-    help="Directory of secrets, with one file per value: DIRECTORY/NAME/KEY.",
+    help="Directory of secrets: a file NAME/KEY for each value, or an env file NAME.env.",
 )
 
 

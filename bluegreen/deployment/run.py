@@ -52,6 +52,7 @@ async def release_manifest(
     """
     handle = store.handle_for(rollout)
     await handle.finish_deletion()
+    await handle.use_manifest(rollout, objects)
     await handle.check_secrets(rollout)
     controller = await store.controller_for(objects, rollout, options)
     if stop.received not in (Exit.INTERRUPTED, Exit.TERMINATED):

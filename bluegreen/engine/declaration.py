@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Protocol
 
 from attrs import frozen
 
@@ -12,7 +13,7 @@ from bluegreen.core.record import Record
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.driver import Driver
 from bluegreen.errors import IllegalCommand, Problem, RecordConflict, SpecError
-from bluegreen.ports import Stored
+from bluegreen.ports import Backend, Stored
 
 
 @frozen
@@ -24,10 +25,43 @@ class Declaration:
     before: Stored
 
 
+class RevisionDeclarer(Protocol):
+    """The optional `declarer` of a `Workloads` adapter, for revisions that depend on more than their pod template.
+
+    `previous` is the stored rollout. `applied` is False if `rollout` is a modification of it.
+    """
+
+    async def declare(self, rollout: Rollout, previous: Rollout | None, *, applied: bool) -> Rollout:
+        """Fix how the rollout's revision runs, and return the rollout to store. Its pod template may differ."""
+
+    async def identify(self, rollout: Rollout, previous: Rollout | None, *, applied: bool) -> Rollout:
+        """Return what `declare` would return, without fixing anything."""
+
+
+def declarer_of(backend: Backend) -> RevisionDeclarer | None:
+    """Return the backend's declarer, if it has one."""
+    return getattr(backend.workloads, "declarer", None)
+
+
+async def revision_to_apply(backend: Backend, rollout: Rollout, stored: Stored) -> RevisionId:
+    """Return the ID of the revision that applying the rollout would declare."""
+    if declarer := declarer_of(backend):
+        rollout = await declarer.identify(rollout, stored.rollout, applied=True)
+    return (await backend.workloads.observe(rollout)).template
+
+
 async def declare(
-    driver: Driver, name: str, change: Callable[[Rollout | None], Rollout], by: str, *, hold: bool = False
+    driver: Driver,
+    name: str,
+    change: Callable[[Rollout | None], Rollout],
+    by: str,
+    *,
+    hold: bool = False,
+    applied: bool = False,
 ) -> Declaration:
     """Replace the stored rollout with `change(stored)`, and try again if another process saves first.
+
+    `applied` is True if the result of `change` is a complete new rollout, not a modification of the stored one.
 
     With `hold`, the revision cannot be promoted until its check gate is approved. An existing hold remains for as long
     as the same revision is declared and is not stable. Raises `IllegalCommand` if the store cannot keep a hold.
@@ -39,6 +73,9 @@ async def declare(
         if rollout.name != name:
             message = f"this engine manages {name!r}, not {rollout.name!r}"
             raise SpecError([Problem(("metadata", "name"), message, "use a separate engine for each rollout")])
+        declarer = declarer_of(backend)
+        if declarer and (applied or stored.rollout is None or rollout.template != stored.rollout.template):
+            rollout = await declarer.declare(rollout, stored.rollout, applied=applied)
         revision = (await backend.workloads.observe(rollout)).template
         record = stored.record
         is_stable = record is not None and record.stable == revision

@@ -17,7 +17,7 @@ from bluegreen.core.record import Degraded, Healthy, Paused, Phase, Record
 from bluegreen.core.snapshot import Observed, RevisionState
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.clock import Clock, with_uptime
-from bluegreen.engine.declaration import Declaration, declare, try_save
+from bluegreen.engine.declaration import Declaration, declare, declarer_of, try_save
 from bluegreen.engine.draft import Draft
 from bluegreen.engine.driver import Driver, Step
 from bluegreen.engine.events import Observer
@@ -165,12 +165,12 @@ class Engine:
             if rollout == self.rollout:
                 self._driver.rejected = (self.rollout, error)
             raise
-        return await self._declare(lambda stored: commands.keep_pause(rollout, stored), by, hold=hold)
+        return await self._declare(lambda stored: commands.keep_pause(rollout, stored), by, hold=hold, applied=True)
 
     async def _declare(
-        self, change: Callable[[Rollout | None], Rollout], by: str, *, hold: bool = False
+        self, change: Callable[[Rollout | None], Rollout], by: str, *, hold: bool = False, applied: bool = False
     ) -> Declaration:
-        declaration = await declare(self._driver, self.rollout.name, change, by, hold=hold)
+        declaration = await declare(self._driver, self.rollout.name, change, by, hold=hold, applied=applied)
         phase = declaration.before.record.phase if declaration.before.record else None
         failed = isinstance(phase, Degraded) and phase.revision == declaration.revision
         self._failed_at = phase.since if failed and phase else None
@@ -203,6 +203,8 @@ class Engine:
 
     async def retry(self, revision: RevisionId, *, by: str) -> None:
         """Request a new attempt of a failed revision. See `commands.retry`."""
+        if (declarer := declarer_of(self.backend)) and (rollout := (await self.backend.records.load()).rollout):
+            await declarer.declare(rollout, rollout, applied=False)  # the cause may have been this process's PATH
         await self._command(lambda record, now: commands.retry(record, revision, by, now))
 
     async def _command(self, command: Callable[[Record, datetime], Record]) -> None:

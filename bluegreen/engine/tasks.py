@@ -18,13 +18,14 @@ from bluegreen.core.snapshot import ActionFailure, Key, Outcome
 from bluegreen.core.spec import JSON
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.providers import find_provider
-from bluegreen.engine.secrets import in_result, redacted, secrets_of
+from bluegreen.engine.secrets import secrets_of
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
 from bluegreen.errors import BackendError, PermanentBackendError, error_text, is_permanent
 from bluegreen.plugins import secret_refs_of
 from bluegreen.ports import Backend, MetricProvider, NoData, Reading
 from bluegreen.ports.functions import call_function
 from bluegreen.ports.hook_secrets import collect_secrets
+from bluegreen.ports.masking import in_result, redacted
 from bluegreen.ports.metric_secrets import allow_secrets
 from bluegreen.ports.task_obstacles import listen_for_obstacles
 

@@ -16,10 +16,10 @@ from bluegreen.core.actions import Measure, RunHook
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import Analysis, Arg, Hook, HookPoint, Metric, RevisionId, SecretKeyRef
 from bluegreen.engine.clock import Clock
-from bluegreen.engine.secrets import redacted
 from bluegreen.engine.tasks import Tasks
 from bluegreen.errors import BackendError, PermanentBackendError, RolloutDegraded
 from bluegreen.ports import Backend, NoData, Reading
+from bluegreen.ports.masking import redacted
 from bluegreen.testing import virtual_time
 from tests.support.worlds import rollout
 

@@ -10,12 +10,12 @@ import pytest
 from attrs import evolve
 
 from bluegreen import hooks
-from bluegreen.engine.secrets import redacted
 from bluegreen.errors import PermanentBackendError
 from bluegreen.hooks import LocalHooks
 from bluegreen.hooks.command import runner
 from bluegreen.hooks.command.process import last_lines
 from bluegreen.io.processes import Process, alive, session
+from bluegreen.ports.masking import redacted
 from tests.hooks.support import RELEASE, files_below, key, mark_of, marking, outcome, run, shell, times_run
 
 pytestmark = pytest.mark.real

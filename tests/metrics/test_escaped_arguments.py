@@ -11,8 +11,8 @@ from attrs import evolve
 
 from bluegreen.core.analysis import RunContext, advance
 from bluegreen.core.spec import Analysis, Arg, Metric
-from bluegreen.engine.secrets import redacted
 from bluegreen.manifests import read_run
+from bluegreen.ports.masking import redacted
 from tests.metrics.servers.measuring import Measuring
 from tests.metrics.servers.shop import serving
 from tests.support.measuring import begun

@@ -16,7 +16,8 @@ The modules that validate or run a pod are imported inside functions, because re
     proxy                       Caddy, its route files, and the upgrade from the proxies of version 0.1
     runtime                     runs a pod template as a process, and probes it
     state                       the state directory: database, lock and logs
-    secrets                     reads secrets from files
+    declare                     fixes a revision's directory, environment, user and secrets
+    secrets, env_file           read secrets from files
 """
 
 from __future__ import annotations
@@ -32,6 +33,7 @@ from typing import TYPE_CHECKING
 from attrs import evolve
 
 from bluegreen import deprecated_names
+from bluegreen.backends.local.declare.sources import SecretSources
 from bluegreen.backends.local.gateways import (
     SERVICE,
     GatewayWatch,
@@ -47,6 +49,7 @@ from bluegreen.backends.local.records import LocalRecords
 from bluegreen.backends.local.router import LocalRouter
 from bluegreen.backends.local.runtime.process import Process, stop
 from bluegreen.backends.local.secrets import DirectorySecrets
+from bluegreen.backends.local.state.declarations import SecretCopies
 from bluegreen.backends.local.state.lock import BeingDeleted, DriverLock, is_doomed, is_half_deleted
 from bluegreen.backends.local.state.log_times import LogLine, read_lines
 from bluegreen.backends.local.state.logs import ReplicaLog, follow, replica_logs, tail
@@ -134,6 +137,7 @@ async def connect(
     metrics: Mapping[str, MetricSource] | None = None,
     hooks: Hooks | None = None,
     secrets: Secrets | None = None,
+    objects: Sequence[JSON] = (),
 ) -> AsyncGenerator[Backend]:
     """Open the local backend for a rollout. `state_dir` defaults to `default_state_dir()`.
 
@@ -142,7 +146,10 @@ async def connect(
     rollout and reads and writes its record.
 
     A supervisor's backend has every installed metric provider, and `metrics` adds or replaces providers by name. Unless
-    you pass `hooks`, it runs command hooks and webhooks. To read secrets, pass `secrets=DirectorySecrets(directory)`.
+    you pass `hooks`, it runs command hooks and webhooks.
+
+    Secrets are read from `secrets`, such as `DirectorySecrets(directory)`, or from `secrets/` next to the manifest.
+    `objects` are the manifest's objects as JSON. Replicas can refer to the Secrets and ConfigMaps among them.
 
     These errors are raised before anything is started:
 
@@ -151,10 +158,11 @@ async def connect(
     - `PermanentBackendError`, if no usable Caddy is found, BLUEGREEN_CADDY is unusable, or a listen address is in use.
     """
     location = place(state_dir, rollout.name, rollout.namespace)
+    secrets = sources = SecretSources(SecretCopies(location), rollout, secrets, objects)
     with ExitStack() as cleanup:
         if not drive:
             location.create()
-            workloads, records, proxy = _open_state(location, rollout, cleanup)
+            workloads, records, proxy = _open_state(location, sources, cleanup)
             gateways = make_gateways(rollout, secrets)[0]  # `prepare` reports any problems
             service = _make_router(rollout, workloads.store, proxy, drives=False)
             routers = _in_order(rollout, service, map(ReadOnlyRouter, gateways))
@@ -170,10 +178,10 @@ async def connect(
             await asyncio.to_thread(executable.choose, location.folder)  # fail before anything is created
         location.create()
         cleanup.enter_context(DriverLock(location))
-        workloads, records, proxy = _open_state(location, rollout, cleanup)
+        workloads, records, proxy = _open_state(location, sources, cleanup)
         try:
             parts = Backend(workloads, (), records, {} if metrics is None else metrics, hooks, secrets)
-            async with _supervised(rollout, local_plan, location, workloads.store, proxy, parts) as backend:
+            async with _supervised(sources, local_plan, location, workloads, proxy, parts) as backend:
                 yield backend
         finally:
             await proxy.close()
@@ -181,12 +189,20 @@ async def connect(
 
 @asynccontextmanager
 async def _supervised(
-    rollout: Rollout, local_plan: LocalPlan, location: Place, store: StateStore, proxy: Proxy, parts: Backend
+    sources: SecretSources,
+    local_plan: LocalPlan,
+    location: Place,
+    workloads: LocalWorkloads,
+    proxy: Proxy,
+    parts: Backend,
 ) -> AsyncGenerator[Backend]:
     """Supervise the proxy and the replicas, and yield `parts` with the router, the metric providers and the hooks."""
     from bluegreen import hooks, metrics
     from bluegreen.backends.local import supervision
 
+    rollout = sources.rollout
+    store = workloads.store
+    sources.copies.note_supervisor(has_secrets=sources.own is not None)
     listen = supervision.listen_addresses(rollout, local_plan)
     trusted = rollout.policy.local.trusted_proxies
     async with AsyncExitStack() as stack:
@@ -194,9 +210,12 @@ async def _supervised(
         watched = make_gateways(rollout, parts.secrets)[0]
         stack.push_async_callback(close_all, [*gateways, *watched])
         watch = GatewayWatch(watched, rollout.policy) if watched else None
-        await stack.enter_async_context(supervision.supervised(location, store, proxy, listen, trusted, watch))
+        await stack.enter_async_context(
+            supervision.supervised(location, store, proxy, listen, trusted, watch, secrets=sources.own)
+        )
         providers = await stack.enter_async_context(metrics.connect(rollout, parts.workloads, own=parts.metrics))
-        runner = parts.hooks or await stack.enter_async_context(hooks.connect(location.folder / HOOKS))
+        environment = workloads.declarer.hook_environment
+        runner = parts.hooks or await stack.enter_async_context(hooks.open_hooks(location.folder / HOOKS, environment))
         router = _make_router(rollout, store, proxy, drives=True)
 
         async def prepare(applied: Rollout) -> None:
@@ -276,12 +295,14 @@ async def _stop_hooks(folder: Path) -> None:
     await asyncio.gather(*(stop(hook_process, _HOOK_GRACE_S) for hook_process in hook_processes))
 
 
-def _open_state(location: Place, rollout: Rollout, cleanup: ExitStack) -> tuple[LocalWorkloads, LocalRecords, Proxy]:
+def _open_state(
+    location: Place, sources: SecretSources, cleanup: ExitStack
+) -> tuple[LocalWorkloads, LocalRecords, Proxy]:
     store = StateStore(location)
     cleanup.callback(store.close)
-    workloads = LocalWorkloads(location, store)
+    workloads = LocalWorkloads(location, store, sources)
     cleanup.callback(workloads.close)
-    records = LocalRecords(location, rollout.gates)
+    records = LocalRecords(location, sources.rollout.gates)
     cleanup.callback(records.close)
     return workloads, records, Proxy(location.folder, store.pools)
 

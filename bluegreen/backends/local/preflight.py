@@ -12,6 +12,7 @@ from bluegreen.backends.local.gateways import SERVICE, make_gateways, uses_proxy
 from bluegreen.backends.local.runtime.pod import LocalPod, container_port, read_pod
 from bluegreen.backends.local.runtime.pod_support import CLUSTER_ONLY, USE_A_CLUSTER, FieldPath, Findings
 from bluegreen.backends.local.runtime.program_check import program_warnings
+from bluegreen.backends.local.runtime.user import read_user
 from bluegreen.backends.local.state.state_dir import place
 from bluegreen.core.spec import JSON, ProbeSpec, Rollout, Service
 from bluegreen.errors import Problem
@@ -44,8 +45,10 @@ def check(rollout: Rollout, *, lowest_port: int | None = None) -> tuple[list[Pro
         limit = len(rollout.name) - excess
         message = f"the name has {len(rollout.name)} characters; the local backend allows {limit} in this namespace"
         findings.refuse(("metadata", "name"), message, "use a shorter name, because it becomes part of a folder name")
-    ignored = [evolve(warning, rule="ignored") for warning in findings.warnings]
-    start_warnings = program_warnings(rollout, local_plan.pod) if local_plan else ()
+    user_findings = read_user(rollout.template)[1] if local_plan else Findings()
+    ignored = [evolve(warning, rule="ignored") for warning in (*findings.warnings, *user_findings.warnings)]
+    # Another user may release the rollout, and an existing revision keeps its user. So these are not errors here.
+    start_warnings = (*program_warnings(rollout, local_plan.pod), *user_findings.problems) if local_plan else ()
     broken = [evolve(warning, rule="cannot-start") for warning in start_warnings]
     return findings.problems, [*ignored, *broken]
 

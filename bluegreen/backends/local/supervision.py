@@ -24,6 +24,7 @@ from bluegreen.backends.probed import Probed
 from bluegreen.core.snapshot import Slot
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import PermanentBackendError, Problem, SpecError
+from bluegreen.ports import Secrets
 
 log = logging.getLogger("bluegreen")
 
@@ -36,6 +37,8 @@ async def supervised(
     listen: Mapping[Slot, str],
     trusted_proxies: Sequence[str],
     gateways: GatewayWatch | None = None,
+    *,
+    secrets: Secrets | None = None,
 ) -> AsyncGenerator[None]:
     """Start the local reverse proxy. Until the block exits, restart the proxy and the replicas if they crash.
 
@@ -49,7 +52,7 @@ async def supervised(
 
     async def supervise() -> None:
         async with asyncio.TaskGroup() as group:
-            group.create_task(Supervisor(place, store, proxy, gateways).run())
+            group.create_task(Supervisor(place, store, proxy, gateways, secrets).run())
             if listen:
                 group.create_task(proxy.supervise(listen, trusted_proxies))
             elif taken and gateways is not None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import textwrap
 from contextlib import suppress
+from functools import cached_property
 from typing import TYPE_CHECKING, Final, TypedDict
 
 from attrs import evolve
@@ -20,7 +21,10 @@ from bluegreen.errors import Conflict, PermanentBackendError
 from bluegreen.io.processes import as_bytes
 
 if TYPE_CHECKING:
+    from bluegreen.backends.local.declare.declarer import Declarer
+    from bluegreen.backends.local.declare.sources import SecretSources
     from bluegreen.backends.local.preflight import LocalPlan
+    from bluegreen.backends.local.state.declarations import RevisionSettings
 
 MAX_START_ATTEMPTS: Final = 3
 """A revision that was never ready is reported as unable to start once a replica crashes this many times in a row."""
@@ -41,7 +45,8 @@ class LocalWorkloads:
     processes.
     """
 
-    def __init__(self, place: Place, store: StateStore) -> None:
+    def __init__(self, place: Place, store: StateStore, sources: SecretSources) -> None:
+        self._sources = sources
         self._place = place
         self.store = store
         self._watch = DatabaseWatch(place.database)
@@ -57,8 +62,15 @@ class LocalWorkloads:
         )
         return WorkloadsState(revision_of(rollout.template), states, now_s())
 
+    @cached_property
+    def declarer(self) -> Declarer:
+        """Fixes the settings of a revision. The engine calls it before it stores a rollout."""
+        from bluegreen.backends.local.declare.declarer import Declarer  # read-only commands do not need to parse pods
+
+        return Declarer(self.store, self._sources)
+
     async def ensure(self, rollout: Rollout, revision: RevisionId, replicas: int) -> None:
-        from bluegreen.backends.local.preflight import plan  # read-only commands do not need to parse pods
+        from bluegreen.backends.local.preflight import plan
 
         row = self.store.revision(revision)
         if row is None:
@@ -72,20 +84,26 @@ class LocalWorkloads:
                 problems = "; ".join(str(problem) for problem in findings.problems)
                 message = f"revision {revision} cannot run on the local backend: {problems}"
                 raise PermanentBackendError(message, remedy="fix the manifest and apply it again")
-            self.store.add(revision, rollout.template, **_launch_settings(rollout, local_plan))
-        elif not row.was_ready or all(
-            replica.leaving for replica in self.store.replicas() if replica.revision == revision
-        ):
+            settings = await self.declarer.settings_for_start(rollout, revision)
+            self.store.add(revision, rollout.template, **_launch_settings(rollout, local_plan, settings))
+        elif not row.was_ready or self._is_stopped_and_undeclared(revision):
             local_plan, _ = plan(evolve(rollout, template=row.template))
             if local_plan is not None:
-                self.store.redeclare(revision, **_launch_settings(rollout, local_plan))
+                settings = None if row.was_ready else await self.declarer.settings_for_start(rollout, revision)
+                self.store.redeclare(revision, **_launch_settings(rollout, local_plan, settings))
         self.store.ensure(revision, replicas)
+
+    def _is_stopped_and_undeclared(self, revision: RevisionId) -> bool:
+        """Return True for a stopped revision of an earlier version, which takes the rollout's command and folder."""
+        is_stopped = all(replica.leaving for replica in self.store.replicas() if replica.revision == revision)
+        return is_stopped and revision not in self.store.declarations()
 
     async def retire(self, revision: RevisionId, *, if_version: str, replicas: int = 0) -> None:
         self.store.retire(revision, replicas, if_version)
 
     async def forget(self, revision: RevisionId, *, if_version: str) -> None:
         self.store.forget(revision, if_version)
+        self.declarer.forget(revision)
         logs.remove(self._place, revision)
 
     async def changed(self) -> None:
@@ -136,8 +154,8 @@ def _crash_report(name: str, replica: ReplicaRow) -> str:
     return "\n".join(lines)
 
 
-def _launch_settings(rollout: Rollout, local_plan: LocalPlan) -> LaunchSettings:
+def _launch_settings(rollout: Rollout, local_plan: LocalPlan, settings: RevisionSettings | None) -> LaunchSettings:
     """Return the command, container port and folder that replicas need in addition to the pod template."""
     local = rollout.policy.local
     folder = as_bytes(os.path.abspath(local.folder)).decode("utf-8", "surrogateescape")  # independent of the locale
-    return {"command": local.command, "port": local_plan.port, "folder": folder}
+    return {"command": local.command, "port": local_plan.port, "folder": settings.folder if settings else folder}

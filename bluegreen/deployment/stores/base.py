@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import AsyncIterator, Callable, Collection, Iterable, Mapping
+from collections.abc import AsyncIterator, Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
@@ -68,6 +68,10 @@ class RolloutHandle(Protocol):
         The check is skipped while another process is reconciling the rollout, because that process reads its own
         secrets.
         """
+
+    async def use_manifest(self, rollout: Rollout, objects: Sequence[ManifestObject]) -> None:
+        """Take the manifest's other objects, before its rollout is applied. Raises an error if one is missing."""
+        return
 
     def connect(self, rollout: Rollout) -> AbstractAsyncContextManager[Backend]:
         """Connect to the backend to read state and save commands. This does not affect a running supervisor."""

@@ -27,7 +27,7 @@ from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.deployment.hand_over import HandOver
 from bluegreen.deployment.observe import read_state
 from bluegreen.deployment.stores.base import ManifestObject, PrintedLine, RolloutHandle, RolloutStore
-from bluegreen.deployment.stores.secrets import check_rollout_secrets, secrets_in
+from bluegreen.deployment.stores.secrets import check_secrets, required_secrets, secrets_in
 from bluegreen.engine.job.job import JobOptions
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import BackendError, CommandError
@@ -226,7 +226,7 @@ class ClusterRollout(RolloutHandle):
         Kubernetes Secrets are not checked. Nothing is checked if another process is running the rollout.
         """
         if self._secrets is not None and await self.driver() is None:
-            await check_rollout_secrets(rollout, self._secrets)
+            await check_secrets(required_secrets(rollout), self._secrets, rollout.name)
 
     @asynccontextmanager
     async def connect(self, rollout: Rollout) -> AsyncGenerator[Backend]:

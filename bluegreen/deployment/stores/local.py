@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import re
-from collections.abc import AsyncIterator, Collection, Mapping
+from collections.abc import AsyncIterator, Collection, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, suppress
 from datetime import datetime
 from pathlib import Path
 
 from bluegreen.backends import local
+from bluegreen.backends.local.declare.sources import SecretSources
+from bluegreen.backends.local.state.declarations import SecretCopies
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.deployment.stores.base import PrintedLine, RolloutHandle, RolloutStore
-from bluegreen.deployment.stores.secrets import check_rollout_secrets, secrets_in
+from bluegreen.deployment.stores.base import ManifestObject, PrintedLine, RolloutHandle, RolloutStore
+from bluegreen.deployment.stores.secrets import required_secrets, secrets_in
 from bluegreen.errors import DriverBusy
 from bluegreen.ports import Backend, Stored
 from bluegreen.ports.functions import MetricSource
@@ -33,7 +35,8 @@ class LocalRollout(RolloutHandle):
         self.plain = place.name
         self.namespace = place.namespace
         self._place = place
-        self._secrets = secrets
+        self._secrets = secrets_in(secrets)
+        self._objects: Sequence[ManifestObject] = ()
 
     async def driver(self) -> int | None:
         return local.DriverLock(self._place).holder()
@@ -51,16 +54,35 @@ class LocalRollout(RolloutHandle):
         The check is skipped if another process supervises the rollout, because that process reads the secrets itself.
         """
         if await self.driver() is None:
-            await check_rollout_secrets(rollout, self._secrets)
+            sources = self._sources(rollout)
+            for secret in required_secrets(rollout):
+                await sources.read(secret.name, secret.key)
+
+    async def use_manifest(self, rollout: Rollout, objects: Sequence[ManifestObject]) -> None:
+        from bluegreen.backends.local.declare.declarer import check_first_declaration
+
+        self._objects = objects
+        if not self._place.database.exists():  # connecting would create the state and start the proxy
+            await check_first_declaration(self._sources(rollout))
+
+    def _sources(self, rollout: Rollout) -> SecretSources:
+        return SecretSources(SecretCopies(self._place), rollout, self._secrets, self._objects)
 
     def connect(self, rollout: Rollout) -> AbstractAsyncContextManager[Backend]:
-        secrets = secrets_in(self._secrets)  # a webhook router needs its token to be observed
-        state_dir = self._place.state_dir
-        return local.connect(rollout, state_dir=state_dir, drive=False, metrics=self._metrics, secrets=secrets)
+        return self._connect(rollout, drive=False)
 
     def connect_as_driver(self, rollout: Rollout) -> AbstractAsyncContextManager[Backend]:
-        secrets = secrets_in(self._secrets)
-        return local.connect(rollout, state_dir=self._place.state_dir, metrics=self._metrics, secrets=secrets)
+        return self._connect(rollout, drive=True)
+
+    def _connect(self, rollout: Rollout, *, drive: bool) -> AbstractAsyncContextManager[Backend]:
+        return local.connect(
+            rollout,
+            state_dir=self._place.state_dir,
+            drive=drive,
+            metrics=self._metrics,
+            secrets=self._secrets,
+            objects=self._objects,
+        )
 
     async def exists(self) -> bool:
         return self._place.database.exists() and not local.is_doomed(self._place)

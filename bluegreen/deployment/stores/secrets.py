@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from bluegreen.backends import local
@@ -16,13 +16,13 @@ def secrets_in(directory: Path | None) -> Secrets | None:
     return local.DirectorySecrets(directory) if directory else None
 
 
-async def check_rollout_secrets(rollout: Rollout, directory: Path | None) -> None:
-    """Raise `PermanentBackendError` if a secret that the rollout needs cannot be read from `directory`."""
+def required_secrets(rollout: Rollout) -> Iterator[SecretKeyRef]:
+    """Yield the secrets of the rollout's analysis arguments and hooks, without which a release must not start."""
     strategy = rollout.strategy
-    for analysis in (strategy.pre_promotion_analysis, strategy.post_promotion_analysis):
-        await check_secrets((arg.secret for arg in analysis.args) if analysis else (), directory, rollout.name)
+    for analysis in filter(None, (strategy.pre_promotion_analysis, strategy.post_promotion_analysis)):
+        yield from filter(None, (arg.secret for arg in analysis.args))
     for hook in rollout.policy.hooks:
-        await check_secrets(hook.secrets.values(), directory, rollout.name)
+        yield from hook.secrets.values()
 
 
 async def check_secrets(refs: Iterable[SecretKeyRef | None], directory: Path | None, owner: str) -> None:

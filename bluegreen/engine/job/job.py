@@ -17,6 +17,7 @@ from bluegreen.core.gates import PROMOTION
 from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.clock import Clock
+from bluegreen.engine.declaration import revision_to_apply
 from bluegreen.engine.engine import Engine
 from bluegreen.engine.job import check as checks
 from bluegreen.engine.job.check import Check
@@ -110,7 +111,7 @@ class ReleaseJob:
         rollout = evidence.rollout
         stored = await engine.backend.records.load()
         # Note the revision first, so that a job that is stopped during the save still knows what to abort.
-        evidence.revision = (await engine.backend.workloads.observe(rollout)).template
+        evidence.revision = await revision_to_apply(engine.backend, rollout, stored)
         self._join(self.before or stored, evidence.revision)
         declaration = await engine._apply(rollout, self.options.by, hold=evidence.has_check)
         revision = evidence.revision = declaration.revision

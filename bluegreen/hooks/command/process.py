@@ -59,7 +59,7 @@ def last_lines(path: Path, lines: int, characters: int) -> str:
     """Return the tail of a program's output, safe to print in a terminal, or "" if there is no output.
 
     Unprintable characters are replaced with U+FFFD. If the output has to be cut, it starts with "… " and is never cut
-    in the middle of a word. The code that masks secrets later (`engine.secrets`) recognizes only whole words of a
+    in the middle of a word. The code that masks secrets later (`ports.masking`) recognizes only whole words of a
     secret, so half a word would leak.
     """
     written = _read_tail(path)

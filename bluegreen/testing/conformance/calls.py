@@ -14,9 +14,9 @@ from attrs import frozen
 from bluegreen.core.json_values import encoded
 from bluegreen.core.snapshot import check_types
 from bluegreen.core.spec import JSON
-from bluegreen.engine.secrets import redacted
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError
 from bluegreen.ports import Watched
+from bluegreen.ports.masking import redacted
 
 T = TypeVar("T")
 C = TypeVar("C", bound="Case")

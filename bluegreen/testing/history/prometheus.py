@@ -14,11 +14,11 @@ from typing import Final
 
 from bluegreen.core.placeholders import filled, unfilled
 from bluegreen.core.spec import Arg, Metric
-from bluegreen.engine.secrets import redacted
 from bluegreen.errors import BackendError, PermanentBackendError, Problem, SpecError
 from bluegreen.manifests.analysis.query_text import STRING_OR_COMMENT
 from bluegreen.metrics.context import Context
 from bluegreen.metrics.prometheus.history import PrometheusHistory, RangePart
+from bluegreen.ports.masking import redacted
 from bluegreen.testing.history.series import POINTS_MAX, SERIES_MAX, MetricHistory, TimeSeries
 
 _RANGE_BOUND: Final = re.compile(r"@\s*(?:start|end)\s*\(", re.IGNORECASE)

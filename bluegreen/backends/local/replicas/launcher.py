@@ -1,22 +1,99 @@
-"""Combines a revision's stored settings into what starts one of its replicas."""
+"""Combines a revision's stored settings and secrets into what starts one of its replicas."""
 
 from __future__ import annotations
 
-from attrs import frozen
+import os
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from pathlib import Path
 
+from attrs import evolve, frozen
+
+from bluegreen.backends.local.runtime.env_sources import SECRET, Inputs, references, resolve
 from bluegreen.backends.local.runtime.pod import LocalPod
 from bluegreen.backends.local.runtime.process import Launch, launch
+from bluegreen.backends.local.secrets import read_reference
+from bluegreen.backends.local.state import logs
+from bluegreen.backends.local.state.declarations import RevisionSettings, SecretCopies, read_settings
 from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.backends.local.state.store import ReplicaRow, RevisionRow, StateStore
+from bluegreen.errors import BackendError, PermanentBackendError
+from bluegreen.io.processes import PASSED_ON
+from bluegreen.ports import Secrets
+from bluegreen.ports.masking import redacted
 
 
 @frozen
 class Launcher:
-    """Builds the command line and environment of the replicas of one rollout."""
+    """Builds the command line and environment of the replicas of one rollout. `secrets` is the supervisor's source."""
 
     place: Place
     store: StateStore
+    secrets: Secrets | None = None
+
+    def is_declared(self, revision: RevisionRow) -> bool:
+        """Return False for a revision that an earlier version of bluegreen stored, which starts as it did then."""
+        return revision.id in self.store.declarations()
 
     async def launch(self, revision: RevisionRow, pod: LocalPod, replica: ReplicaRow) -> Launch:
-        """Return how to start the replica. Raises `BackendError` if something that it needs is missing."""
-        return launch(pod, revision.id, port=replica.port, marker=replica.marker, folder=revision.folder)
+        """Return how to start the replica. Raises `BackendError` if a secret that it needs is missing."""
+        settings = read_settings(self.store, revision.id)
+        fields = {
+            "metadata.name": f"{self.place.name}-{revision.id}-{replica.number}",
+            "metadata.namespace": self.place.namespace,
+        }
+        env = tuple(resolve(pod.variables, await self._inputs(revision, pod, settings), fields))
+        start = launch(
+            evolve(pod, env=env), revision.id, port=replica.port, marker=replica.marker, folder=revision.folder
+        )
+        if settings is None:
+            return start
+        declared = {name for name, _ in env}
+        inherited = {name: value for name, value in _inherited(settings).items() if name not in declared}
+        own = {name: value for name, value in start.env.items() if name in declared or name not in PASSED_ON}
+        start = evolve(start, env={**inherited, **own}, folder=settings.working_dir)
+        if settings.user is None:
+            return start
+        _give_away(logs.log_path(self.place, revision.id, replica.number), settings.user.uid)
+        wrapper = settings.user.wrapper()
+        return evolve(start, argv=(*wrapper, *start.argv), wrapper=wrapper)
+
+    async def masking(self, revision: RevisionRow, pod: LocalPod) -> Callable[[str], str]:
+        """Return a function that masks the revision's secrets in a replica's output, so that it can be stored."""
+        try:
+            inputs = await self._inputs(revision, pod, read_settings(self.store, revision.id))
+        except BackendError:
+            return lambda _text: ""  # without the values, they cannot be recognized
+        secret_ids = [reference.id for reference in references(pod.variables) if reference.kind == SECRET]
+        values = {value: value for secret_id in secret_ids for value in inputs.get(secret_id, {}).values()}
+        return lambda text: str(redacted(text, values))
+
+    async def _inputs(self, revision: RevisionRow, pod: LocalPod, settings: RevisionSettings | None) -> Inputs:
+        wanted = references(pod.variables)
+        if not wanted:
+            return {}
+        copies = SecretCopies(self.place)
+        copied = copies.read(revision.id)
+        if copied is None:
+            message = f"the revision's copy of its secrets, {copies.path(revision.id)}, is missing"
+            raise PermanentBackendError(message, remedy="use bluegreen run to copy the secrets again")
+        inputs = dict(copied)
+        for reference in wanted:
+            if settings is not None and reference.id in settings.external:
+                values = await read_reference(self.secrets, reference) if self.secrets else None
+                if values is None and not reference.optional:
+                    message = f"the supervisor has no {reference.id}"
+                    raise PermanentBackendError(message, remedy="add it to the --secrets directory of bluegreen serve")
+                inputs[reference.id] = values or {}
+        return inputs
+
+
+def _inherited(settings: RevisionSettings) -> Mapping[str, str]:
+    return {**settings.environment, "HOME": settings.user.home} if settings.user else settings.environment
+
+
+def _give_away(log: Path, uid: int) -> None:
+    """Make the user the owner of a replica's log, so that its program can open /dev/stdout."""
+    with suppress(OSError):
+        os.close(os.open(log, os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o600))
+        os.chown(log, uid, -1)

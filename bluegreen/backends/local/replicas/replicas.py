@@ -17,6 +17,7 @@ from bluegreen.backends.local.state.store import StateStore
 from bluegreen.backends.local.state.watch import DatabaseWatch
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, BluegreenError
+from bluegreen.ports import Secrets
 
 log = logging.getLogger("bluegreen")
 
@@ -27,12 +28,19 @@ LOG_RETRY_S = 30.0
 class Supervisor:
     """Supervises every replica in the rollout's database, with one task per replica."""
 
-    def __init__(self, place: Place, store: StateStore, proxy: Proxy, gateways: GatewayWatch | None = None) -> None:
+    def __init__(
+        self,
+        place: Place,
+        store: StateStore,
+        proxy: Proxy,
+        gateways: GatewayWatch | None = None,
+        secrets: Secrets | None = None,
+    ) -> None:
         self._gateways = gateways
         self._place = place
         self._store = store
         self._proxy = proxy
-        self._launcher = Launcher(place, store)
+        self._launcher = Launcher(place, store, secrets)
         self._changed: dict[tuple[RevisionId, int], asyncio.Event] = {}
 
     async def run(self) -> None:

@@ -7,6 +7,7 @@ from typing import TypeAlias
 
 from attrs import field, frozen
 
+from bluegreen.backends.local.runtime.env_sources import SourceReader, Variable, resolve
 from bluegreen.backends.local.runtime.pod_support import (
     CONTAINER_FIELDS,
     POD_FIELDS,
@@ -65,10 +66,14 @@ class Probe:
 
 @frozen
 class LocalPod:
-    """The settings for starting a replica. `$(NAME)` references in `command` and `env` are not expanded yet."""
+    """The settings for starting a replica. `$(NAME)` references in `command` and `env` are not expanded yet.
+
+    `variables` has all entries of `envFrom` and `env`. `env` lacks the values of Secrets and ConfigMaps.
+    """
 
     command: tuple[str, ...]
     env: tuple[tuple[str, str], ...] = field(default=(), repr=False)
+    variables: tuple[Variable, ...] = field(default=(), kw_only=True)
     working_dir: str = ""
     image: str = ""
     readiness: Probe | None = None
@@ -99,9 +104,11 @@ def read_pod(
         findings.refuse((*POD, "containers"), message, USE_A_CLUSTER)
         return None, findings
     reader = _ContainerReader(findings, containers[0], port)
+    variables = reader.variables(template.get("metadata"))
     pod = LocalPod(
         command=reader.command(command),
-        env=reader.env(),
+        env=tuple(resolve(variables, {}, {})),
+        variables=variables,
         working_dir=reader.text(containers[0], "workingDir", reader.path),
         image=reader.text(containers[0], "image", reader.path),
         readiness=reader.readiness(),
@@ -134,20 +141,21 @@ class _ContainerReader:
             )
         return (*(declared or default), *self.texts(self.container, "args", self.path))
 
-    def env(self) -> tuple[tuple[str, str], ...]:
-        pairs: list[tuple[str, str]] = []
+    def variables(self, metadata: JSON) -> tuple[Variable, ...]:
+        sources = SourceReader(self.findings, metadata)
+        entries = enumerate(self.objects(self.container, "envFrom", self.path))
+        variables = [sources.env_from(entry, (*self.path, "envFrom", index)) for index, entry in entries]
         for index, variable in enumerate(self.objects(self.container, "env", self.path)):
             path: FieldPath = (*self.path, "env", index)
-            if "valueFrom" in variable:
-                remedy = "use a literal value; PORT, BLUEGREEN_REVISION and BLUEGREEN_IMAGE are set automatically"
-                self.findings.refuse((*path, "valueFrom"), "the local backend does not support valueFrom", remedy)
-                continue
-            self.findings.check_fields(variable, path, FieldSupport({"name", "value"}, {}, {"valueFrom"}))
+            self.findings.check_fields(variable, path, FieldSupport({"name", "value", "valueFrom"}))
             name = self.text(variable, "name", path)
             if not name or "=" in name or "\0" in name:
                 self.findings.refuse((*path, "name"), f"{name!r} is not a valid environment variable name")
-            pairs.append((name, self.text(variable, "value", path)))
-        return tuple(pairs)
+            if variable.get("valueFrom") is None:
+                variables.append(Variable(name, self.text(variable, "value", path)))
+            else:
+                variables.append(sources.value_from(name, variable["valueFrom"], (*path, "valueFrom")))
+        return tuple(variables)
 
     def readiness(self) -> Probe | None:
         value = self.container.get("readinessProbe")

@@ -19,7 +19,7 @@ CLUSTER_ONLY = "this field applies only in a cluster, and the local backend igno
 """The warning for a field that has no effect on the local backend."""
 _ONE_PROCESS = "a local replica is a plain process, not a container, so this setting cannot be applied to it"
 
-_POD_SUPPORTED = {"containers", "terminationGracePeriodSeconds", "restartPolicy"}
+_POD_SUPPORTED = {"containers", "terminationGracePeriodSeconds", "restartPolicy", "securityContext"}
 _POD_REFUSED = {
     "volumes": _ONE_PROCESS,
     "initContainers": "a local replica runs only one container; move the init containers' work to a beforePreview hook",
@@ -32,21 +32,20 @@ _POD_IGNORED = {
     *("activeDeadlineSeconds", "affinity", "automountServiceAccountToken", "dnsConfig", "dnsPolicy"),
     *("enableServiceLinks", "hostIPC", "hostNetwork", "hostPID", "hostUsers", "imagePullSecrets", "nodeName"),
     *("nodeSelector", "os", "overhead", "preemptionPolicy", "priority", "priorityClassName", "readinessGates"),
-    *("resourceClaims", "resources", "runtimeClassName", "schedulerName", "schedulingGates", "securityContext"),
+    *("resourceClaims", "resources", "runtimeClassName", "schedulerName", "schedulingGates"),
     *("serviceAccount", "serviceAccountName", "setHostnameAsFQDN", "shareProcessNamespace", "tolerations"),
     "topologySpreadConstraints",
 }
 _CONTAINER_SUPPORTED = {
     *("args", "command", "env", "image", "imagePullPolicy", "lifecycle", "name", "ports", "readinessProbe"),
-    *("terminationMessagePath", "terminationMessagePolicy", "workingDir"),
+    *("terminationMessagePath", "terminationMessagePolicy", "workingDir", "envFrom", "securityContext"),
 }
 _CONTAINER_REFUSED = {
-    "envFrom": "there are no ConfigMaps or Secrets outside a cluster; list the variables under env",
     "volumeMounts": _ONE_PROCESS,
     "volumeDevices": _ONE_PROCESS,
 }
 _CONTAINER_IGNORED = {
-    *("livenessProbe", "resizePolicy", "resources", "restartPolicy", "securityContext", "startupProbe"),
+    *("livenessProbe", "resizePolicy", "resources", "restartPolicy", "startupProbe"),
     *("stdin", "stdinOnce", "tty"),
 }
 _PROBE_WARNINGS = {

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import os
 import signal
-from collections.abc import Mapping
 from contextlib import suppress
 
 from attrs import define
@@ -27,7 +26,7 @@ async def perform(action: Action, launch: Launch, port: int, timeout_s: float) -
                 case TcpSocket():
                     return await _connect(port)
                 case Exec(command):
-                    return await _run(expand_all(command, launch.env), launch.env, launch.folder)
+                    return await _run(expand_all(command, launch.env), launch)
                 case Sleep(seconds):
                     await asyncio.sleep(seconds)
                     return ""
@@ -99,15 +98,15 @@ async def _connect(port: int) -> str:
     return ""
 
 
-async def _run(command: tuple[str, ...], env: Mapping[str, str], folder: str) -> str:
+async def _run(command: tuple[str, ...], launch: Launch) -> str:
     devnull = asyncio.subprocess.DEVNULL
     child = await asyncio.create_subprocess_exec(
-        *map(as_bytes, command),
+        *map(as_bytes, (*launch.wrapper, *command)),
         stdin=devnull,
         stdout=devnull,
         stderr=devnull,
-        env=environment_bytes(env),
-        cwd=as_bytes(folder),
+        env=environment_bytes(launch.env),
+        cwd=as_bytes(launch.folder),
         start_new_session=True,
     )
     try:

@@ -34,11 +34,15 @@ _REFERENCE = re.compile(r"\$(?:(\$)|\(([^()]+)\))")
 
 @frozen
 class Launch:
-    """The command line, the complete environment and the working directory for starting a program."""
+    """The command line, the complete environment and the working directory for starting a program.
+
+    `wrapper` is the start of `argv` that changes the user, if any. The replica's probes need it too.
+    """
 
     argv: tuple[str, ...]
     env: Mapping[str, str] = field(repr=False)
     folder: str
+    wrapper: tuple[str, ...] = ()
 
 
 def expand(text: str, known: Mapping[str, str]) -> str:

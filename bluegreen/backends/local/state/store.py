@@ -171,6 +171,17 @@ class StateStore:
                 if replica.revision == revision:
                     self.update(replica, crashes=0, next_start=0.0)
 
+    def declarations(self) -> dict[RevisionId, str]:
+        """Return the settings, as JSON, with which each revision was declared."""
+        return {row["revision"]: row["settings"] for row in self._connection.execute("SELECT * FROM declarations")}
+
+    def set_declaration(self, revision: RevisionId, settings: str | None) -> None:
+        """Store a revision's settings, or delete them if `settings` is None."""
+        if settings is None:
+            self._connection.execute("DELETE FROM declarations WHERE revision = ?", (revision,))
+        elif self.declarations().get(revision) != settings:
+            self._connection.execute("INSERT OR REPLACE INTO declarations VALUES (?, ?)", (revision, settings))
+
     def mark_ready(self, revision: RevisionId) -> None:
         """Record that a replica of the revision has been ready."""
         self._connection.execute("UPDATE revisions SET was_ready = 1 WHERE id = ? AND NOT was_ready", (revision,))

@@ -1,0 +1,228 @@
+"""Declares a revision: names it after its secrets, and stores the settings with which it always starts."""
+
+from __future__ import annotations
+
+import logging
+import os
+import re
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Final
+
+from attrs import evolve, frozen
+
+from bluegreen.backends.local.declare.inputs import RevisionInputs, collect, collect_applied
+from bluegreen.backends.local.declare.sources import SecretSources
+from bluegreen.backends.local.runtime.env_sources import SECRET, references, resolve
+from bluegreen.backends.local.runtime.pod import Exec, LocalPod, read_pod
+from bluegreen.backends.local.runtime.user import User, read_user
+from bluegreen.backends.local.state.declarations import RevisionSettings, read_settings, write_settings
+from bluegreen.backends.local.state.store import RevisionRow, StateStore
+from bluegreen.core.spec import JSON, RevisionId, Rollout, revision_name
+from bluegreen.errors import BackendError, PermanentBackendError, SpecError
+from bluegreen.io.processes import as_bytes, base_environment
+
+log = logging.getLogger("bluegreen")
+
+INPUTS_ANNOTATION: Final = "bluegreen.dev/inputs"
+"""The pod template annotation that makes a change to a Secret or ConfigMap a new revision."""
+_SYSTEM_DIRECTORY: Final = re.compile(r"(/usr(/local)?|/snap)?/(s?bin|games)/?")
+
+
+async def check_first_declaration(sources: SecretSources) -> None:
+    """Raise the error that declaring the first revision of a rollout would raise, without touching anything."""
+    if pod := _pod_of(sources.rollout):
+        _user_of(sources.rollout)
+        await collect(references(pod.variables), sources, RevisionInputs(), applied=True)
+
+
+@frozen
+class Declarer:
+    """Declares the revisions of one rollout. Any process may do so, not only the supervisor."""
+
+    store: StateStore
+    sources: SecretSources
+
+    async def identify(self, rollout: Rollout, previous: Rollout | None, *, applied: bool) -> Rollout:
+        """Return the rollout with the pod template that `declare` would return."""
+        return (await self._resolve(rollout, previous, applied=applied))[0]
+
+    async def declare(self, rollout: Rollout, previous: Rollout | None, *, applied: bool) -> Rollout:
+        """Store the settings and secrets of the rollout's revision, and return the rollout to be stored.
+
+        `previous` is the rollout that it replaces. `applied` is False for a change to that rollout, such as a new
+        image. A revision that has been ready keeps its settings.
+        """
+        rollout, inputs = await self._resolve(rollout, previous, applied=applied)
+        pod = _pod_of(rollout)
+        if pod is None:
+            return rollout  # the error is reported when the revision is started
+        revision = revision_name(rollout.template)
+        before = revision_name(previous.template) if previous else revision
+        row = self.store.revision(revision)
+        settings = self._new_settings(rollout, pod, row, before, applied=applied)
+        if inputs is not None:
+            self.sources.copies.write(revision, inputs.values)
+            _warn_of_secret_arguments(pod, inputs)
+        if settings is not None:
+            external = (inputs or self._stored_inputs(revision)).external
+            write_settings(self.store, revision, evolve(settings, external=external))
+        if applied:
+            self.sources.copies.write_applied(await collect_applied(evolve(self.sources, rollout=rollout)))
+        elif revision != before:
+            await self._warn_of_changed_secrets(pod, revision)
+        for unused in self.store.declarations().keys() - {revision, before, *(r.id for r in self.store.revisions())}:
+            self.forget(unused)
+        return rollout
+
+    async def settings_for_start(self, rollout: Rollout, revision: RevisionId) -> RevisionSettings | None:
+        """Return the settings of a revision that has never been ready, completed by the supervisor.
+
+        This declares the revision if that has not happened, because an engine can run a rollout without applying it.
+        """
+        settings = read_settings(self.store, revision)
+        pod = _pod_of(rollout)
+        is_outdated = settings is None or settings.declared_folder != rollout.policy.local.folder
+        if pod is not None and is_outdated and revision == revision_name(rollout.template):
+            inputs = self._stored_inputs(revision)
+            if wanted := references(pod.variables):
+                sources = evolve(self.sources, rollout=rollout)
+                inputs = await collect(wanted, sources, inputs, applied=settings is None)
+                self.sources.copies.write(revision, inputs.values)
+            try:
+                settings = evolve(_current_settings(rollout, pod), external=inputs.external)
+            except SpecError as error:
+                raise PermanentBackendError(f"revision {revision} cannot start: {error}") from error
+        if settings is not None:
+            path = {name: value for name, value in base_environment().items() if name == "PATH"}
+            settings = evolve(settings, environment={**path, **settings.environment})
+            write_settings(self.store, revision, settings)
+        return settings
+
+    async def hook_environment(self, revision: RevisionId) -> Mapping[str, str]:
+        """Return PATH, HOME and LANG for the revision's command hooks, which run as the supervisor's user."""
+        settings = read_settings(self.store, revision)
+        return {**base_environment(), **(settings.environment if settings else {})}
+
+    def forget(self, revision: RevisionId) -> None:
+        """Delete a revision's settings and its copy of the secrets."""
+        self.sources.copies.remove(revision)
+        self.store.set_declaration(revision, None)
+
+    async def _resolve(
+        self, rollout: Rollout, previous: Rollout | None, *, applied: bool
+    ) -> tuple[Rollout, RevisionInputs | None]:
+        """Return the rollout with its annotation, and the inputs to copy, or None if there is nothing to copy."""
+        pod = _pod_of(rollout)
+        wanted = references(pod.variables) if pod else []
+        is_annotated = INPUTS_ANNOTATION in _annotations(rollout.template)
+        if not wanted or (is_annotated and revision_name(rollout.template) in self.store.declarations()):
+            return rollout, None
+        before = self._stored_inputs(revision_name(previous.template)) if previous else RevisionInputs()
+        sources = evolve(self.sources, rollout=rollout)
+        inputs = await collect(wanted, sources, before, applied=applied or not is_annotated)
+        fingerprint = sources.copies.fingerprint([inputs.values, inputs.external])
+        annotations = {**_annotations(rollout.template), INPUTS_ANNOTATION: fingerprint}
+        metadata = {**(rollout.template.get("metadata") or {}), "annotations": annotations}
+        return rollout.with_template({**rollout.template, "metadata": metadata}), inputs
+
+    def _stored_inputs(self, revision: RevisionId) -> RevisionInputs:
+        settings = read_settings(self.store, revision)
+        with suppress(PermanentBackendError):  # a damaged copy is replaced
+            return RevisionInputs(self.sources.copies.read(revision) or {}, settings.external if settings else ())
+        return RevisionInputs()
+
+    def _new_settings(
+        self, rollout: Rollout, pod: LocalPod, row: RevisionRow | None, before: RevisionId, *, applied: bool
+    ) -> RevisionSettings | None:
+        """Return the settings to store for the rollout's revision, or None if it keeps those that it has."""
+        if row is not None and row.was_ready:
+            fixed = read_settings(self.store, row.id)
+            if fixed is None or not applied:
+                return None
+            if os.path.isdir(as_bytes(fixed.working_dir)):
+                _warn_of_fixed_settings(rollout, pod, row, fixed)
+                return None
+        settings = _current_settings(rollout, pod)
+        inherited = None if applied else read_settings(self.store, before)
+        if inherited is not None and "PATH" in inherited.environment:
+            return evolve(settings, environment={"PATH": inherited.environment["PATH"], **settings.environment})
+        return settings
+
+    async def _warn_of_changed_secrets(self, pod: LocalPod, revision: RevisionId) -> None:
+        copied = self._stored_inputs(revision).values
+        for reference in references(pod.variables):
+            with suppress(BackendError):
+                current = await self.sources.find(reference, self.sources.own or self.sources.remembered())
+                if current is not None and current != copied.get(reference.id, current):
+                    log.warning(
+                        "%s has changed, and revision %s uses its earlier value: use bluegreen run to release the "
+                        "current value",
+                        reference.id,
+                        revision,
+                    )
+
+
+def _pod_of(rollout: Rollout) -> LocalPod | None:
+    return read_pod(rollout.template, command=rollout.policy.local.command)[0]
+
+
+def _annotations(template: Mapping[str, JSON]) -> Mapping[str, JSON]:
+    return (template.get("metadata") or {}).get("annotations") or {}
+
+
+def _user_of(rollout: Rollout) -> User | None:
+    user, findings = read_user(rollout.template)
+    if findings.problems:
+        raise SpecError(findings.problems)
+    return user
+
+
+def _real_path(*parts: str) -> str:
+    """Join the parts and resolve symbolic links. The result does not depend on the locale."""
+    return os.path.realpath(os.path.join(*map(as_bytes, parts))).decode("utf-8", "surrogateescape")
+
+
+def _current_settings(rollout: Rollout, pod: LocalPod) -> RevisionSettings:
+    """Return the settings that this process would start the rollout's replicas with.
+
+    A PATH with only system directories, as under sudo or cron, is left out, so that the supervisor's is used.
+    """
+    environment = base_environment()
+    if all(map(_SYSTEM_DIRECTORY.fullmatch, environment.get("PATH", "/bin").split(":"))):
+        environment.pop("PATH", None)
+    folder = rollout.policy.local.folder
+    working_dir = _real_path(folder, pod.working_dir)
+    return RevisionSettings(folder, _real_path(folder), working_dir, environment, _user_of(rollout))
+
+
+def _warn_of_fixed_settings(rollout: Rollout, pod: LocalPod, row: RevisionRow, fixed: RevisionSettings) -> None:
+    remedy = "change the image, or another field of the pod template, to release a new revision"
+    working_dir = _real_path(rollout.policy.local.folder, pod.working_dir)
+    if working_dir != fixed.working_dir:
+        log.warning("revision %s keeps running in %s, not in %s: %s", row.id, fixed.working_dir, working_dir, remedy)
+    earlier = read_pod(row.template, command=row.command)[0]
+    if earlier is not None and earlier.command != pod.command:
+        log.warning("revision %s keeps its earlier spec.local.command: %s", row.id, remedy)
+
+
+def _arguments(pod: LocalPod) -> list[str]:
+    """Return the arguments of every command that runs in a replica's environment."""
+    actions = [probe.action for probe in (pod.readiness,) if probe]
+    commands = [action.command for action in (*actions, pod.pre_stop) if isinstance(action, Exec)]
+    return [argument for command in (pod.command, *commands) for argument in command]
+
+
+def _warn_of_secret_arguments(pod: LocalPod, inputs: RevisionInputs) -> None:
+    secrets = [variable for variable in pod.variables if variable.reference and variable.reference.kind == SECRET]
+    names = {name for name, _ in resolve(secrets, inputs.values, {})}
+    for variable in pod.variables:
+        if any(f"$({name})" in variable.text for name in names):
+            names.add(variable.name)
+    for name in sorted(names):
+        if any(f"$({name})" in argument for argument in _arguments(pod)):
+            log.warning(
+                "$(%s) puts a secret in a command line, which every user of this machine can read: let the program "
+                "read the variable from its environment",
+                name,
+            )

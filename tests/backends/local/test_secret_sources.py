@@ -1,0 +1,107 @@
+"""Env files and the manifest's Secrets are read as people write them, and errors never quote a value."""
+
+import codecs
+import traceback
+
+import pytest
+from attrs import evolve
+
+from bluegreen.backends import local
+from bluegreen.backends.local.declare.declarer import check_first_declaration
+from bluegreen.backends.local.declare.sources import SecretSources
+from bluegreen.backends.local.state.declarations import SecretCopies
+from bluegreen.errors import PermanentBackendError
+
+TEXT = """# The shop's settings
+PLAIN=pa$$word
+export EXPORTED=1
+
+URL=https://example.com/a#b?c=d
+QUOTED="two words"  # a comment
+LINES='first
+second'
+JSON={"name": "grün"}
+EMPTY=
+"""
+VALUES = {
+    "PLAIN": "pa$$word",
+    "EXPORTED": "1",
+    "URL": "https://example.com/a#b?c=d",
+    "QUOTED": "two words",
+    "LINES": "first\nsecond",
+    "JSON": '{"name": "grün"}',
+    "EMPTY": "",
+}
+VALUE = "hunter2-value"
+
+
+@pytest.mark.parametrize(
+    "content",
+    [TEXT.encode(), TEXT.replace("\n", "\r\n").encode(), codecs.BOM_UTF8 + TEXT.encode(), TEXT.encode("utf-16")],
+    ids=["plain", "crlf", "bom", "utf-16"],
+)
+async def test_an_env_file_is_read_however_it_was_saved(tmp_path, content):
+    (tmp_path / "shop.env").write_bytes(content)
+    secrets = local.DirectorySecrets(tmp_path)
+    assert {key: await secrets.read("shop", key) for key in VALUES} == VALUES
+
+
+def secret(**sections):
+    return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "shop"}, **sections}
+
+
+@pytest.mark.parametrize(
+    ("files", "objects", "message"),
+    [
+        ({"shop.env": f"A=1\n\n\n{VALUE}\n"}, [], r"shop.env:4: cannot read this line"),
+        ({"shop.env": f"A=1\nB='{VALUE}\n"}, [], r"shop.env:2: cannot read this line"),
+        ({"shop.env": f"A={VALUE}\xe9"}, [], "shop.env is not UTF-8 text"),
+        ({"shop.env": f"A={VALUE * 10_000}"}, [], "'A' of Secret shop cannot be an environment variable"),
+        ({"shop/A": f"{VALUE}\0"}, [], "'A' of Secret shop cannot be an environment variable"),
+        ({"shop.env": "A=1", "shop/A": "1"}, [], "secret shop is both"),
+        ({"shop.env": "A=1"}, [secret(stringData={"A": VALUE})], "both in the manifest and in the secrets directory"),
+        ({}, [secret(data={"A": VALUE})], "A in data of Secret shop is not base64"),
+        ({}, [secret(stringData={"A": [VALUE]})], "A in stringData of Secret shop is not a string"),
+        ({}, [secret(), secret()], "2 objects of kind Secret named shop"),
+        ({}, [secret(metadata={"name": "shop", "namespace": "other"})], "secret shop not found"),
+    ],
+)
+async def test_a_bad_secret_is_named_without_its_value(tmp_path, make_rollout, files, objects, message):
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_bytes(text.encode("latin-1"))
+    with pytest.raises(PermanentBackendError, match=message) as raised:
+        await check_first_declaration(evolve(sources_in(tmp_path, make_rollout), objects=objects))
+    assert VALUE not in "".join(traceback.format_exception(raised.value))
+
+
+async def test_a_file_that_other_users_can_change_is_refused(tmp_path, make_rollout):
+    (tmp_path / "shop.env").write_text("A=1")
+    (tmp_path / "shop.env").chmod(0o666)
+    with pytest.raises(PermanentBackendError, match="writable by all users"):
+        await check_first_declaration(sources_in(tmp_path, make_rollout))
+
+
+def sources_in(folder, make_rollout):
+    rollout = make_rollout(container={"envFrom": [{"secretRef": {"name": "shop"}}]})
+    return SecretSources(SecretCopies(local.place(folder / "state", "shop")), rollout, local.DirectorySecrets(folder))
+
+
+def test_the_fingerprint_of_a_secret_differs_between_state_directories(tmp_path):
+    first, second = (SecretCopies(local.place(tmp_path, name)) for name in ("first", "second"))
+    assert first.fingerprint("1234") == first.fingerprint("1234")
+    assert len({first.fingerprint("1234"), first.fingerprint("1235"), second.fingerprint("1234")}) == 3
+
+
+@pytest.mark.parametrize(
+    ("value_from", "message"),
+    [
+        ({"fieldRef": {"fieldPath": "status.podIP"}}, "supports only metadata.name"),
+        ({"resourceFieldRef": {"resource": "limits.cpu"}}, "not supported by the local backend"),
+        ({"secretKeyRef": {"name": "shop"}}, "expected the key of the Secret"),
+        ({}, "expected exactly one of"),
+    ],
+)
+def test_a_source_that_cannot_work_on_one_machine_is_an_error(make_rollout, value_from, message):
+    [problem] = local.check(make_rollout(container={"env": [{"name": "A", "valueFrom": value_from}]}))[0]
+    assert message in problem.message
