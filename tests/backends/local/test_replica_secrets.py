@@ -80,7 +80,7 @@ def test_variables_combine_as_on_a_cluster(cli, manifest, tmp_path):
             {"name": "APP", "valueFrom": {"fieldRef": {"fieldPath": "metadata.labels['app']"}}},
         ],
     }
-    output = cli("run", "-f", manifest.write(command=COMMAND, container=container, more=objects)).stderr
+    output = cli("run", "-f", manifest.write(command=COMMAND, container=container, more=objects)).stdout
     expected = {"A": "secret", "B": "literal", "C": "map", "PASSWORD": PASSWORD, "URL": f"db://app:{PASSWORD}@db"}
     expected |= {"API_TOKEN": "from a file", "INLINE": "grün", "MAPPED": "map", "NAMESPACE": "default", "APP": "shop"}
     assert expected.items() <= get(manifest, "/env").items()
@@ -92,7 +92,7 @@ def test_a_changed_secret_is_a_new_release_and_each_revision_keeps_its_own_value
     file = manifest.write(command=COMMAND, container=FROM_SECRET, strategy={"autoPromotionEnabled": False})
     results = [cli("run", "-f", file, "--secrets", secrets)]
     first = get(manifest, "/env")["BLUEGREEN_REVISION"]
-    assert "Up to date" in cli("run", "-f", file).stderr
+    assert "Up to date" in cli("run", "-f", file).stdout
 
     save(tmp_path / "vault", CHANGED)
     results.append(cli("run", "-f", file, code=4))
@@ -120,7 +120,7 @@ def test_a_restart_and_a_new_image_need_neither_the_option_nor_the_original_file
     shutil.rmtree(tmp_path / "checkout")
     serve(cli)
     crash(manifest)
-    assert "Up to date" in cli("run", "-f", file).stderr
+    assert "Up to date" in cli("run", "-f", file).stdout
     cli("set", "image", "shop:v2", "--until", "retired")
     cli("set", "image", "shop:v3", "--until", "retired")
     environment = get(manifest, "/env")
@@ -169,7 +169,7 @@ def test_a_secret_that_a_crashing_program_prints_is_masked_in_the_error(cli, man
     save(tmp_path / "secrets", CHANGED)
     command = [sys.executable, "-c", "import os; exit('x' * 180 + ' login ' + os.environ['PASSWORD'] + ' failed')"]
     result = cli("run", "-f", manifest.write(command=command, container=FROM_SECRET), code=3)
-    assert "login *** failed" in result.stderr
+    assert "login *** failed" in result.stdout
     assert CHANGED[:10] not in result.stdout + result.stderr + cli("get", "-o", "json").stdout
     assert {name.partition("/")[0] for name in files_with(cli, CHANGED[:10])} == {"logs", "secrets"}
 

@@ -156,7 +156,7 @@ def test_a_revision_of_an_earlier_version_starts_as_it_did_then(cli, manifest, t
     cli("run", "-f", file)
     with closing(sqlite3.connect(local.place(cli.state_dir, "shop").database)) as database:
         database.execute("DROP TABLE declarations")
-    assert "Up to date" in cli("run", "-f", file).stderr
+    assert "Up to date" in cli("run", "-f", file).stdout
     monkeypatch.setenv("HOME", "/home/supervisor")
     serve(cli)
     crash(manifest)
