@@ -159,6 +159,6 @@ def test_a_file_as_it_should_be_is_read() -> None:
 
 
 def test_the_check_can_fail(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("bluegreen.backends.local.state.database.RecordDamaged", KeyError)
+    monkeypatch.setattr("bluegreen.backends.local.state.faults.RecordDamaged", KeyError)
     with pytest.raises(KeyError):
         check(b"no database " * 100)

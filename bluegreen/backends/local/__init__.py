@@ -16,16 +16,16 @@ The modules that validate or run a pod are imported inside functions, because re
     proxy                       Caddy, its route files, and the upgrade from the proxies of version 0.1
     runtime                     runs a pod template as a process, and probes it
     state                       the state directory: database, lock and logs
+    deletion                    stops a rollout and removes its folder, with or without its database
     secrets                     reads secrets from files
 """
 
 from __future__ import annotations
 
 import asyncio
-import json
-import shutil
 from collections.abc import AsyncGenerator, Iterable, Mapping, Sequence
 from contextlib import AsyncExitStack, ExitStack, asynccontextmanager
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -43,14 +43,14 @@ from bluegreen.backends.local.gateways import (
 from bluegreen.backends.local.proxy import executable
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.proxy.routes import MARKER_HEADER, REPLICAS_MAX
-from bluegreen.backends.local.records import LocalRecords
+from bluegreen.backends.local.records import LocalRecords, pin_records
 from bluegreen.backends.local.router import LocalRouter
-from bluegreen.backends.local.runtime.process import Process, stop
 from bluegreen.backends.local.secrets import DirectorySecrets
-from bluegreen.backends.local.state.lock import BeingDeleted, DriverLock, is_doomed, is_half_deleted
+from bluegreen.backends.local.state import access, inventory, members
+from bluegreen.backends.local.state.lock import BeingDeleted, DriverLock, is_doomed, is_half_deleted, require_held
 from bluegreen.backends.local.state.log_times import LogLine, read_lines
 from bluegreen.backends.local.state.logs import ReplicaLog, follow, replica_logs, tail
-from bluegreen.backends.local.state.state_dir import Place, default_state_dir, list_rollouts, place
+from bluegreen.backends.local.state.state_dir import Place, default_state_dir, has_state, list_rollouts, place
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.backends.local.workloads import LocalWorkloads
 from bluegreen.backends.router_plugins import close_all, with_probe
@@ -93,7 +93,6 @@ if TYPE_CHECKING:
 
 HOOKS = "hooks"
 """The name of the subfolder, inside a rollout's folder, in which command hooks keep their state."""
-_HOOK_GRACE_S = 5.0
 
 
 def check(rollout: Rollout, *, lowest_port: int | None = None) -> tuple[list[Problem], list[Problem]]:
@@ -149,11 +148,16 @@ async def connect(
     - `SpecError`, with every problem that prevents the rollout from running locally.
     - `DriverBusy`, if another supervisor is running the rollout.
     - `PermanentBackendError`, if no usable Caddy is found, BLUEGREEN_CADDY is unusable, or a listen address is in use.
+      Also if the rollout's folder is another user's, is read-only, or is a copy of a folder that is in use.
+    - `RecordDamaged`, if the database is damaged. A missing one is created, and running replicas keep their traffic.
     """
     location = place(state_dir, rollout.name, rollout.namespace)
     with ExitStack() as cleanup:
         if not drive:
-            location.create()
+            if not has_state(location):
+                inventory.require_state(location)
+                access.require_own(location)
+                location.create()
             workloads, records, proxy = _open_state(location, rollout, cleanup)
             gateways = make_gateways(rollout, secrets)[0]  # `prepare` reports any problems
             service = _make_router(rollout, workloads.store, proxy, drives=False)
@@ -166,17 +170,30 @@ async def connect(
                 await proxy.close()
             return
         local_plan = _plan(rollout)
+        access.require_own(location)
         if uses_proxy(rollout):
             await asyncio.to_thread(executable.choose, location.folder)  # fail before anything is created
-        location.create()
-        cleanup.enter_context(DriverLock(location))
+        lock = _take_over(location, cleanup)
         workloads, records, proxy = _open_state(location, rollout, cleanup)
         try:
+            workloads.store.pin(partial(require_held, lock))
+            pin_records(records, partial(require_held, lock))
+            members.claim(location.folder)
             parts = Backend(workloads, (), records, {} if metrics is None else metrics, hooks, secrets)
             async with _supervised(rollout, local_plan, location, workloads.store, proxy, parts) as backend:
                 yield backend
         finally:
             await proxy.close()
+
+
+def _take_over(location: Place, cleanup: ExitStack) -> DriverLock:
+    """Lock the rollout's folder, and create whatever is missing. A damaged database is refused before any change."""
+    if location.database.exists():
+        StateStore(location).close()
+    location.create()
+    if not is_doomed(location):
+        inventory.ensure_database(location)
+    return cleanup.enter_context(DriverLock(location))
 
 
 @asynccontextmanager
@@ -186,6 +203,7 @@ async def _supervised(
     """Supervise the proxy and the replicas, and yield `parts` with the router, the metric providers and the hooks."""
     from bluegreen import hooks, metrics
     from bluegreen.backends.local import supervision
+    from bluegreen.backends.local.replicas.orphans import Orphans
 
     listen = supervision.listen_addresses(rollout, local_plan)
     trusted = rollout.policy.local.trusted_proxies
@@ -194,7 +212,10 @@ async def _supervised(
         watched = make_gateways(rollout, parts.secrets)[0]
         stack.push_async_callback(close_all, [*gateways, *watched])
         watch = GatewayWatch(watched, rollout.policy) if watched else None
+        orphans = Orphans(location.folder, store, proxy, watched, rollout.policy)
+        await orphans.adopt()
         await stack.enter_async_context(supervision.supervised(location, store, proxy, listen, trusted, watch))
+        await stack.enter_async_context(orphans.stopping())
         providers = await stack.enter_async_context(metrics.connect(rollout, parts.workloads, own=parts.metrics))
         runner = parts.hooks or await stack.enter_async_context(hooks.connect(location.folder / HOOKS))
         router = _make_router(rollout, store, proxy, drives=True)
@@ -231,49 +252,17 @@ async def delete(
     """Stop all processes of a rollout and delete its state.
 
     Each replica gets its grace period. Command hooks that are still running (see the `hooks` folder) are stopped
-    too. Deleting a rollout that does not exist is not an error, and an interrupted deletion is completed.
+    too. Deleting a rollout that does not exist is not an error, and an interrupted deletion is completed. If the
+    database is missing or damaged, the processes are found without it, and each gets 30 seconds.
 
     Deletion needs the rollout's lock. A `bluegreen run` or `serve` process that holds it notices the deletion, and
     releases it within one second.
     Raises `DriverBusy` if the lock is still held after `patience_s` seconds.
     """
-    from bluegreen.backends.local.replicas.replicas import Supervisor
+    from bluegreen.backends.local import deletion
 
     location = place(state_dir, name, namespace)
-    if not location.folder.is_dir():
-        return
-    with ExitStack() as cleanup:
-        lock = DriverLock(location, deletes=True)
-        cleanup.callback(lock.release)
-        try:
-            await lock.acquire_to_delete(patience_s)
-        except FileNotFoundError:
-            return  # another process deleted the rollout in the meantime
-        store = StateStore(location)
-        cleanup.callback(store.close)
-        proxy = Proxy(location.folder, store.pools)
-        try:
-            await _stop_hooks(location.folder / HOOKS)
-            await proxy.stop(grace_s=10.0)
-            await Supervisor(location, store, proxy).stop_all()
-        finally:
-            await proxy.close()
-        location.database.unlink(missing_ok=True)  # without its database the rollout is gone, whatever remains
-        shutil.rmtree(location.folder)
-
-
-async def _stop_hooks(folder: Path) -> None:
-    """Stop the command hooks that are running from `folder`, the rollout's hook state folder.
-
-    Each started hook has a marker file there with its pid and start time. No further hook can start once the folder is
-    gone.
-    """
-    hook_processes: list[Process] = []
-    for path in folder.glob("*/begun"):
-        mark = json.loads(path.read_text())
-        if mark["pid"]:
-            hook_processes.append(Process(int(mark["pid"]), str(mark["started"])))
-    await asyncio.gather(*(stop(hook_process, _HOOK_GRACE_S) for hook_process in hook_processes))
+    await deletion.delete(location, location.folder / HOOKS, patience_s)
 
 
 def _open_state(location: Place, rollout: Rollout, cleanup: ExitStack) -> tuple[LocalWorkloads, LocalRecords, Proxy]:

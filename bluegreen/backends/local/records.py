@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from bluegreen.backends.last_observed import LastObserved
-from bluegreen.backends.local.state import database
+from bluegreen.backends.local.state.access import open_database
+from bluegreen.backends.local.state.faults import damaged
 from bluegreen.backends.local.state.lock import DriverLock
 from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.backends.local.state.watch import DatabaseWatch
@@ -14,7 +15,7 @@ from bluegreen.codec import dump_record, dump_rollout, load_record, load_rollout
 from bluegreen.core.gates import Gate
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
-from bluegreen.errors import BluegreenError, RecordConflict, RecordDamaged
+from bluegreen.errors import BluegreenError, RecordConflict
 from bluegreen.ports import Stored
 
 
@@ -28,10 +29,9 @@ class LocalRecords:
 
     def __init__(self, place: Place, gates: Sequence[Gate] = ()) -> None:
         self._gates = tuple(gates)
-        self._connection = database.connect(place.database, durable=True)
+        self._path = place.database
+        self._connection = open_database(place, durable=True)
         try:
-            token = secrets.token_hex(8)
-            self._connection.execute("INSERT OR IGNORE INTO stored (id, version) VALUES (1, ?)", (token,))
             self._watch = DatabaseWatch(place.database)
         except BluegreenError:
             self._connection.close()
@@ -43,10 +43,7 @@ class LocalRecords:
         self._watch.mark()
         row = self._connection.execute("SELECT version, record, rollout FROM stored").fetchone()
         if row is None or not all(isinstance(row[name], str | None) for name in ("record", "rollout")):
-            raise RecordDamaged(
-                "the rollout's SQLite database is damaged: its stored state is missing or is not text; "
-                "nothing was changed"
-            )
+            raise damaged(self._path, "its stored state is missing or is not text")
         version = str(row["version"])
         self._seen.observe(version)
         record = load_record(row["record"]) if row["record"] is not None else None
@@ -81,3 +78,8 @@ class LocalRecords:
 
     def _version(self) -> str:
         return str(self._connection.execute("SELECT version FROM stored").fetchone()[0])
+
+
+def pin_records(records: LocalRecords, require_lock: Callable[[], None]) -> None:
+    """Make every later call fail once the database or the supervisor's lock has been replaced."""
+    records._connection.pin(require_lock)

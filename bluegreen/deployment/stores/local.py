@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import re
-from collections.abc import AsyncIterator, Collection, Mapping
-from contextlib import AbstractAsyncContextManager, suppress
+from collections.abc import AsyncGenerator, AsyncIterator, Collection, Mapping
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from datetime import datetime
 from pathlib import Path
 
 from bluegreen.backends import local
+from bluegreen.backends.local.state import access, inventory
+from bluegreen.backends.local.state.state_dir import has_state
+from bluegreen.backends.local.workloads import LocalWorkloads
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.deployment.stores.base import PrintedLine, RolloutHandle, RolloutStore
 from bluegreen.deployment.stores.secrets import check_rollout_secrets, secrets_in
-from bluegreen.errors import DriverBusy
+from bluegreen.errors import PermanentBackendError
 from bluegreen.ports import Backend, Stored
 from bluegreen.ports.functions import MetricSource
 
@@ -24,26 +27,41 @@ DELETE_S = 120.0
 
 
 class LocalRollout(RolloutHandle):
-    """One rollout of the local backend. `secrets` is the directory that contains its secrets."""
+    """One rollout of the local backend. `secrets` is the directory that contains its secrets.
+
+    `is_release` is True for the rollout of a manifest, whose state is created if it is missing.
+    """
 
     def __init__(
-        self, place: local.Place, secrets: Path | None = None, metrics: Mapping[str, MetricSource] | None = None
+        self,
+        place: local.Place,
+        secrets: Path | None = None,
+        metrics: Mapping[str, MetricSource] | None = None,
+        *,
+        is_release: bool = False,
     ) -> None:
         self._metrics = metrics
         self.plain = place.name
         self.namespace = place.namespace
         self._place = place
         self._secrets = secrets
+        self._is_release = is_release
+        self._supervised: LocalWorkloads | None = None
 
     async def driver(self) -> int | None:
         return local.DriverLock(self._place).holder()
 
     async def stored(self) -> Stored:
+        inventory.require_state(self._place)
         records = local.LocalRecords(self._place)
         try:
-            return await records.load()
+            stored = await records.load()
         finally:
             records.close()
+        if stored.rollout and stored.rollout.name != self.plain:
+            message = f"{self._place.folder} holds the state of rollout {stored.rollout.name}"
+            raise PermanentBackendError(message, remedy="keep copies and backups outside the state directory")
+        return stored
 
     async def check_secrets(self, rollout: Rollout) -> None:
         """Check that each of the rollout's secrets can be read.
@@ -58,20 +76,38 @@ class LocalRollout(RolloutHandle):
         state_dir = self._place.state_dir
         return local.connect(rollout, state_dir=state_dir, drive=False, metrics=self._metrics, secrets=secrets)
 
-    def connect_as_driver(self, rollout: Rollout) -> AbstractAsyncContextManager[Backend]:
+    @asynccontextmanager
+    async def connect_as_driver(self, rollout: Rollout) -> AsyncGenerator[Backend]:
+        inventory.require_not_half_deleted(self._place)
+        if not self._is_release:  # only a manifest may replace a lost database
+            await self.stored()
         secrets = secrets_in(self._secrets)
-        return local.connect(rollout, state_dir=self._place.state_dir, metrics=self._metrics, secrets=secrets)
+        state_dir = self._place.state_dir
+        async with local.connect(rollout, state_dir=state_dir, metrics=self._metrics, secrets=secrets) as backend:
+            self._is_release = False
+            self._supervised = backend.workloads if isinstance(backend.workloads, LocalWorkloads) else None
+            try:
+                yield backend
+            finally:
+                self._supervised = None
 
     async def exists(self) -> bool:
-        return self._place.database.exists() and not local.is_doomed(self._place)
+        """Return True also if the state is damaged or lost, so that the next step reports the cause."""
+        if local.is_doomed(self._place):
+            return local.is_half_deleted(self._place)
+        return has_state(self._place) or inventory.is_lost(self._place)
 
     async def is_being_deleted(self) -> bool:
-        return not await self.exists()
+        """Return True also while this process supervises state that has been replaced. It must connect again."""
+        if self._supervised is not None and self._supervised.store.is_replaced():
+            return True
+        return local.is_doomed(self._place) or not await self.exists()
 
     async def delete(self) -> None:
         await local.delete(self._place.state_dir, self.plain, self.namespace, patience_s=SUPERVISOR_STOP_S)
 
     async def finish_deletion(self) -> None:
+        access.require_writable(self._place)
         if local.is_doomed(self._place):
             await local.delete(self._place.state_dir, self.plain, self.namespace, patience_s=DELETE_S)
 
@@ -99,19 +135,21 @@ class LocalRolloutStore(RolloutStore):
     def __init__(self, state_dir: Path | None, secrets: Path | None) -> None:
         self._state_dir = state_dir
         self._secrets = secrets
+        self._known: set[local.Place] | None = None
         self.where = f"state directory {local.place(state_dir, 'any').state_dir}"
 
     async def all(self) -> list[RolloutHandle]:
-        """Return the existing rollouts, after finishing any deletion that was interrupted."""
-        places = local.list_rollouts(self._state_dir)
-        for place in filter(local.is_half_deleted, places):
-            with suppress(DriverBusy):
-                await LocalRollout(place).finish_deletion()
+        """Return the rollouts, including those whose state is damaged, lost or half deleted."""
+        places = {*local.list_rollouts(self._state_dir)}
+        if self._known is None or self._known - places:  # reading the process table takes milliseconds
+            places.update(inventory.lost_rollouts(local.place(self._state_dir, "any").state_dir))
+        self._known = places
         return [
             LocalRollout(place, self._secrets)
-            for place in places
-            if place.database.exists() and not local.is_doomed(place)
+            for place in sorted(places, key=lambda place: (place.namespace, place.name))
+            if local.is_half_deleted(place) or not local.is_doomed(place)
         ]
 
     def handle_for(self, rollout: Rollout) -> RolloutHandle:
-        return LocalRollout(local.place(self._state_dir, rollout.name, rollout.namespace), self._secrets, self.metrics)
+        place = local.place(self._state_dir, rollout.name, rollout.namespace)
+        return LocalRollout(place, self._secrets, self.metrics, is_release=True)

@@ -1,8 +1,8 @@
 """The lock of a rollout. Only its holder supervises the replicas and configures the proxy.
 
 A process that deletes a rollout creates and locks a deletion marker file next to the lock file. When the marker
-appears, the supervisor releases the lock, and the lock can then be taken only for deletion. If a deletion is
-interrupted, the next process completes it.
+appears, the supervisor releases the lock, and the lock can then be taken only for deletion. The marker is empty until
+the deletion begins. An empty marker counts only while it is locked, so a refused deletion has no later effect.
 """
 
 from __future__ import annotations
@@ -10,12 +10,14 @@ from __future__ import annotations
 import asyncio
 import fcntl
 import os
+from contextlib import suppress
 from pathlib import Path
 from types import TracebackType
 from typing import Self
 
+from bluegreen.backends.local.state.faults import StateReplaced, disk_error
 from bluegreen.backends.local.state.state_dir import Place
-from bluegreen.errors import DriverBusy
+from bluegreen.errors import BackendError, DriverBusy
 
 
 class BeingDeleted(DriverBusy):
@@ -29,23 +31,38 @@ class BeingDeleted(DriverBusy):
 
 
 def is_doomed(place: Place) -> bool:
-    """Return True if the rollout is marked for deletion."""
-    return _deletion_marker(place).exists()
+    """Return True if a process is deleting the rollout, or had begun to stop it when it was interrupted."""
+    return any(_deletion_state(place))
 
 
 def is_half_deleted(place: Place) -> bool:
-    """Return True if the rollout is marked for deletion and the process that was deleting it has exited."""
+    """Return True if a process had begun to stop the rollout in order to delete it, and has exited."""
+    is_running, has_begun = _deletion_state(place)
+    return has_begun and not is_running
+
+
+def _deletion_state(place: Place) -> tuple[bool, bool]:
+    """Return whether a process holds the deletion marker, and whether the deletion has begun."""
     try:
         fd = os.open(_deletion_marker(place), os.O_RDONLY | os.O_CLOEXEC)
-    except FileNotFoundError:
-        return False
+    except OSError:
+        return False, False
     try:
-        fcntl.flock(fd, fcntl.LOCK_SH | fcntl.LOCK_NB)
-    except BlockingIOError:
-        return False
+        try:
+            fcntl.flock(fd, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        except BlockingIOError:
+            return True, os.fstat(fd).st_size > 0
+        return False, os.fstat(fd).st_size > 0
     finally:
         os.close(fd)
-    return True
+
+
+def require_held(lock: DriverLock) -> None:
+    """Raise `StateReplaced` if the locked file is no longer at its path, where another process could lock a new one."""
+    with suppress(OSError):
+        if lock._fd is not None and os.path.samestat(os.fstat(lock._fd), os.stat(lock._path)):
+            return
+    raise StateReplaced(lock._path)
 
 
 def _deletion_marker(place: Place) -> Path:
@@ -83,8 +100,12 @@ class DriverLock:
         if is_doomed(self._place) and not self._deletes:
             os.close(fd)
             raise BeingDeleted(self._place, None)
-        os.truncate(fd, 0)
-        os.pwrite(fd, f"{os.getpid()}\n".encode(), 0)
+        try:
+            os.truncate(fd, os.pwrite(fd, f"{os.getpid()}\n".encode(), 0))
+        except OSError as error:
+            if not self._deletes:  # a deletion must work on a full disk
+                os.close(fd)
+                raise disk_error(self._path) or BackendError(f"cannot write {self._path}: {error.strerror}") from error
         self._fd = fd
 
     async def acquire_to_delete(self, patience_s: float) -> None:
@@ -106,29 +127,32 @@ class DriverLock:
                 break
             except DriverBusy:
                 if loop.time() >= deadline:
-                    if self._mark_fd is not None:
+                    if self._mark_fd is not None and not os.fstat(self._mark_fd).st_size:
                         _deletion_marker(self._place).unlink(missing_ok=True)
                     raise
             await asyncio.sleep(0.1)
-        await self._mark_for_deletion()
+        os.truncate(await self._mark_for_deletion(), 1)  # this needs no space on the disk
 
-    async def _mark_for_deletion(self) -> None:
-        """Create and lock the deletion marker. If another process is deleting the rollout, wait for it to finish."""
+    async def _mark_for_deletion(self) -> int:
+        """Create and lock the deletion marker, and return its descriptor. Wait for any other deletion to finish."""
         while self._mark_fd is None:
             fd = os.open(_deletion_marker(self._place), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
             try:
                 fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 self._mark_fd = fd
+                os.truncate(fd, os.fstat(fd).st_size)  # wakes a supervisor that saw the marker before it was locked
             except BlockingIOError:
                 os.close(fd)
                 await asyncio.sleep(0.1)
+        return self._mark_fd
 
     def release(self) -> None:
         """Release the lock. Do nothing if it is not held."""
         fd = self._fd
         self._fd = None
         if fd is not None:
-            os.truncate(fd, 0)
+            with suppress(OSError):  # the file system may have become read-only
+                os.truncate(fd, 0)
             os.close(fd)
         fd = self._mark_fd
         self._mark_fd = None
@@ -139,7 +163,7 @@ class DriverLock:
         """Return the pid of the process that holds the lock, or None if it is not held."""
         try:
             fd = os.open(self._path, os.O_RDONLY | os.O_CLOEXEC)
-        except FileNotFoundError:
+        except OSError:
             return None
         try:
             fcntl.flock(fd, fcntl.LOCK_SH | fcntl.LOCK_NB)

@@ -56,9 +56,16 @@ def place(state_dir: Path | str | None, name: str, namespace: str = "default") -
 def list_rollouts(state_dir: Path | str | None = None) -> list[Place]:
     """Return the location of every rollout in the state directory, sorted by namespace and name."""
     directory = (Path(state_dir) if state_dir is not None else default_state_dir()).absolute()
-    places: list[Place] = []
-    for database in directory.glob("*/state.db"):
-        namespace, dot, name = database.parent.name.partition(".")
-        if dot:
-            places.append(Place(directory, unquote(namespace), unquote(name)))
-    return sorted(places, key=lambda location: (location.namespace, location.name))
+    places = (place_named(directory, folder.name) for folder in directory.glob("*.*"))
+    return sorted(filter(has_state, places), key=lambda location: (location.namespace, location.name))
+
+
+def place_named(state_dir: Path, folder_name: str) -> Place:
+    """Return the location of the rollout whose folder is named `NAMESPACE.NAME`."""
+    namespace, _, name = folder_name.partition(".")
+    return Place(state_dir, unquote(namespace), unquote(name))
+
+
+def has_state(location: Place) -> bool:
+    """Return True if the rollout's folder has a database, or shows that it had one."""
+    return any(os.path.lexists(location.folder / name) for name in ("state.db", "home", "proxy/active", "deleted"))

@@ -7,13 +7,13 @@ import math
 import secrets
 import sqlite3
 import time
-from collections.abc import Generator, Mapping
+from collections.abc import Callable, Generator, Mapping
 from contextlib import contextmanager
 
 from attrs import fields, frozen
 
 from bluegreen.backends.local.runtime.process import Process, alive, boot
-from bluegreen.backends.local.state import database
+from bluegreen.backends.local.state.access import open_database
 from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.errors import Conflict, RecordDamaged
@@ -103,10 +103,18 @@ class ReplicaRow:
 
 
 class StateStore:
-    """Reads and writes the revision, replica and port tables. Each method is one transaction of under a millisecond."""
+    """Reads and writes the revision, replica and port tables. Each method is one transaction."""
 
     def __init__(self, place: Place) -> None:
-        self._connection = database.connect(place.database, durable=False)
+        self._connection = open_database(place, durable=False)
+
+    def pin(self, require_lock: Callable[[], None]) -> None:
+        """Make every later call fail once the database or the supervisor's lock has been replaced."""
+        self._connection.pin(require_lock)
+
+    def is_replaced(self) -> bool:
+        """Return True if the pinned database or the supervisor's lock was replaced, moved or removed."""
+        return self._connection.is_replaced()
 
     def close(self) -> None:
         """Close the database connection."""
@@ -257,10 +265,10 @@ class StateStore:
         self._connection.execute("BEGIN IMMEDIATE")
         try:
             yield
-        except BaseException:
-            self._connection.execute("ROLLBACK")
-            raise
-        self._connection.execute("COMMIT")
+            self._connection.execute("COMMIT")
+        finally:
+            if self._connection.in_transaction:
+                self._connection.execute("ROLLBACK")
 
 
 def _revision(row: sqlite3.Row) -> RevisionRow:
