@@ -166,15 +166,19 @@ class ReplicaSupervisor:
     async def _watch(self, row: ReplicaRow, running: Process) -> None:
         """Probe the replica until it exits or is marked for removal."""
         prober = asyncio.create_task(self._probe(row), name=f"probe {row.revision}-{row.number}")
+        exited = asyncio.create_task(process.exited(running))
+        exited.add_done_callback(lambda _: self._changed.set())
         try:
-            while process.alive(running):
+            while not exited.done():
+                self._changed.clear()
                 current = self._row()
                 if current is None or current.leaving:
                     return
-                await asyncio.sleep(CHECK_S)
+                await self._changed.wait()
         finally:
             prober.cancel()
-            await asyncio.wait([prober])
+            exited.cancel()
+            await asyncio.wait([prober, exited])
             if not prober.cancelled() and prober.exception():
                 log.error("probing replica %s-%s failed", row.revision, row.number, exc_info=prober.exception())
         await self._record_crash(row, _describe_exit(process.exit_code(running)))
@@ -213,10 +217,13 @@ class ReplicaSupervisor:
 
     async def _sleep_until(self, moment: float) -> None:
         while now_s() < moment:
+            self._changed.clear()
             current = self._row()
             if current is None or current.leaving or current.next_start != moment:
                 return
-            await asyncio.sleep(min(CHECK_S, max(moment - now_s(), 0.0)))
+            with suppress(TimeoutError):
+                async with asyncio.timeout(moment - now_s()):
+                    await self._changed.wait()
 
     async def _probe(self, row: ReplicaRow) -> None:
         probe = self._pod.readiness or DEFAULT_PROBE
@@ -236,7 +243,8 @@ class ReplicaSupervisor:
                     await self._proxy.refresh()
             elif before or failure:
                 self._store.update(row, ready_since=None, reason=self._not_ready_reason(row, failure))
-                await self._proxy.refresh()
+                if before:
+                    await self._proxy.refresh()
             await asyncio.sleep(
                 min(probe.period_s, STARTUP_PROBE_PERIOD_S) if failure and not was_ready else probe.period_s
             )
