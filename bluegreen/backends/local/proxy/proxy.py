@@ -9,10 +9,10 @@ from __future__ import annotations
 
 import asyncio
 import fcntl
-import itertools
 import logging
 import os
 from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from bluegreen.backends.local.proxy import executable
@@ -27,9 +27,11 @@ from bluegreen.errors import BackendError, Conflict
 
 log = logging.getLogger("bluegreen")
 
-CHECK_S = 0.2
-REFRESH_EVERY = 5
+SAFETY_CHECK_S = 30.0
+"""Seconds between checks of the routes while nothing is known to have changed."""
 RETRY_S = 5.0
+PAUSE_S = 0.1
+"""Seconds between a failure and its repair, so that a Caddy that keeps crashing cannot occupy a core."""
 QUIET_S = 0.05
 """Seconds to wait after a switch before counting in-flight requests. A request is counted just after it is routed."""
 
@@ -47,6 +49,7 @@ class Proxy:
         self._pools = pools
         self._process: Process | None = None
         self._written_at = -QUIET_S
+        self._needs_check = asyncio.Event()
         self.is_used = True
         """False if the rollout has no `service` router and Caddy is not running, so no request passes through it."""
 
@@ -102,15 +105,17 @@ class Proxy:
 
         Returns False if a route file cannot be written. `supervise` retries in that case.
         """
-        for slot in Slot:
-            while (stale := self._corrected_route(slot)) is not None:
-                try:
-                    await self._replace(slot, *stale)
-                except Conflict:
-                    continue
-                except BackendError as error:
-                    log.error("%s", error)
-                    return False
+        try:
+            for slot in Slot:
+                while (stale := self._corrected_route(slot)) is not None:
+                    with suppress(Conflict):
+                        await self._replace(slot, *stale)
+        except BaseException as error:
+            self._needs_check.set()
+            if not isinstance(error, BackendError):
+                raise
+            log.error("%s", error)
+            return False
         return True
 
     def _corrected_route(self, slot: Slot) -> tuple[SlotRoute, str] | None:
@@ -204,19 +209,34 @@ class Proxy:
 
     async def supervise(self, listen: Mapping[Slot, str], trusted_proxies: Sequence[str] = ()) -> None:
         """Restart the proxy whenever it dies, and keep its routes pointed at ready replicas. Runs until cancelled."""
-        for check in itertools.count(1):
-            await asyncio.sleep(CHECK_S)
+        while True:
+            self._needs_check.clear()
             try:
-                # Code that changes a pool calls refresh() itself. This periodic call repairs a refresh that failed.
-                succeeded = check % REFRESH_EVERY > 0 or await self.refresh()
                 if self._process is None or not process.alive(self._process):
                     log.warning("the Caddy proxy with state directory %s exited; restarting it", self.caddy.folder)
                     await self.start(listen, trusted_proxies)
+                # Code that changes a pool calls refresh() itself. This call repairs a refresh that failed.
+                await self.refresh()
             except Exception as error:  # this loop must survive any error, because nothing else restarts the proxy
                 log.error("%s", error)
-                succeeded = False
-            if not succeeded:
+                self._needs_check.set()
+            if self._needs_check.is_set():
                 await asyncio.sleep(RETRY_S)
+            else:
+                await self._wait_for_trouble()
+
+    async def _wait_for_trouble(self) -> None:
+        """Wait until Caddy exits or a refresh fails, for at most `SAFETY_CHECK_S` seconds."""
+        waits: list[asyncio.Task[object]] = [asyncio.create_task(self._needs_check.wait())]
+        if self._process is not None:
+            waits.append(asyncio.create_task(process.exited(self._process)))
+        try:
+            await asyncio.wait(waits, timeout=SAFETY_CHECK_S, return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            for wait in waits:
+                wait.cancel()
+            await asyncio.wait(waits)
+        await asyncio.sleep(PAUSE_S)
 
     async def stop(self, grace_s: float) -> None:
         """Stop the proxy once its in-flight requests have finished, or after `grace_s` seconds."""
