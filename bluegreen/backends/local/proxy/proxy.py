@@ -72,6 +72,10 @@ class Proxy:
         route = read_route(text)
         return route, route.version if isinstance(route, SlotRoute) else text
 
+    def route_files(self) -> list[Path]:
+        """Return every file that `route` reads, so that a caller can wait for a change."""
+        return [self._file(slot) for slot in Slot]
+
     async def listens_on(self) -> set[str]:
         """Return the addresses that the rollout's proxy listens on, including proxies left running by bluegreen 0.1."""
         return self.caddy.listens_on() | await self._old.listens_on()
