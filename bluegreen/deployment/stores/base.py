@@ -6,6 +6,7 @@ import re
 from collections.abc import AsyncIterator, Callable, Collection, Iterable, Mapping
 from contextlib import AbstractAsyncContextManager
 from datetime import datetime
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
 from attrs import frozen
@@ -85,6 +86,10 @@ class RolloutHandle(Protocol):
         """Return True if the rollout is being deleted or is already gone. Its supervisor must then stop."""
         return False
 
+    def watched_paths(self) -> Iterable[Path]:
+        """Return the paths that change whenever the result of `exists` does. Without any, the caller must poll."""
+        return ()
+
     async def delete(self) -> None:
         """Stop the rollout, including its live traffic, and delete it.
 
@@ -126,6 +131,10 @@ class RolloutStore(Protocol):
 
     async def all(self) -> list[RolloutHandle]:
         """Return all rollouts in the store, sorted by name."""
+
+    def watched_paths(self) -> Iterable[Path]:
+        """Return the paths that change whenever the result of `all` does. Without any, the caller must poll."""
+        return ()
 
     async def controlled(self, name: str) -> RolloutHandle | None:
         """Return a read-only handle to the named rollout if a controller manages it, otherwise None."""

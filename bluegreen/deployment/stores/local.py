@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import AsyncIterator, Collection, Mapping
+from collections.abc import AsyncIterator, Collection, Iterable, Iterator, Mapping
 from contextlib import AbstractAsyncContextManager, suppress
 from datetime import datetime
 from pathlib import Path
@@ -68,6 +68,9 @@ class LocalRollout(RolloutHandle):
     async def is_being_deleted(self) -> bool:
         return not await self.exists()
 
+    def watched_paths(self) -> Iterable[Path]:
+        return [self._place.folder]
+
     async def delete(self) -> None:
         await local.delete(self._place.state_dir, self.plain, self.namespace, patience_s=SUPERVISOR_STOP_S)
 
@@ -112,6 +115,11 @@ class LocalRolloutStore(RolloutStore):
             for place in places
             if place.database.exists() and not local.is_doomed(place)
         ]
+
+    def watched_paths(self) -> Iterator[Path]:
+        state_dir = local.place(self._state_dir, "any").state_dir
+        yield state_dir  # first, so that a folder that is created during the listing is not missed
+        yield from state_dir.glob("*.*/")
 
     def handle_for(self, rollout: Rollout) -> RolloutHandle:
         return LocalRollout(local.place(self._state_dir, rollout.name, rollout.namespace), self._secrets, self.metrics)
