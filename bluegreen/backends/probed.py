@@ -60,6 +60,7 @@ class Probed:
         self._router = router
         self._settle_s = settle_s
         self.call_timeout_s: float = getattr(router, "call_timeout_s", 0.0)
+        self.resync_s: float | None = getattr(router, "resync_s", None)
         self._probes = {Slot.ACTIVE: _SlotProbe(url, header, {})}
         if preview_url or preview_headers:
             self._probes[Slot.PREVIEW] = _SlotProbe(preview_url or url, header, preview_headers or {})

@@ -25,6 +25,7 @@ from bluegreen.engine.job.job import ReleaseJob
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import DriverBusy, RecordDamaged, RecordFromTheFuture, driver_words
+from bluegreen.io.file_watch import FileWatch
 from bluegreen.views.rollout import view_of
 
 FOLLOW_S = 0.5
@@ -207,12 +208,26 @@ class CommandSession:
             async with Engine(rollout, backend, observers=[watch]) as engine:
                 if isinstance(self.goal, ReleaseJob):
                     self.goal.wake = engine._driver.wake.set
-                while not (watch.ended.done() or self.stop.received or await self.handle.is_being_deleted()):
-                    await self.stop.or_(watch.ended, FOLLOW_S)
-                    watch.check_goal(engine.clock.now())
+                await self._wait_until_ended(watch, engine)
         if watch.ended.done():
             watch.ended.result()  # Raises if the record is unusable.
         return watch
+
+    async def _wait_until_ended(self, watch: ProgressObserver, engine: Engine) -> None:
+        """Wait until the command is done or stopped, or the rollout is being deleted.
+
+        A goal may depend on the time, so it is polled. A command without one sleeps until the rollout's files change.
+        """
+        while not (watch.ended.done() or self.stop.received):
+            with FileWatch(self.handle.watched_paths() if self.goal is None else ()) as files:
+                if await self.handle.is_being_deleted():
+                    return
+                await self.stop.or_(watch.ended, FOLLOW_S)
+                if not (files.changed.done() or watch.ended.done()):
+                    watch.ended.add_done_callback(files.wake)
+                    await self.stop.or_(files.changed)
+                    watch.ended.remove_done_callback(files.wake)
+            watch.check_goal(engine.clock.now())
 
     async def follow(self, rollout: Rollout, driver: int | str | None) -> ProgressObserver:
         """Print the progress of a rollout that another process, identified by `driver`, is reconciling.

@@ -36,7 +36,7 @@ from bluegreen.engine.release_log import ReleaseLog
 from bluegreen.engine.save_pace import SavePace
 from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
-from bluegreen.engine.waiting import wait_for_change, watched
+from bluegreen.engine.waiting import resync_s, wait_for_change, watched
 from bluegreen.errors import RecordConflict, RecordError, SpecError, error_text
 from bluegreen.ports import Backend
 
@@ -167,6 +167,7 @@ class Driver:
         """Polling interval, in seconds, for a backend that reports changes, in case a notification was missed."""
         ports = (backend.workloads, backend.records, *backend.routers)
         self._all_watched = all(watched(port) for port in ports)
+        self._resync_s = resync_s(backend) if self._all_watched else None
         self._version: str | None = None
         self.ended = False
         self.begun = 0
@@ -316,7 +317,9 @@ class Driver:
     def _wait_s(self, step: Step) -> float:
         watched = self._all_watched and step.saw_all and not step.contended
         watched = watched or (step.settled and step.saw_all)
-        return step.wait_s(self.clock.now(), watched=watched, missed_s=self.missed_s)
+        idle = step.decision.wake_at is None and not step.decision.actions
+        missed_s = self._resync_s if self._resync_s and idle else self.missed_s
+        return step.wait_s(self.clock.now(), watched=watched, missed_s=missed_s)
 
     # Waiting for a step.
 

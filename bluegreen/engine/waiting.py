@@ -13,6 +13,16 @@ def watched(port: object) -> TypeGuard[Watched]:
     return callable(getattr(port, "changed", None))  # equivalent to `isinstance`, and ten times faster
 
 
+def resync_s(backend: Backend) -> float | None:
+    """Return the seconds between the steps of an engine that has no timer pending, or None for the usual interval.
+
+    A router has the attribute `resync_s` if it and the rest of its backend report changes so reliably that polling can
+    be rare. This applies only if all routers have it.
+    """
+    intervals = [getattr(router, "resync_s", None) or 0.0 for router in backend.routers]
+    return min(intervals, default=0.0) or None
+
+
 async def wait_for_change(backend: Backend | None, wake: asyncio.Event, seconds: float) -> None:
     """Wait until `seconds` have elapsed, the event `wake` is set, or a component of `backend` reports a change.
 

@@ -12,9 +12,12 @@ from bluegreen.backends.last_observed import LastObserved
 from bluegreen.backends.local.gateways import NOT_THE_SUPERVISOR
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.proxy.routes import SlotRoute
+from bluegreen.backends.local.runtime import process
+from bluegreen.backends.local.state.watch import RESYNC_S
 from bluegreen.core.snapshot import Foreign, Nothing, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError
+from bluegreen.io.file_watch import FileWatch
 
 DRAINING_POLL_S = 0.2
 IDLE_POLL_S = 1.0
@@ -41,6 +44,7 @@ class LocalRouter:
         self._revisions = revisions
         self.has_preview = has_preview
         self._drives = drives
+        self.resync_s = RESYNC_S if drives else None  # without a supervisor, nothing reports a replica's crash
         self._seen = LastObserved[RouterState | None](None)
 
     async def observe(self) -> RouterState:
@@ -60,11 +64,19 @@ class LocalRouter:
         await self._proxy.point(slot, None if isinstance(revision, Nothing) else revision, if_version=if_version)
 
     async def changed(self) -> None:
-        """Wait until the proxy's state changes or can no longer be read. A change is noticed within one second."""
+        """Wait until the proxy's state changes or can no longer be read.
+
+        A change of a route, Caddy's exit and the end of a drain are noticed within one second. A new request to a
+        revision without live traffic raises no event. It can only delay a scale-down, before which the engine observes.
+        """
         seen = self._seen.wait()
         while True:
-            drained = seen is None or seen.drained
-            await asyncio.sleep(IDLE_POLL_S if drained else DRAINING_POLL_S)
+            if seen is None:
+                await asyncio.sleep(IDLE_POLL_S)
+            elif seen.drained:
+                await self._wait_for_event(seen)
+            else:
+                await asyncio.sleep(DRAINING_POLL_S)
             try:
                 state = await self._read_state()
             except BackendError:
@@ -73,6 +85,27 @@ class LocalRouter:
                 continue
             if state != seen:
                 return
+
+    async def _wait_for_event(self, seen: RouterState) -> None:
+        """Wait until a route file may have changed since `seen` was read, or Caddy has exited."""
+        with FileWatch(self._proxy.route_files()) as files:
+            running = self._proxy.caddy.running()
+            if running is None or files.changed.done():
+                return await asyncio.sleep(IDLE_POLL_S)
+            if all(self._proxy.route(slot)[1] == seen.token(slot) for slot in Slot if self._reports(slot)):
+                exited = asyncio.create_task(process.exited(running))
+                exited.add_done_callback(files.wake)
+                try:
+                    await files.changed
+                finally:
+                    exited.cancel()
+                    await asyncio.wait([exited])
+        await asyncio.sleep(DRAINING_POLL_S)  # lets an editor finish writing
+        if self._drives:
+            await self._proxy.refresh()  # the engine does not see an edit that changes only the addresses
+
+    def _reports(self, slot: Slot) -> bool:
+        return slot is Slot.ACTIVE or self.has_preview
 
     async def _read_state(self) -> RouterState:
         active, version = self._proxy.route(Slot.ACTIVE)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Collection
 
 import click
 
@@ -27,9 +28,11 @@ from bluegreen.engine.job.end_condition import Until
 from bluegreen.engine.job.job import ROLLBACK_TIMEOUT_S, JobOptions
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import PermanentBackendError
+from bluegreen.io.descriptors import DescriptorLimit
+from bluegreen.io.file_watch import FileWatch
 
 RETRY_S = 1.0
-"""The interval, in seconds, at which `serve` looks for rollouts to supervise."""
+"""The shortest interval, in seconds, at which `serve` looks for rollouts to supervise."""
 RETRY_MAX_S = 15.0
 """The maximum delay, in seconds, before `serve` retries a rollout. The delay doubles after each failure."""
 
@@ -118,27 +121,46 @@ async def serve(common: CommonOptions, screen: Screen, names: tuple[str, ...]) -
     screen.echo(backend_line(common))
     with StopSignal() as stop:
         served: dict[str, asyncio.Task[None]] = {}
+        limit = DescriptorLimit(screen.echo)
         async with asyncio.TaskGroup() as group:
             while stop.received is None:
-                known = await store_of(common).all()
-                selected = [handle for handle in known if not names or {handle.name, handle.plain} & set(names)]
-                for handle in selected:
-                    if handle.name not in served or served[handle.name].done():
-                        served[handle.name] = group.create_task(_serve(common, handle, stop))
-                existing = {name for handle in selected for name in (handle.name, handle.plain)}
-                if missing := [name for name in names if name not in existing] or ([] if selected else ["a rollout"]):
-                    screen.failure(f"Waiting for {', '.join(missing)} to be declared with bluegreen run -f FILE")
-                await stop.sleep(RETRY_S)
+                store = store_of(common)
+                with FileWatch(store.watched_paths()) as files:
+                    known = await store.all()
+                    selected = [handle for handle in known if not names or {handle.name, handle.plain} & set(names)]
+                    served = {name: task for name, task in served.items() if not task.done()}
+                    new = [handle for handle in selected if handle.name not in served]
+                    if store.backend == "local":
+                        limit.make_room(len(new))
+                    served.update({handle.name: group.create_task(_serve(common, handle, stop)) for handle in new})
+                    existing = {name for handle in selected for name in (handle.name, handle.plain)}
+                    missing = [name for name in names if name not in existing] or ([] if selected else ["a rollout"])
+                    if missing:
+                        screen.failure(f"Waiting for {', '.join(missing)} to be declared with bluegreen run -f FILE")
+                    await _wait_for_rollouts(files, served.values(), stop)
     screen.echo("Stopped. Replicas keep running, but are not supervised unless another bluegreen serve is running.")
     return Exit.OK
+
+
+async def _wait_for_rollouts(files: FileWatch, served: Collection[asyncio.Task[None]], stop: StopSignal) -> None:
+    """Wait for `RETRY_S` seconds, and then until the store's files have changed or one of the tasks has ended."""
+    for task in served:
+        task.add_done_callback(files.wake)
+    await stop.sleep(RETRY_S)
+    if not files.changed.done():
+        await stop.or_(files.changed)
+    for task in served:
+        task.remove_done_callback(files.wake)
 
 
 async def _serve(common: CommonOptions, handle: RolloutHandle, stop: StopSignal) -> None:
     """Supervise one rollout until the stop signal. Failures are printed and retried."""
     screen = Screen(common.output)
     wait_s = RETRY_S
-    while stop.received is None and await handle.exists():
+    while stop.received is None:
         try:
+            if not await handle.exists():
+                return
             rollout = (await handle.stored()).rollout
             if rollout is not None:
                 try:

@@ -17,10 +17,12 @@ from bluegreen.backends.local.state.store import StateStore
 from bluegreen.backends.local.state.watch import DatabaseWatch
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, BluegreenError
+from bluegreen.io.file_watch import FileWatch
 
 log = logging.getLogger("bluegreen")
 
 LOG_CHECK_S = 0.1
+"""Minimum seconds between two checks of the logs, however often the replicas write."""
 LOG_RETRY_S = 30.0
 
 
@@ -44,14 +46,16 @@ class Supervisor:
                 while True:
                     try:
                         watch.mark()
+                        tasks = {key: task for key, task in tasks.items() if not task.done()}
+                        self._changed = {key: event for key, event in self._changed.items() if key in tasks}
                         for changed in self._changed.values():
                             changed.set()
                         for row in self._store.replicas():
                             key = (row.revision, row.number)
-                            if key not in tasks or tasks[key].done():
+                            if key not in tasks:
                                 name = f"replica {key[0]}-{key[1]}"
                                 tasks[key] = group.create_task(self._supervise(*key), name=name)
-                        await watch.changed(timeout_s=1.0)
+                        await watch.changed()
                     except BluegreenError as error:
                         log.error("cannot supervise the replicas: %s", error)
                         await asyncio.sleep(1.0)
@@ -60,8 +64,10 @@ class Supervisor:
         keeper = LogKeeper(self._place)
         while True:
             try:
-                keeper.poll()
-                await asyncio.sleep(LOG_CHECK_S)
+                with FileWatch([self._place.logs]) as logs:
+                    keeper.poll()
+                    await asyncio.sleep(LOG_CHECK_S)
+                    await logs.changed
             except OSError as error:
                 log.warning("cannot timestamp or rotate the replicas' logs: %s", error)
                 await asyncio.sleep(LOG_RETRY_S)

@@ -3,41 +3,106 @@
 from __future__ import annotations
 
 import asyncio
+import os
+import sqlite3
+import threading
+import time
 from contextlib import suppress
 from pathlib import Path
 
+from attrs import define
+
 from bluegreen.backends.last_observed import LastObserved
 from bluegreen.backends.local.state.database import connect
+from bluegreen.io.file_watch import FileWatch
 
 POLL_S = 0.1
-"""Seconds between checks for a write by another connection, in this process or another."""
+"""Seconds between checks while a commit may be in progress, or if the files cannot be watched."""
+FIRST_CHECK_S = 0.02
+"""Seconds from a write to the first check, which is enough for most commits to finish."""
+COMMIT_S = 2.0
+"""Seconds after a write during which the database is polled. After that, the interval between checks doubles."""
+RESYNC_S = 60.0
+"""Seconds between the reconcile steps of an engine that has nothing to wait for, in case it has missed a change."""
+
+
+@define
+class _SharedConnection:
+    connection: sqlite3.Connection
+    users: int = 0
+
+
+_connections: dict[object, _SharedConnection] = {}
+"""A connection takes two file descriptors, so the watches of one thread share one for each database."""
 
 
 class DatabaseWatch:
     """Detects writes to the SQLite database. Call `mark()` to set a baseline, then `changed()` to wait for a write.
 
-    It uses its own connection, which never writes.
+    It uses a connection that never writes. Removing or replacing the database's file counts as a write.
     """
 
     def __init__(self, path: Path) -> None:
-        self._connection = connect(path, durable=False)
-        self._seen = LastObserved(-1)
+        self._path = path
+        self._wal = path.with_name(f"{path.name}-wal")
+        self._key: object = (os.getpid(), threading.get_ident(), path, _stamp(path)[:2] or object())
+        if self._key not in _connections:
+            _connections[self._key] = _SharedConnection(connect(path, durable=False))
+        self._shared = _connections[self._key]
+        self._shared.users += 1
+        self._closed = False
+        self._seen = LastObserved[object](None)
+        self._wal_stamp = _stamp(self._wal)
+        self._written_at = time.monotonic()
 
     def mark(self) -> None:
         """Record the database's current version, so that the next `changed` call waits for a later write."""
         self._seen.observe(self._version())
 
     async def changed(self, timeout_s: float | None = None) -> None:
-        """Wait until the database has been written to since `mark()` was last called, or for `timeout_s` seconds."""
+        """Wait until the database has been written to since `mark()` was last called, or for `timeout_s` seconds.
+
+        SQLite writes a transaction to its `-wal` file, waits for the disk, and only then makes it visible through
+        shared memory, which raises no event. So each write is followed by checks at growing intervals.
+        """
         seen = self._seen.wait()
         with suppress(TimeoutError):
             async with asyncio.timeout(timeout_s):
-                while self._version() == seen:  # noqa: ASYNC110  a write by another process raises no event
-                    await asyncio.sleep(POLL_S)
+                while self._version() == seen:
+                    with FileWatch([self._path, self._wal]) as files:
+                        if self._version() != seen:
+                            return
+                        is_polling = files.changed.done()
+                        await asyncio.wait([files.changed], timeout=self._next_check_s())
+                        is_written = files.changed.done()
+                    if is_written:
+                        await asyncio.sleep(POLL_S if is_polling else FIRST_CHECK_S)
 
     def close(self) -> None:
-        """Close the watch's database connection."""
-        self._connection.close()
+        """Release the watch's database connection."""
+        if not self._closed:
+            self._closed = True
+            self._shared.users -= 1
+            if not self._shared.users:
+                del _connections[self._key]
+                self._shared.connection.close()
 
-    def _version(self) -> int:
-        return int(self._connection.execute("PRAGMA data_version").fetchone()[0])
+    def _version(self) -> object:
+        return self._shared.connection.execute("PRAGMA data_version").fetchone()[0], _stamp(self._path)
+
+    def _next_check_s(self) -> float:
+        """Return the seconds until the next check for a commit whose writes have happened already."""
+        if (stamp := _stamp(self._wal)) != self._wal_stamp:
+            self._wal_stamp = stamp
+            self._written_at = time.monotonic()
+        quiet_s = time.monotonic() - self._written_at
+        return POLL_S if quiet_s < COMMIT_S else quiet_s
+
+
+def _stamp(path: Path) -> tuple[int, ...]:
+    """Return a file's device, inode, size and time of modification, or nothing if it is missing."""
+    try:
+        status = path.stat()
+    except OSError:
+        return ()
+    return status.st_dev, status.st_ino, status.st_size, status.st_mtime_ns
