@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import AsyncGenerator, AsyncIterator, Collection, Mapping
+from collections.abc import AsyncGenerator, AsyncIterator, Collection, Iterable, Iterator, Mapping
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from datetime import datetime
 from pathlib import Path
@@ -103,6 +103,9 @@ class LocalRollout(RolloutHandle):
             return True
         return local.is_doomed(self._place) or not await self.exists()
 
+    def watched_paths(self) -> Iterable[Path]:
+        return [self._place.folder]
+
     async def delete(self) -> None:
         await local.delete(self._place.state_dir, self.plain, self.namespace, patience_s=SUPERVISOR_STOP_S)
 
@@ -149,6 +152,11 @@ class LocalRolloutStore(RolloutStore):
             for place in sorted(places, key=lambda place: (place.namespace, place.name))
             if local.is_half_deleted(place) or not local.is_doomed(place)
         ]
+
+    def watched_paths(self) -> Iterator[Path]:
+        state_dir = local.place(self._state_dir, "any").state_dir
+        yield state_dir  # first, so that a folder that is created during the listing is not missed
+        yield from state_dir.glob("*.*/")
 
     def handle_for(self, rollout: Rollout) -> RolloutHandle:
         place = local.place(self._state_dir, rollout.name, rollout.namespace)
