@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import socket
 from collections.abc import AsyncGenerator, Mapping, Sequence
 from contextlib import asynccontextmanager
 
 from bluegreen.backends.local.gateways import GatewayWatch, uses_proxy
 from bluegreen.backends.local.preflight import LISTEN, LocalPlan, split_address
+from bluegreen.backends.local.proxy.addresses import check_free
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.proxy.routes import MARKER_HEADER
 from bluegreen.backends.local.replicas.replicas import Supervisor
@@ -23,7 +23,7 @@ from bluegreen.backends.local.state.store import StateStore
 from bluegreen.backends.probed import Probed
 from bluegreen.core.snapshot import Slot
 from bluegreen.core.spec import Rollout
-from bluegreen.errors import PermanentBackendError, Problem, SpecError
+from bluegreen.errors import Problem, SpecError
 
 log = logging.getLogger("bluegreen")
 
@@ -44,7 +44,7 @@ async def supervised(
     taken = await proxy.listens_on()
     proxy.is_used = bool(listen or taken)
     if listen:
-        _check_free({slot: address for slot, address in listen.items() if address not in taken})
+        _check_free(proxy, {slot: address for slot, address in listen.items() if address not in taken})
         await proxy.start(listen, trusted_proxies)
 
     async def supervise() -> None:
@@ -82,7 +82,7 @@ async def move_preview(
         message = f"this backend was opened with the active Service on {listen[Slot.ACTIVE]}, not {wanted[Slot.ACTIVE]}"
         raise SpecError([Problem(LISTEN, message, "open a new backend with this rollout, and apply it there")])
     if wanted != listen:
-        _check_free({slot: address for slot, address in wanted.items() if address not in listen.values()})
+        _check_free(proxy, {slot: address for slot, address in wanted.items() if address not in listen.values()})
         await proxy.start(wanted, trusted_proxies)
         listen.clear()
         listen.update(wanted)
@@ -97,20 +97,10 @@ def _log_failure(task: asyncio.Task[None]) -> None:
         )
 
 
-def _check_free(listen: Mapping[Slot, str]) -> None:
+def _check_free(proxy: Proxy, listen: Mapping[Slot, str]) -> None:
     """Raise `PermanentBackendError` if the proxy cannot bind an address, for example because it is in use."""
     for slot, address in listen.items():
-        host, port = split_address(address) or ("", 0)
-        family = socket.AF_INET6 if ":" in host else socket.AF_INET
-        with socket.socket(family, socket.SOCK_STREAM) as probe:
-            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            try:
-                probe.bind((host, port))
-            except OSError as error:
-                raise PermanentBackendError(
-                    f"the {slot} Service cannot listen on {address}: {error.strerror}",
-                    remedy="stop the program that uses this address, or set another address in spec.local.listen",
-                ) from error
+        check_free(proxy.caddy, f"the {slot} Service cannot listen on {address}", *split_address(address) or ("", 0))
 
 
 def listen_addresses(rollout: Rollout, local_plan: LocalPlan) -> dict[Slot, str]:

@@ -178,10 +178,9 @@ def router_case(folder: Path, targets: tuple[Target, ...], *, probed: bool) -> r
 
         @asynccontextmanager
         async def cut() -> AsyncGenerator[None]:
-            admin = proxy.caddy.folder / "admin.sock"
-            admin.rename(admin.with_suffix(".away"))
-            yield
-            admin.with_suffix(".away").rename(admin)
+            with pytest.MonkeyPatch.context() as patched:
+                patched.setattr(proxy.caddy, "running", lambda: None)
+                yield
 
         ours = layer(proxy)
         on_trial = Probed(ours, f"http://{listen[Slot.ACTIVE]}/", local.MARKER_HEADER, settle_s=0) if probed else ours

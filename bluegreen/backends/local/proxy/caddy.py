@@ -4,21 +4,24 @@ from __future__ import annotations
 
 import asyncio
 import json
+import logging
 import os
-import socket
-import struct
+import sys
 from collections.abc import Mapping
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
 
-from bluegreen.backends.local.proxy import executable
+from bluegreen.backends.local.proxy import executable, memory, ownership
+from bluegreen.backends.local.proxy.memory import ProxyMemory
 from bluegreen.backends.local.proxy.sockets import listening_in_namespace, listening_sockets
 from bluegreen.backends.local.runtime import process
 from bluegreen.backends.local.runtime.process import Process, base_environment
 from bluegreen.backends.local.state import logs
 from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError
+
+log = logging.getLogger("bluegreen")
 
 START_TIMEOUT_S = 10.0
 REQUEST_TIMEOUT_S = 5.0
@@ -33,30 +36,60 @@ def binary() -> Path:
 class Caddy:
     """A Caddy process whose folder holds its configuration (`caddy.json`), its admin socket and its log.
 
-    Only the rollout's supervisor (the `bluegreen run` or `serve` process) may call `start` and `save_config`. Any
-    process of the same user may call the other methods.
+    Only the rollout's supervisor (the `bluegreen run` or `serve` process) may call `start`, `claim` and
+    `save_config`. Any process of the same user may call the other methods.
     """
 
     def __init__(self, folder: Path) -> None:
-        folder.mkdir(mode=0o700, exist_ok=True)
         self.folder = folder
-        # A Unix socket path is limited to about 100 bytes. Going through this descriptor keeps the path short.
-        self._fd = os.open(folder, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
+        self._found: Process | None = None
 
     async def close(self) -> None:
-        """Close this object's file descriptor for Caddy's folder. Caddy keeps running."""
-        os.close(self._fd)
+        """Forget the process. Caddy keeps running."""
+        self._found = None
 
     def running(self) -> Process | None:
-        """Return the process that listens on the admin socket, or None if Caddy is not running."""
-        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as client:
-            client.settimeout(0.2)
-            try:
-                client.connect(self._socket())
-                pid = struct.unpack("3i", client.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
-            except OSError:
+        """Return the Caddy process that this folder controls, or None. The folder itself may be missing or replaced."""
+        found = self._found
+        if found is None or not ownership.owns(self.folder, found):
+            found = next(ownership.find_owned(self.folder), None)
+            self._found = found
+        return found
+
+    def memory(self, running: Process | None) -> ProxyMemory | None:
+        """Return the in-memory files of a running Caddy, or None if it does not use them or they are inaccessible."""
+        if running is None:
+            return None
+        files = ProxyMemory(running.pid)
+        try:
+            if not files.home():
                 return None
-        return process.adopt(pid)
+        except OSError:
+            return None
+        # A Caddy that was configured to read the route files, as earlier versions do, has bound a new admin socket.
+        bound = f"/proc/{running.pid}/cwd/admin.sock"
+        with suppress(OSError):
+            if not os.path.samefile(bound, files.admin_socket) and ownership.listener_of(bound) == running:
+                return None
+        return files
+
+    def is_controllable(self, running: Process) -> bool:
+        """Return False for a Caddy that is shutting down, or that depends on a folder that was deleted or replaced."""
+        if self.memory(running):
+            # The kernel's list can skip a socket while other sockets open or close.
+            return bool(listening_sockets(running.pid) or listening_sockets(running.pid))
+        with suppress(OSError), ExitStack() as cleanup:
+            return ownership.listener_of(self._socket(cleanup)) == running
+        return False
+
+    def claim(self, running: Process) -> None:
+        """Record, in Caddy and in the folder, that this folder controls Caddy. A failure is only logged."""
+        try:
+            if files := self.memory(running):
+                files.set_home(os.path.realpath(self.folder))
+            self._save(ownership.RECORD, ownership.record_of(self.folder, running))
+        except OSError as error:
+            log.warning("cannot record the proxy's process in %s: %s", self.folder, error.strerror)
 
     def must_run(self) -> Process:
         """Return Caddy's process. Raises `BackendError` if Caddy is not running."""
@@ -64,27 +97,33 @@ class Caddy:
             raise BackendError(f"the proxy in {self.folder} is not running")
         return running
 
-    def listens_on(self) -> set[str]:
+    async def listens_on(self) -> set[str]:
         """Return the addresses that Caddy listens on, or an empty set if it is not running."""
-        try:
-            servers = json.loads((self.folder / "caddy.json").read_text())["apps"]["http"]["servers"]
-            return {address for server in servers.values() for address in server["listen"]} if self.running() else set()
-        except (OSError, ValueError, KeyError, TypeError, AttributeError):
+        if self.running() is None:
             return set()
+        with suppress(OSError, ValueError, KeyError, TypeError, AttributeError):
+            try:
+                config = await self.config()
+            except BackendError:
+                config = json.loads((self.folder / "caddy.json").read_text())
+            return {address for server in config["apps"]["http"]["servers"].values() for address in server["listen"]}
+        return set()
 
-    async def start(self, program: Path) -> Process:
+    async def start(self, program: Path, *, in_memory: bool = False) -> Process:
         """Start the Caddy executable `program` with `caddy.json`, and wait until that configuration is in effect.
 
-        If Caddy fails to start, raise `BackendError` with the last line of Caddy's log.
+        With `in_memory`, Caddy inherits the descriptors that the `memory` module describes. If Caddy fails to start,
+        raise `BackendError` with the last line of Caddy's log.
         """
         for stale in self.folder.glob("*.sock"):
             stale.unlink()
-        log = self.folder / "caddy.log"
-        logs.rotate(log)
+        output = self.folder / "caddy.log"
+        logs.rotate(output)
         home = str(self.folder)
         env = {**base_environment(), "HOME": home, "XDG_CONFIG_HOME": home, "XDG_DATA_HOME": home}
-        argv = [str(program), "run", "--config", "caddy.json"]
-        started = process.spawn(argv, env, folder=self.folder, log=log)
+        launcher = [sys.executable, "-I", "-S", memory.__file__] if in_memory else []
+        started = process.spawn([*launcher, str(program), *ownership.ARGUMENTS], env, folder=self.folder, log=output)
+        self._found = started
         try:
             async with asyncio.timeout(START_TIMEOUT_S):
                 while process.alive(started):
@@ -99,14 +138,20 @@ class Caddy:
             raise
         process.kill(started)
         process.exit_code(started)
-        hint = f"full log: {log}; set BLUEGREEN_CADDY to use an executable other than {program}"
-        raise BackendError(f"Caddy failed to start: {logs.last_line(log) or 'no output'} ({hint})")
+        hint = f"full log: {output}; set BLUEGREEN_CADDY to use an executable other than {program}"
+        raise BackendError(f"Caddy failed to start: {logs.last_line(output) or 'no output'} ({hint})")
 
     def save_config(self, config: Mapping[str, JSON]) -> None:
         """Atomically write the configuration file that Caddy loads at startup."""
-        new = self.folder / "caddy.json.new"
-        new.write_text(json.dumps(config))
-        new.rename(self.folder / "caddy.json")
+        self._save("caddy.json", json.dumps(config))
+
+    def _save(self, name: str, text: str) -> None:
+        with suppress(OSError):
+            if (self.folder / name).read_text(errors="replace") == text:
+                return  # this also works on a full disk
+        new = self.folder / f"{name}.new"
+        new.write_text(text)
+        new.rename(self.folder / name)
 
     async def config(self) -> JSON:
         """Return the configuration that Caddy is running with. Raises `BackendError` if the request fails."""
@@ -132,8 +177,14 @@ class Caddy:
         upstreams = await self._get_json("/reverse_proxy/upstreams") or []
         return {item["address"]: int(item["num_requests"]) for item in upstreams if not item["address"].startswith("{")}
 
-    def _socket(self) -> str:
-        return f"/proc/self/fd/{self._fd}/admin.sock"
+    def _socket(self, cleanup: ExitStack) -> str:
+        """Return a path to the admin socket that is valid until `cleanup` is closed."""
+        if files := self.memory(self.running()):
+            return files.admin_socket
+        # A Unix socket path is limited to about 100 bytes. Going through a descriptor keeps the path short.
+        folder = os.open(self.folder, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
+        cleanup.callback(os.close, folder)
+        return f"/proc/self/fd/{folder}/admin.sock"
 
     async def _get_json(self, path: str) -> Any:
         text = await self._request("GET", path)
@@ -158,7 +209,8 @@ class Caddy:
         return text
 
     async def _exchange(self, request: bytes) -> bytes:
-        reader, writer = await asyncio.open_unix_connection(self._socket())
+        with ExitStack() as cleanup:
+            reader, writer = await asyncio.open_unix_connection(self._socket(cleanup))
         try:
             writer.write(request)
             return await reader.read()

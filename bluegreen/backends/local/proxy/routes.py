@@ -1,10 +1,9 @@
-"""The proxy's two route files (active and preview), and the Caddy configuration that reads them. A file contains:
+"""The proxy's two routes (active and preview), and the Caddy configuration that reads them. A route is this text:
 
     VERSION COUNT REVISION ADDRESS ADDRESS ...
 
-VERSION is a concurrency token, like a resourceVersion. COUNT is the number of replica addresses. Caddy reads the file
-on every request. Renaming a new file over the old one therefore switches traffic without a change to Caddy's
-configuration.
+VERSION is a concurrency token, like a resourceVersion. COUNT is the number of replica addresses. Caddy reads the route
+on every request, so replacing the text switches traffic without a change to Caddy's configuration.
 """
 
 from __future__ import annotations
@@ -16,6 +15,7 @@ from typing import Final
 
 from attrs import evolve, frozen
 
+from bluegreen.backends.local.proxy import memory
 from bluegreen.core.snapshot import NOTHING, Foreign, Shown, Slot
 from bluegreen.core.spec import JSON, RevisionId
 
@@ -77,8 +77,14 @@ def read_route(text: str) -> SlotRoute | Foreign:
     return Foreign("a manually edited route file of the proxy")
 
 
-def caddy_config(listen: Mapping[Slot, str], trusted_proxies: Sequence[str] = ()) -> dict[str, JSON]:
-    """Return Caddy's configuration. It depends only on the listen addresses and the trusted proxies."""
+def caddy_config(
+    listen: Mapping[Slot, str], trusted_proxies: Sequence[str] = (), *, in_memory: bool = False
+) -> dict[str, JSON]:
+    """Return Caddy's configuration. It does not depend on the routes.
+
+    With `in_memory`, Caddy uses the descriptors that the `memory` module gave it. Otherwise it uses the files in its
+    folder. That configuration must stay equal to the one of earlier versions, or adopting their Caddy would reload it.
+    """
     trust: dict[str, JSON] = {}
     if trusted_proxies:
         trust = {"trusted_proxies": {"source": "static", "ranges": list(trusted_proxies)}, "trusted_proxies_strict": 1}
@@ -86,21 +92,37 @@ def caddy_config(listen: Mapping[Slot, str], trusted_proxies: Sequence[str] = ()
         slot.value: {
             "listen": [address],
             "automatic_https": {"disable": True},
-            "routes": _server_routes(slot),
+            "routes": [*_read_route(slot, in_memory=in_memory), *_server_routes(slot)],
             **trust,
         }
         for slot, address in listen.items()
     }
+    admin = f"fd/{memory.ADMIN_LISTENER}" if in_memory else "unix/admin.sock|0600"
     return {
-        "admin": {"listen": "unix/admin.sock|0600", "config": {"persist": False}},
+        "admin": {"listen": admin, "config": {"persist": False}},
         # Do not log failed requests: the log line would contain the URL, which may contain a secret.
         "logging": {"logs": {"default": {"level": "ERROR", "exclude": ["http.log"]}}},
         "apps": {"http": {"servers": servers}},
     }
 
 
+def _read_route(slot: Slot, *, in_memory: bool) -> list[JSON]:
+    """Return the Caddy routes that put the text of the active or preview route in the variable `route`."""
+
+    def read(variable: str, path: str) -> list[JSON]:
+        return [{"handler": "vars", variable: f"{{file.{path}}}"}]
+
+    if not in_memory:
+        return [{"handle": read("route", slot.value)}]  # the path is relative to Caddy's folder
+    selector = memory.SELECTORS[slot.value]
+    buffers = [
+        {"match": [{"vars": {"buffer": [str(buffer)]}}], "handle": read("route", f"/proc/self/fd/{selector + buffer}")}
+        for buffer in memory.BUFFERS
+    ]
+    return [{"handle": read("buffer", f"/proc/self/fd/{selector}")}, *buffers]
+
+
 def _server_routes(slot: Slot) -> list[JSON]:
-    read = {"handler": "vars", "route": f"{{file.{slot.value}}}"}  # the path is relative to Caddy's folder
     routes = [
         {
             "match": [{"vars_regexp": {"route": _route_matcher(count)}}],
@@ -110,7 +132,7 @@ def _server_routes(slot: Slot) -> list[JSON]:
         for count in range(1, REPLICAS_MAX + 1)
     ]
     unavailable = {"handler": "static_response", "status_code": 503, "body": f"{slot.value}: no replica is available\n"}
-    return [{"handle": [read]}, *routes, {"handle": [unavailable]}]
+    return [*routes, {"handle": [unavailable]}]
 
 
 def _route_matcher(count: int) -> JSON:

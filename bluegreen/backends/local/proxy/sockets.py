@@ -21,10 +21,22 @@ def listening_sockets(pid: int) -> set[str]:
     return {inode for inode in listening_in_namespace(pid) if f"socket:[{inode}]" in targets}
 
 
+def listening_ports(pid: int) -> set[int]:
+    """Return the TCP ports on which a process listens. The set is empty if it cannot be inspected."""
+    inodes = listening_sockets(pid)
+    return {port for inode, port in ports_in_namespace(pid).items() if inode in inodes}
+
+
 def listening_in_namespace(pid: int) -> set[str]:
     """Return the inode numbers of all listening TCP sockets in a process's network namespace."""
-    inodes: set[str] = set()
+    return set(ports_in_namespace(pid))
+
+
+def ports_in_namespace(pid: int) -> dict[str, int]:
+    """Return the port of each listening TCP socket in a process's network namespace, by inode number."""
+    ports: dict[str, int] = {}
     for table in ("tcp", "tcp6"):
         with suppress(OSError), open(f"/proc/{pid}/net/{table}") as lines:
-            inodes.update(fields[9] for fields in map(str.split, lines) if fields[3] == _LISTEN)
-    return inodes
+            listening = (fields for fields in map(str.split, lines) if fields[3] == _LISTEN)
+            ports.update((fields[9], int(fields[1].rpartition(":")[2], 16)) for fields in listening)
+    return ports

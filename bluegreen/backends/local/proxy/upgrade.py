@@ -59,7 +59,7 @@ class OldProxies:
     async def listens_on(self) -> set[str]:
         """Return the addresses on which the client-facing proxy of bluegreen 0.1 listens."""
         async with self._opened(FRONT) as proxies:
-            return set().union(*(caddy.listens_on() for caddy in proxies))
+            return {address for caddy in proxies for address in await caddy.listens_on()}
 
     async def in_flight(self) -> Mapping[str, int]:
         """Return the number of in-flight requests per replica address. Raises `BackendError` if a proxy is down."""

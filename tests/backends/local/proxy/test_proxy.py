@@ -9,6 +9,7 @@ from aiohttp import ClientError, ClientSession
 
 from bluegreen.backends import local
 from bluegreen.backends.local.proxy.caddy import Caddy
+from bluegreen.backends.local.proxy.memory import ProxyMemory
 from bluegreen.core.snapshot import NOTHING, Foreign, Slot
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError, SpecError
@@ -98,7 +99,7 @@ async def test_of_two_writers_with_the_same_token_one_wins(state_dir: Path, make
 
 
 @pytest.mark.parametrize("text", ["", "by hand", "{}\n"])
-async def test_a_file_edited_by_hand_shows_something_foreign_and_can_be_taken_back(
+async def test_a_route_edited_by_hand_shows_something_foreign_and_can_be_taken_back(
     state_dir: Path, make_rollout: MakeRollout, http: ClientSession, text: str
 ) -> None:
     rollout = make_rollout()
@@ -106,8 +107,8 @@ async def test_a_file_edited_by_hand_shows_something_foreign_and_can_be_taken_ba
         state = await start(backend, rollout)
         await point(backend, state.id)
         before = (await backend.routers[0].observe()).version
-        file = proxy_of(state_dir).folder / "active"
-        file.write_text(text or file.read_text() + " 127.0.0.1:1")
+        memory = ProxyMemory(proxy_of(state_dir).must_run().pid)
+        memory.set_route("active", text or memory.route("active") + " 127.0.0.1:1")
         with pytest.raises(Conflict):
             await backend.routers[0].point(Slot.ACTIVE, state.id, if_version=before)
         seen = await backend.routers[0].observe()
