@@ -283,7 +283,7 @@ def _open_state(location: Place, rollout: Rollout, cleanup: ExitStack) -> tuple[
     cleanup.callback(workloads.close)
     records = LocalRecords(location, rollout.gates)
     cleanup.callback(records.close)
-    return workloads, records, Proxy(location.folder, store.pools)
+    return workloads, records, Proxy(location.folder, store.pools, store.revisions_by_address)
 
 
 def _make_router(rollout: Rollout, store: StateStore, proxy: Proxy, *, drives: bool) -> LocalRouter:
