@@ -20,3 +20,7 @@ class Launcher:
     async def launch(self, revision: RevisionRow, pod: LocalPod, replica: ReplicaRow) -> Launch:
         """Return how to start the replica. Raises `BackendError` if something that it needs is missing."""
         return launch(pod, revision.id, port=replica.port, marker=replica.marker, folder=revision.folder)
+
+    def is_declared(self, revision: RevisionRow) -> bool:
+        """Return False for a revision that an earlier version of bluegreen stored. It starts as it did then."""
+        return True
