@@ -9,13 +9,15 @@ from contextlib import ExitStack, suppress
 
 from bluegreen.backends.local.gateways import GatewayWatch
 from bluegreen.backends.local.proxy.proxy import Proxy
+from bluegreen.backends.local.replicas.health import HealthChecks
 from bluegreen.backends.local.replicas.launcher import Launcher
 from bluegreen.backends.local.replicas.markers import new_marker
 from bluegreen.backends.local.replicas.replica_ports import reserve_port
 from bluegreen.backends.local.runtime import process
-from bluegreen.backends.local.runtime.pod import LocalPod, Probe, TcpSocket
-from bluegreen.backends.local.runtime.probe import ReadinessCounter, perform
+from bluegreen.backends.local.runtime.pod import LocalPod
+from bluegreen.backends.local.runtime.probe import perform
 from bluegreen.backends.local.runtime.process import Launch, Process
+from bluegreen.backends.local.runtime.replica_processes import ReplicaProcesses
 from bluegreen.backends.local.state import logs
 from bluegreen.backends.local.state.store import ReplicaRow, RevisionRow, age_s, now_s
 from bluegreen.errors import BackendError
@@ -23,15 +25,10 @@ from bluegreen.errors import BackendError
 log = logging.getLogger("bluegreen")
 
 CHECK_S = 0.1
-STARTUP_PROBE_PERIOD_S = 0.2
-"""Seconds between failed probes of a replica that has never been ready. Kubernetes would wait a full probe period."""
 FIRST_BACKOFF_S = 1.0
 MAX_BACKOFF_S = 300.0
 BACKOFF_RESET_AFTER_S = 600.0
 """A replica's crash count is reset if it ran for this many seconds before crashing."""
-
-DEFAULT_PROBE = Probe(TcpSocket(), period_s=10)
-"""The probe for a replica that declares none. The replica is ready once its port accepts a connection."""
 
 
 def backoff_s(crashes: int) -> float:
@@ -79,12 +76,13 @@ class ReplicaSupervisor:
         with ExitStack() as port:
             while (row := self._row()) is not None:
                 running = await self._find(row)
+                row = self._row() or row  # `_find` may have stored the pid
                 if row.leaving:
                     await self.stop(row, drain=True)
                 elif running is not None:
                     return await self._watch(row, running)
                 elif row.process is not None:
-                    return await self._record_crash(row, _describe_exit(process.exit_code(row.process)))
+                    return await self._record_exit(row, row.process)
                 elif row.of_this_boot and row.next_start > now_s():
                     return await self._sleep_until(row.next_start)
                 else:
@@ -97,22 +95,31 @@ class ReplicaSupervisor:
         SIGKILL.
         """
         running = await self._find(row)
-        if running is not None:
-            loop = asyncio.get_running_loop()
-            if drain:
-                await self._wait_until_drained(row)
-            deadline = loop.time() + self._pod.grace_s
-            if self._pod.pre_stop is not None and process.alive(running):
-                failure = await perform(self._pod.pre_stop, await self._launch(row), row.port, self._pod.grace_s)
-                if failure:
-                    log.warning("preStop hook of replica %s-%s failed: %s", row.revision, row.number, failure)
-            await process.stop(running, max(deadline - loop.time(), 2.0 if self._pod.grace_s else 0.0))
+        if running is not None and drain:
+            await self._wait_until_drained(row)
+        await self._terminate(row, running, self._pod.grace_s)
         self._store.remove(row)
 
     # Private.
 
     async def _launch(self, row: ReplicaRow) -> Launch:
         return await self._launcher.launch(self._revision, self._pod, row)
+
+    def _processes(self, row: ReplicaRow, main: Process | None = None) -> ReplicaProcesses:
+        return ReplicaProcesses(main or row.process, row.marker, self._log)
+
+    async def _terminate(self, row: ReplicaRow, running: Process | None, grace_s: float) -> None:
+        """Run preStop, and stop the replica's processes. Some may remain even if the main process is not `running`."""
+        deadline = now_s() + grace_s
+        if self._pod.pre_stop is not None and running is not None and process.alive(running):
+            try:
+                failure = await perform(self._pod.pre_stop, await self._launch(row), row.port, grace_s)
+            except BackendError as error:
+                failure = str(error)
+            if failure:
+                log.warning("preStop hook of replica %s-%s failed: %s", row.revision, row.number, failure)
+        if running is not None or row.process is not None:
+            await self._processes(row, running).stop(max(deadline - now_s(), 2.0 if grace_s else 0.0))
 
     async def _find(self, row: ReplicaRow) -> Process | None:
         """Return the replica's running process, or None.
@@ -128,6 +135,7 @@ class ReplicaSupervisor:
         if running is not None:
             self._store.update(row, pid=running.pid, started=running.started)
         else:
+            await self._processes(row).kill()
             self._store.update(row, marker="")
         return running
 
@@ -164,12 +172,15 @@ class ReplicaSupervisor:
         self._store.update(marked, pid=started.pid, started=started.started)
 
     async def _watch(self, row: ReplicaRow, running: Process) -> None:
-        """Probe the replica until it exits or is marked for removal."""
-        prober = asyncio.create_task(self._probe(row), name=f"probe {row.revision}-{row.number}")
+        """Probe the replica until it exits, fails its startup or liveness probe, or is marked for removal."""
+        pod = self._pod if self._launcher.is_declared(self._revision) else self._pod.with_legacy_probes()
+        checks = HealthChecks(self._store, self._proxy, pod, row, lambda: self._launch(row))
+        prober = asyncio.create_task(checks.run(), name=f"probe {row.revision}-{row.number}")
         exited = asyncio.create_task(process.exited(running))
-        exited.add_done_callback(lambda _: self._changed.set())
+        for task in (prober, exited):
+            task.add_done_callback(lambda _: self._changed.set())
         try:
-            while not exited.done():
+            while not (exited.done() or prober.done()):
                 self._changed.clear()
                 current = self._row()
                 if current is None or current.leaving:
@@ -179,18 +190,30 @@ class ReplicaSupervisor:
             prober.cancel()
             exited.cancel()
             await asyncio.wait([prober, exited])
-            if not prober.cancelled() and prober.exception():
-                log.error("probing replica %s-%s failed", row.revision, row.number, exc_info=prober.exception())
-        await self._record_crash(row, _describe_exit(process.exit_code(running)))
+        if not process.alive(running):
+            await self._record_exit(row, running)
+            return
+        failed = prober.result()
+        self._store.update(row, ready_since=None, reason=f"{failed.cause}, and is being stopped")
+        await self._proxy.refresh()
+        await self._terminate(row, running, failed.probe.grace_s or self._pod.grace_s)
+        await self._record_crash(row, failed.cause)
+
+    async def _record_exit(self, row: ReplicaRow, main: Process) -> None:
+        """Kill the processes that remain after the main process has exited, and record the crash."""
+        await self._proxy.refresh()
+        remaining = await self._processes(row, main).kill()
+        code = process.exit_code(main)
+        if not row.of_this_boot:  # the machine was rebooted, so this does not count as a crash
+            self._store.update(row, pid=0, started="", marker="", ready_since=None, crashes=0, reason="")
+            return
+        cause = _describe_exit(code)
+        if remaining and (code == 0 or (code is None and row.ready_since is None)):
+            cause += " (its background processes were killed: the program must stay in the foreground)"
+        await self._record_crash(row, cause)
 
     async def _record_crash(self, row: ReplicaRow, cause: str) -> None:
-        """Kill the crashed replica's remaining processes, record the cause, and schedule a restart."""
-        await self._proxy.refresh()
-        if row.process is not None:
-            await asyncio.to_thread(process.kill, row.process)
-            if not row.of_this_boot:  # the machine was rebooted, so this does not count as a crash
-                self._store.update(row, pid=0, started="", marker="", ready_since=None, crashes=0, reason="")
-                return
+        """Record why the replica is not running, and schedule a restart."""
         before = (self._row() or row).crashes  # a retry may have reset the count in the meantime
         crashes = 1 if age_s(row.started_at) > BACKOFF_RESET_AFTER_S else before + 1
         reason = cause + (f", {crashes} times in a row" if crashes > 1 else "")
@@ -224,35 +247,6 @@ class ReplicaSupervisor:
             with suppress(TimeoutError):
                 async with asyncio.timeout(moment - now_s()):
                     await self._changed.wait()
-
-    async def _probe(self, row: ReplicaRow) -> None:
-        probe = self._pod.readiness or DEFAULT_PROBE
-        start = await self._launch(row)
-        count = ReadinessCounter(probe, ready=row.ready_since is not None)
-        was_ready = count.ready
-        if not was_ready:
-            await asyncio.sleep(max(probe.initial_delay_s - age_s(row.started_at), 0.0))
-        while True:
-            failure = await perform(probe.action, start, row.port, probe.timeout_s)
-            before = count.ready
-            if count.add(not failure):
-                was_ready = True
-                if not before:
-                    self._store.mark_ready(row.revision)
-                    self._store.update(row, ready_since=now_s(), reason="")
-                    await self._proxy.refresh()
-            elif before or failure:
-                self._store.update(row, ready_since=None, reason=self._not_ready_reason(row, failure))
-                if before:
-                    await self._proxy.refresh()
-            await asyncio.sleep(
-                min(probe.period_s, STARTUP_PROBE_PERIOD_S) if failure and not was_ready else probe.period_s
-            )
-
-    def _not_ready_reason(self, row: ReplicaRow, failure: str) -> str:
-        hint = "" if self._pod.readiness else "; the program must listen on the port in its PORT environment variable"
-        crashed = f" (it crashed {row.crashes} {'time' if row.crashes == 1 else 'times'})" if row.crashes else ""
-        return f"is not ready: {failure}{crashed}{hint}"
 
     async def _wait_until_drained(self, row: ReplicaRow) -> None:
         """Wait until the replica is out of the routes of the proxy and of all gateways, and has no in-flight requests.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TypeAlias
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from bluegreen.backends.local.runtime.pod_support import (
     CONTAINER_FIELDS,
@@ -16,6 +16,7 @@ from bluegreen.backends.local.runtime.pod_support import (
     Findings,
 )
 from bluegreen.core.spec import JSON
+from bluegreen.errors import Problem
 
 POD: FieldPath = ("spec", "template", "spec")
 
@@ -27,6 +28,7 @@ class HttpGet:
     path: str = "/"
     scheme: str = "HTTP"
     headers: tuple[tuple[str, str], ...] = ()
+    follow_redirects: bool = True
 
 
 @frozen
@@ -53,7 +55,7 @@ Action: TypeAlias = HttpGet | TcpSocket | Exec | Sleep
 
 @frozen
 class Probe:
-    """A readiness probe, with Kubernetes' defaults."""
+    """A probe, with Kubernetes' defaults. `grace_s` replaces the pod's grace period if the probe stops the replica."""
 
     action: Action
     initial_delay_s: float = 0
@@ -61,6 +63,7 @@ class Probe:
     timeout_s: float = 1
     successes: int = 1
     failures: int = 3
+    grace_s: float | None = None
 
 
 @frozen
@@ -74,6 +77,18 @@ class LocalPod:
     readiness: Probe | None = None
     pre_stop: Action | None = None
     grace_s: float = 30
+    startup: Probe | None = None
+    liveness: Probe | None = None
+
+    def with_legacy_probes(self) -> LocalPod:
+        """Return the pod as earlier versions probed it: for readiness only, and without following redirects.
+
+        An upgrade of bluegreen must not take the replicas of an existing revision out of service.
+        """
+        readiness = self.readiness
+        if readiness is not None and isinstance(readiness.action, HttpGet):
+            readiness = evolve(readiness, action=evolve(readiness.action, follow_redirects=False))
+        return evolve(self, readiness=readiness, startup=None, liveness=None)
 
 
 def read_pod(
@@ -99,12 +114,15 @@ def read_pod(
         findings.refuse((*POD, "containers"), message, USE_A_CLUSTER)
         return None, findings
     reader = _ContainerReader(findings, containers[0], port)
+    startup, liveness = reader.startup_and_liveness()
     pod = LocalPod(
         command=reader.command(command),
         env=reader.env(),
         working_dir=reader.text(containers[0], "workingDir", reader.path),
         image=reader.text(containers[0], "image", reader.path),
         readiness=reader.readiness(),
+        startup=startup,
+        liveness=liveness,
         pre_stop=reader.pre_stop(),
         grace_s=reader.number(spec, "terminationGracePeriodSeconds", POD, 30),
     )
@@ -151,9 +169,40 @@ class _ContainerReader:
 
     def readiness(self) -> Probe | None:
         value = self.container.get("readinessProbe")
-        if value is None:
+        return None if value is None else self.probe(value, (*self.path, "readinessProbe"))
+
+    def startup_and_liveness(self) -> tuple[Probe | None, Probe | None]:
+        startup = self.optional_probe("startupProbe")
+        liveness = self.optional_probe("livenessProbe")
+        if liveness is not None and startup is None and self.container.get("startupProbe"):
+            message = (
+                "ignored by the local backend: without the startupProbe, it could restart a replica that is starting"
+            )
+            self.findings.warnings.append(Problem((*self.path, "livenessProbe"), message))
+            return None, None
+        return startup, liveness
+
+    def optional_probe(self, name: str) -> Probe | None:
+        """Parse a startup or liveness probe. One that cannot run here is ignored with a warning, and is no error."""
+        value = self.container.get(name)
+        if not value:
             return None
-        path: FieldPath = (*self.path, "readinessProbe")
+        path: FieldPath = (*self.path, name)
+        known = len(self.findings.problems)
+        if isinstance(value, Mapping):
+            value = {key: item for key, item in value.items() if item not in (0, None)}  # these select the default
+        probe = self.probe(value, path)
+        if probe is not None and "terminationGracePeriodSeconds" in value:
+            probe = evolve(probe, grace_s=self.number(value, "terminationGracePeriodSeconds", path, 0))
+        problems = self.findings.problems[known:]
+        if not problems:
+            return probe
+        del self.findings.problems[known:]
+        first = problems[0]
+        self.findings.warnings.append(Problem(first.path, f"{first.message}; this {name} is ignored", first.remedy))
+        return None
+
+    def probe(self, value: JSON, path: FieldPath) -> Probe | None:
         numbers = {"initialDelaySeconds": 0.0, "periodSeconds": 10.0, "timeoutSeconds": 1.0}
         numbers |= {"successThreshold": 1.0, "failureThreshold": 3.0}
         others = {*numbers, "terminationGracePeriodSeconds"}

@@ -38,7 +38,7 @@ _POD_IGNORED = {
 }
 _CONTAINER_SUPPORTED = {
     *("args", "command", "env", "image", "imagePullPolicy", "lifecycle", "name", "ports", "readinessProbe"),
-    *("terminationMessagePath", "terminationMessagePolicy", "workingDir"),
+    *("livenessProbe", "startupProbe", "terminationMessagePath", "terminationMessagePolicy", "workingDir"),
 }
 _CONTAINER_REFUSED = {
     "envFrom": "there are no ConfigMaps or Secrets outside a cluster; list the variables under env",
@@ -46,12 +46,8 @@ _CONTAINER_REFUSED = {
     "volumeDevices": _ONE_PROCESS,
 }
 _CONTAINER_IGNORED = {
-    *("livenessProbe", "resizePolicy", "resources", "restartPolicy", "securityContext", "startupProbe"),
+    *("resizePolicy", "resources", "restartPolicy", "securityContext"),
     *("stdin", "stdinOnce", "tty"),
-}
-_PROBE_WARNINGS = {
-    "livenessProbe": "ignored by the local backend: a replica is restarted if it exits, but not if it hangs",
-    "startupProbe": "ignored by the local backend: only the readiness probe decides when a replica gets traffic",
 }
 
 
@@ -95,7 +91,7 @@ class Findings:
             if name in known.refused:
                 self.refuse((*path, name), f"not supported by the local backend: {known.refused[name]}", USE_A_CLUSTER)
             elif name in known.ignored:
-                self.warnings.append(Problem((*path, name), _PROBE_WARNINGS.get(name, CLUSTER_ONLY)))
+                self.warnings.append(Problem((*path, name), CLUSTER_ONLY))
             else:
                 similar = get_close_matches(name, {*known.supported, *known.refused, *known.ignored}, 1)
                 self.refuse((*path, name), "unknown field", f"did you mean {similar[0]}?" if similar else USE_A_CLUSTER)

@@ -1,20 +1,25 @@
-"""Runs the readiness probe or the preStop hook of one replica."""
+"""Runs a probe or the preStop hook of one replica."""
 
 from __future__ import annotations
 
 import asyncio
+import errno
 import os
 import signal
 from collections.abc import Mapping
 from contextlib import suppress
+from ssl import SSLError
 
 from attrs import define
 
+from bluegreen.backends.local.runtime.http_probe import ProbeFailed, get
 from bluegreen.backends.local.runtime.pod import Action, Exec, HttpGet, Probe, Sleep, TcpSocket
 from bluegreen.backends.local.runtime.process import Launch, expand_all
+from bluegreen.io.connect_errors import connect_failure
 from bluegreen.io.processes import as_bytes, environment_bytes
 
 HOST = "127.0.0.1"
+_OWN_ERRORS = (errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOBUFS, errno.EAGAIN, errno.EADDRNOTAVAIL)
 
 
 async def perform(action: Action, launch: Launch, port: int, timeout_s: float) -> str:
@@ -33,8 +38,20 @@ async def perform(action: Action, launch: Launch, port: int, timeout_s: float) -
                     return ""
     except TimeoutError:
         return f"{_describe(action, port)}: timed out after {timeout_s:g} s"
+    except (ProbeFailed, SSLError) as error:
+        return f"{_describe(action, port)}: {error}"
     except OSError as error:
-        return f"{_describe(action, port)}: {error.strerror or error}"
+        return f"{_describe(action, port)}: {connect_failure(error)}"
+
+
+def is_refused(failure: str) -> bool:
+    """Return True if a result of `perform` says that nothing listens on the replica's port."""
+    return failure.endswith(os.strerror(errno.ECONNREFUSED))
+
+
+def is_inconclusive(failure: str) -> bool:
+    """Return True if a result of `perform` says that this process lacked the resources to run the probe."""
+    return bool(failure) and failure.endswith(tuple(map(os.strerror, _OWN_ERRORS)))
 
 
 @define
@@ -74,21 +91,13 @@ def _url(action: HttpGet, port: int) -> str:
 
 
 async def _get(action: HttpGet, port: int) -> str:
-    from aiohttp import ClientConnectionError, ClientError, ClientSession, TCPConnector
-
-    try:
-        # Like Kubernetes, do not verify the replica's certificate.
-        async with ClientSession(connector=TCPConnector(force_close=True, ssl=False)) as session:
-            headers = {"User-Agent": "bluegreen-probe", **dict(action.headers)}
-            async with session.get(_url(action, port), headers=headers, allow_redirects=False) as response:
-                if 200 <= response.status < 400:
-                    return ""
-                return f"{_describe(action, port)}: returned HTTP {response.status}"
-    except ClientConnectionError as error:
-        reason = getattr(error, "strerror", None) or "connection refused or broken"
-        return f"{_describe(action, port)}: {reason}"
-    except ClientError as error:
-        return f"{_describe(action, port)}: {type(error).__name__}"
+    url = _url(action, port)
+    status, last_url = await get(url, action.headers, follow_redirects=action.follow_redirects)
+    if 200 <= status < 400:
+        return ""
+    # The query is left out, because it may hold a token.
+    redirected = "" if last_url == url else f"redirected to {last_url.partition('?')[0][:200]}, which "
+    return f"{_describe(action, port)}: {redirected}returned HTTP {status}"
 
 
 async def _connect(port: int) -> str:
