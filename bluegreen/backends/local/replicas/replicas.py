@@ -87,6 +87,9 @@ class Supervisor:
                 if replica is None or self._store.replica(revision, number) is None:
                     return
                 await replica.run()
+            except BluegreenError as error:
+                log.error("cannot supervise replica %s-%s: %s", revision, number, error)
+                await asyncio.sleep(1.0)
             except Exception:
                 log.exception("unexpected error while supervising replica %s-%s; retrying", revision, number)
                 await asyncio.sleep(1.0)
