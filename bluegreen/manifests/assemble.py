@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Container, Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from unicodedata import normalize
 
 from attrs import field, frozen
@@ -37,6 +37,12 @@ _KINDS: Mapping[str, tuple[str, ...]] = {
     "Service": ("v1",),
     "AnalysisTemplate": (_ARGO,),
     "ClusterAnalysisTemplate": (_ARGO,),
+}
+_REFERENCES = {
+    "secretKeyRef": "Secret",
+    "secretRef": "Secret",
+    "configMapKeyRef": "ConfigMap",
+    "configMapRef": "ConfigMap",
 }
 _ANALYSIS_KINDS: Mapping[str, tuple[str, ...]] = {
     "RolloutPolicy": (_OWN,),
@@ -79,7 +85,8 @@ def assemble(
 
     Canary Rollouts are skipped, unless there is no other Rollout or `selected` names one of them.
     """
-    declared = _read(name, without_canaries(_parse(sources, problems), selected, problems), problems, _KINDS)
+    parsed = without_canaries(_parse(sources, problems), selected, problems)
+    declared = _read(name, parsed, problems, _KINDS, uses_inputs="Service" not in elsewhere)
     if not declared.rollouts and not problems.failed and not (declared.objects and "Rollout" in elsewhere):
         problems.whole_file(name, "no Rollout found", f"a Rollout begins with apiVersion: {_ARGO} and kind: Rollout")
     if not several:
@@ -143,9 +150,18 @@ def _parse(sources: Iterable[Source], problems: ProblemList) -> list[ParsedObjec
 
 
 def _read(
-    name: str, objects: Iterable[ParsedObject], problems: ProblemList, kinds: Mapping[str, tuple[str, ...]]
+    name: str,
+    objects: Iterable[ParsedObject],
+    problems: ProblemList,
+    kinds: Mapping[str, tuple[str, ...]],
+    *,
+    uses_inputs: bool = False,
 ) -> DeclaredObjects:
-    """Convert the parsed objects. Objects of the given kinds are validated; the others are only kept."""
+    """Convert the parsed objects. Objects of the given kinds are validated; the others are only kept.
+
+    `uses_inputs` is True outside a cluster, where the Secrets and ConfigMaps that a rollout refers to come from these
+    objects.
+    """
     declared = DeclaredObjects()
     others = Counter[str]()
     spent = set[Source]()
@@ -165,9 +181,30 @@ def _read(
             message = f"skipped: this {obj.kind} exceeds a limit or has too many errors, so no lint rule inspects it"
             problems.note_at(obj.source, (), first_key(obj.root), message)
         others[obj.kind] += not obj.known and obj.kind not in LINTED
+    if uses_inputs:
+        others.subtract(_referenced_kinds([at.value for at in declared.objects]))
     if skipped := ", ".join(f"{kind} ({count})" if count > 1 else kind for kind, count in others.items() if count):
         problems.note(name, f"skipped, not part of a rollout: {skipped}")
     return declared
+
+
+def _referenced_kinds(objects: Sequence[JSON]) -> Iterator[str]:
+    """Yield the kind of each Secret and ConfigMap that one of the objects of a rollout refers to."""
+    referenced = set[tuple[str, str]]()
+    has_inputs = any(obj.get("kind") in _REFERENCES.values() for obj in objects)
+    waiting = [obj for obj in objects if has_inputs and obj.get("kind") in _KINDS]
+    while waiting:
+        value = waiting.pop()
+        if isinstance(value, Mapping):
+            named = (key for key in _REFERENCES if isinstance(value.get(key), Mapping))
+            referenced.update((_REFERENCES[key], str(value[key].get("name"))) for key in named)
+            waiting += value.values()
+        elif isinstance(value, list):
+            waiting += value
+    for obj in objects:
+        metadata = obj.get("metadata")
+        if isinstance(metadata, Mapping) and (obj.get("kind"), str(metadata.get("name"))) in referenced:
+            yield obj["kind"]
 
 
 def _documents(source: Source, problems: ProblemList) -> Iterable[Node]:

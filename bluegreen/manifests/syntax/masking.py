@@ -7,7 +7,8 @@ positions. In case of doubt, too much is masked.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from itertools import pairwise
 
 # An unquoted secret continues after a comma or bracket, unless a space, punctuation or the next field follows.
 _VALUE = r"""(?P<secret> "(?:[^"\\]|\\.)*"? | '[^']*'?
@@ -31,6 +32,9 @@ _NO_SCHEME = re.compile(
 )
 _NO_COLON = re.compile(r"""(?x) (?: ^ [\s-]*+ | [{,] \s*+ ) value \s++ (?! : )""" + _VALUE)
 
+_SECRET_KIND = re.compile(r"""kind: \s*+ ["']? Secret ["']? \s*+ (?: \# | $ )""", re.VERBOSE)
+_AFTER_FIELD_NAME = re.compile(r"^\s*+(?:[\w.-]++:(?:\s++|$))?+(?P<secret>.*)")
+
 _IN_MESSAGES = (_FIELD, _URL_USER, _SLASH_IN_PASSWORD)
 _IN_LINES = (*_IN_MESSAGES, _NO_SCHEME, _NO_COLON)
 
@@ -38,6 +42,18 @@ _IN_LINES = (*_IN_MESSAGES, _NO_SCHEME, _NO_COLON)
 def masked_line(line: str) -> str:
     """Return a line of a manifest with its secrets masked."""
     return _masked(line, _IN_LINES)
+
+
+def secret_lines(lines: Sequence[str]) -> set[int]:
+    """Return the indexes of the lines of each YAML document that declares a Secret. Any of them may hold a value."""
+    starts = [0, *(index for index, line in enumerate(lines) if line.startswith("---")), len(lines)]
+    documents = (range(start, end) for start, end in pairwise(starts))
+    return {index for part in documents if any(_SECRET_KIND.match(lines[at]) for at in part) for index in part}
+
+
+def masked_secret_line(line: str) -> str:
+    """Return a line of a Secret with everything but its leading field name masked."""
+    return _masked(line, (_AFTER_FIELD_NAME,))
 
 
 def masked_message(message: str) -> str:

@@ -9,7 +9,7 @@ from attrs import field, frozen
 
 from bluegreen.errors import Problem, SpecError
 from bluegreen.manifests.syntax.allowances import Allowances
-from bluegreen.manifests.syntax.masking import masked_line, masked_message
+from bluegreen.manifests.syntax.masking import masked_line, masked_message, masked_secret_line, secret_lines
 from bluegreen.manifests.syntax.source import Mark, Source
 
 Path = tuple[str | int, ...]
@@ -85,6 +85,7 @@ class ProblemList:
         self._notes: list[ManifestProblem] = []
         self._files: dict[str, int] = {}
         self._lines: dict[tuple[str, int], str] = {}
+        self._secret_lines: dict[str, set[int]] = {}
         self._seen: set[object] = set()
         self._more = False
         self._searches = 0
@@ -179,8 +180,11 @@ class ProblemList:
     def _masked_line(self, source: Source, line: int) -> str:
         if line >= len(source.lines):
             return ""
+        if source.name not in self._secret_lines:
+            self._secret_lines[source.name] = secret_lines(source.lines)
         if (source.name, line) not in self._lines:
-            self._lines[source.name, line] = _CONTROL.sub("\ufffd", masked_line(source.lines[line]))
+            mask = masked_secret_line if line in self._secret_lines[source.name] else masked_line
+            self._lines[source.name, line] = _CONTROL.sub("\ufffd", mask(source.lines[line]))
         return self._lines[source.name, line]
 
     def errors(self) -> tuple[ManifestProblem, ...]:

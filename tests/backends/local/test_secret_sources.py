@@ -6,11 +6,12 @@ import traceback
 import pytest
 from attrs import evolve
 
+from bluegreen import load
 from bluegreen.backends import local
 from bluegreen.backends.local.declare.declarer import check_first_declaration
 from bluegreen.backends.local.declare.sources import SecretSources
 from bluegreen.backends.local.state.declarations import SecretCopies
-from bluegreen.errors import PermanentBackendError
+from bluegreen.errors import PermanentBackendError, SpecError
 
 TEXT = """# The shop's settings
 PLAIN=pa$$word
@@ -105,3 +106,14 @@ def test_the_fingerprint_of_a_secret_differs_between_state_directories(tmp_path)
 def test_a_source_that_cannot_work_on_one_machine_is_an_error(make_rollout, value_from, message):
     [problem] = local.check(make_rollout(container={"env": [{"name": "A", "valueFrom": value_from}]}))[0]
     assert message in problem.message
+
+
+@pytest.mark.parametrize(
+    "line", [f"DSN: {VALUE}: 1", f"DSN: *{VALUE}", f'DSN: "{VALUE}\\q"', f"A: 1\n  {VALUE}\n  B: 2"]
+)
+def test_a_syntax_error_in_a_secret_does_not_quote_its_value(tmp_path, line):
+    (tmp_path / "shop.yaml").write_text(f"apiVersion: v1\nkind: Secret\nstringData:\n  {line}\n")
+    with pytest.raises(SpecError) as raised:
+        load(tmp_path / "shop.yaml")
+    assert "shop.yaml:" in str(raised.value)
+    assert "hunter2" not in str(raised.value) + "".join(problem.text for problem in raised.value.problems)

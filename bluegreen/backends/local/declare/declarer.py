@@ -71,7 +71,8 @@ class Declarer:
             self.sources.copies.write_applied(await collect_applied(evolve(self.sources, rollout=rollout)))
         elif revision != before:
             await self._warn_of_changed_secrets(pod, revision)
-        for unused in self.store.declarations().keys() - {revision, before, *(r.id for r in self.store.revisions())}:
+        used = {revision, before, *(stored.id for stored in self.store.revisions())}
+        for unused in {*self.store.declarations(), *self.sources.copies.revisions()} - used:
             self.forget(unused)
         return rollout
 
@@ -208,7 +209,7 @@ def _warn_of_fixed_settings(rollout: Rollout, pod: LocalPod, row: RevisionRow, f
 
 def _arguments(pod: LocalPod) -> list[str]:
     """Return the arguments of every command that runs in a replica's environment."""
-    actions = [probe.action for probe in (pod.readiness,) if probe]
+    actions = [probe.action for probe in (pod.readiness, pod.startup, pod.liveness) if probe]
     commands = [action.command for action in (*actions, pod.pre_stop) if isinstance(action, Exec)]
     return [argument for command in (pod.command, *commands) for argument in command]
 

@@ -96,6 +96,10 @@ class SecretCopies:
         """Delete the revision's copy, if it has one."""
         self.path(revision).unlink(missing_ok=True)
 
+    def revisions(self) -> set[RevisionId]:
+        """Return the revisions that have a copy."""
+        return {RevisionId(path.stem) for path in self._folder.glob("*.json") if path.stem != _APPLIED}
+
     def applied(self) -> AppliedSecrets:
         """Return what the last applied rollout left. Raises `BackendError` if it cannot be read."""
         data = self._read(_APPLIED)
