@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import AbstractAsyncContextManager, suppress
 from datetime import datetime
@@ -118,8 +119,7 @@ class ReleaseJob:
         if declaration.rollout != declaration.before.rollout:  # otherwise an earlier try may have saved it
             self._join(declaration.before, revision)
         before = self.before or stored
-        texts = {dump_rollout(without_hold(version)) for version in (before.rollout, declaration.rollout) if version}
-        self.changed = len(texts) > 1
+        self.changed = before.rollout is not None and _as_stored(before.rollout) != _as_stored(declaration.rollout)
         phase = before.record.phase if before.record and is_rolling_back(revision, before.record) else None
         if isinstance(phase, Degraded) and phase.why.endswith(tuple(STOP_TEXTS.values())):
             self.retried = "its last attempt was only interrupted"
@@ -341,6 +341,11 @@ class ReleaseJob:
     @property
     def _by(self) -> str:
         return self.options.by or "release"
+
+
+def _as_stored(rollout: Rollout) -> object:
+    """Return the stored form of a rollout as values, not as text, in which a manifest's 30 would differ from 30.0."""
+    return json.loads(dump_rollout(without_hold(rollout)))
 
 
 async def until_stopped(wait: Wait, stop: StopSignal, grace_s: float, on_stop: Callable[[], None]) -> Ending:

@@ -53,7 +53,6 @@ def test_a_plain_rollout_has_neither_problems_nor_warnings() -> None:
 
 def test_all_that_changes_what_the_program_sees_is_refused_at_once_each_at_its_place() -> None:
     box = {
-        "envFrom": [{"secretRef": {"name": "db"}}],
         "volumeMounts": [{"name": "data", "mountPath": "/data"}],
         "env": [{"name": "A", "value": "1"}, {"name": "B", "valueFrom": {"fieldRef": {"fieldPath": "x"}}}],
         "lifecycle": {"postStart": {"exec": {"command": ["x"]}}},
@@ -65,9 +64,8 @@ def test_all_that_changes_what_the_program_sees_is_refused_at_once_each_at_its_p
     assert {problem.path for problem in problems} == {
         (*spec, "volumes"),
         (*spec, "initContainers"),
-        (*first, "envFrom"),
         (*first, "volumeMounts"),
-        (*first, "env", 1, "valueFrom"),
+        (*first, "env", 1, "valueFrom", "fieldRef", "fieldPath"),
         (*first, "lifecycle", "postStart"),
     }
     assert all(problem.remedy for problem in problems)

@@ -6,12 +6,13 @@ import traceback
 import pytest
 from attrs import evolve
 
-from bluegreen import load
+from bluegreen import Engine, Healthy, load
 from bluegreen.backends import local
 from bluegreen.backends.local.declare.declarer import check_first_declaration
 from bluegreen.backends.local.declare.sources import SecretSources
 from bluegreen.backends.local.state.declarations import SecretCopies
 from bluegreen.errors import PermanentBackendError, SpecError
+from tests.backends.local.support import active_url
 
 TEXT = """# The shop's settings
 PLAIN=pa$$word
@@ -117,3 +118,25 @@ def test_a_syntax_error_in_a_secret_does_not_quote_its_value(tmp_path, line):
         load(tmp_path / "shop.yaml")
     assert "shop.yaml:" in str(raised.value)
     assert "hunter2" not in str(raised.value) + "".join(problem.text for problem in raised.value.problems)
+
+
+@pytest.mark.real
+@pytest.mark.search
+async def test_a_program_can_supply_its_own_source_of_secrets(state_dir, make_rollout, http):
+    class Vault:
+        async def read(self, name, key):
+            return f"{name}:{key}"
+
+    rollout = make_rollout(
+        container={"env": [{"name": "PASSWORD", "valueFrom": {"secretKeyRef": {"name": "shop", "key": "PASSWORD"}}}]}
+    )
+    async with (
+        local.connect(rollout, state_dir=state_dir, secrets=Vault()) as backend,
+        Engine(rollout, backend) as engine,
+    ):
+        await engine.apply(rollout)
+        await engine.wait_for(Healthy, timeout_s=60)
+        async with http.get(active_url(rollout, "/env")) as reply:
+            assert (await reply.json(content_type=None))["PASSWORD"] == "shop:PASSWORD"
+        with pytest.raises(PermanentBackendError, match="envFrom needs all keys"):
+            await engine.apply(make_rollout(container={"envFrom": [{"secretRef": {"name": "shop"}}]}))

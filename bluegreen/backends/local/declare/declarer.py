@@ -93,7 +93,9 @@ class Declarer:
             try:
                 settings = evolve(_current_settings(rollout, pod), external=inputs.external)
             except SpecError as error:
-                raise PermanentBackendError(f"revision {revision} cannot start: {error}") from error
+                raise PermanentBackendError(
+                    f"revision {revision} cannot start: {error}", remedy="apply it again"
+                ) from error
         if settings is not None:
             path = {name: value for name, value in base_environment().items() if name == "PATH"}
             settings = evolve(settings, environment={**path, **settings.environment})

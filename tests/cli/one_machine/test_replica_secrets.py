@@ -9,12 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from bluegreen import Engine, Healthy
-from bluegreen.backends import local
-from bluegreen.errors import PermanentBackendError
-from tests.backends.local.support import active_url
-from tests.backends.local.test_revision_settings import COMMAND, crash, get, serve
-from tests.cli.conftest import cli, manifest  # noqa: F401
+from tests.cli.one_machine.test_revision_settings import COMMAND, crash, get, serve
 
 pytestmark = [pytest.mark.real, pytest.mark.search]
 PASSWORD = "first-4f9c1e-$(PORT)-$$"
@@ -179,21 +174,3 @@ def test_a_secret_in_the_arguments_gets_a_warning(cli, manifest, tmp_path):
     container = {"env": [*FROM_SECRET["env"], {"name": "URL", "value": "db://$(PASSWORD)"}], "args": ["$(URL)"]}
     result = cli("run", "-f", manifest.write(command=COMMAND, container=container))
     assert "$(URL) puts a secret in a command line" in result.stderr
-
-
-async def test_a_program_can_supply_its_own_source_of_secrets(state_dir, make_rollout, http):
-    class Vault:
-        async def read(self, name, key):
-            return f"{name}:{key}"
-
-    rollout = make_rollout(container=FROM_SECRET)
-    async with (
-        local.connect(rollout, state_dir=state_dir, secrets=Vault()) as backend,
-        Engine(rollout, backend) as engine,
-    ):
-        await engine.apply(rollout)
-        await engine.wait_for(Healthy, timeout_s=60)
-        async with http.get(active_url(rollout, "/env")) as reply:
-            assert (await reply.json(content_type=None))["PASSWORD"] == "shop:PASSWORD"
-        with pytest.raises(PermanentBackendError, match="envFrom needs all keys"):
-            await engine.apply(make_rollout(container={"envFrom": [{"secretRef": {"name": "shop"}}]}))

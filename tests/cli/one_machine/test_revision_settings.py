@@ -17,7 +17,6 @@ import pytest
 from bluegreen.backends import local
 from bluegreen.backends.local.runtime.user import User, read_user
 from tests.backends.local.support import APP, rows
-from tests.cli.conftest import cli, manifest  # noqa: F401
 from tests.cli.support import Manifest, eventually, read_until
 
 COMMAND = [sys.executable, "-S", APP]
