@@ -83,6 +83,8 @@ class Measure:
 
     `secrets` holds references to secrets, not their values. Just before sending the query, the engine reads each secret
     and substitutes it for the matching `{{args.NAME}}` placeholder.
+
+    `release` has the fields `image`, `stableImage` and `images`, as for `RunHook`. It is empty outside a release.
     """
 
     key: Key
@@ -90,6 +92,7 @@ class Measure:
     query: Mapping[str, JSON] = field(factory=dict[str, JSON], repr=keys_only)
     timeout_s: float = 30.0
     secrets: Mapping[str, SecretKeyRef] = field(factory=dict[str, SecretKeyRef])
+    release: Mapping[str, JSON] = field(factory=dict[str, JSON], kw_only=True, eq=False, repr=False)
 
 
 @frozen
@@ -110,7 +113,9 @@ class RunHook:
     `hook` is a mapping with these entries:
 
     - `kind`: the type of hook, such as `command` or `webhook`. The options of that type are further entries.
-    - `release`: the details of the release, which are passed to the hook.
+    - `release`: the details of the release, which are passed to the hook: `rollout`, `namespace`, `revision`, `stable`,
+      `attempt` and `hook`. If the images are known, it also has `image` and `stableImage`, which are those of the first
+      container or None, and `images`, which maps each container's name to its image in the new revision.
     - `resumed`: present if the hook was requested before, in which case an earlier engine may have started it.
     """
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import math
 import posixpath
+from collections.abc import Mapping
 from datetime import datetime, timedelta
 from enum import StrEnum
 from typing import Protocol, TypeAlias
@@ -20,6 +21,7 @@ from attrs import field, frozen
 
 from bluegreen.core.actions import RunHook, Task
 from bluegreen.core.record import Approval, PauseReason, elapsed
+from bluegreen.core.release_variables import image_fields
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import Hook, HookPoint, OnDeadline, OnHookFailure, RevisionId, Rollout
@@ -130,6 +132,8 @@ class Release:
     - `again`: how many times a human operator has requested that this gate run again.
     - `run`: the analysis run (measurements and verdict so far) that this gate returned the last time it was evaluated.
       Gates keep no state of their own, so this is how an analysis continues.
+    - `images`, `stable_images`: the images of `revision` and of `stable` by container name, in the order of the pod
+      template. Use these instead of `rollout.template`, which may already belong to the next release.
     """
 
     rollout: Rollout
@@ -142,6 +146,8 @@ class Release:
     asked: tuple[Key, ...] = ()
     again: int = 0
     run: AnalysisRun | None = None
+    images: Mapping[str, str] = field(factory=dict[str, str], kw_only=True, hash=False)
+    stable_images: Mapping[str, str] = field(factory=dict[str, str], kw_only=True, hash=False)
 
 
 class Gate(Protocol):
@@ -295,6 +301,7 @@ class HookGate:
             "stable": release.stable,
             "attempt": release.attempt,
             "hook": self.name,
+            **image_fields(release.images, release.stable_images),
         }
         key = Key(release.revision, release.attempt, self.name, number=number)
         hook = {"kind": self.hook.kind, **self.hook.options, "release": details}

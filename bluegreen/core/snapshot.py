@@ -153,6 +153,8 @@ class WorkloadsState:
     is a leftover. It is None if the backend cannot tell.
 
     `note` is text for the status message, such as an update that the backend is retrying.
+
+    `referenced_template` is the current pod template of a rollout that takes it from a `workloadRef`.
     """
 
     template: RevisionId
@@ -161,6 +163,7 @@ class WorkloadsState:
     restorable: frozenset[RevisionId] = frozenset()
     has_history: bool | None = None
     note: str = ""
+    referenced_template: Mapping[str, JSON] | None = field(default=None, kw_only=True, eq=False, repr=False)
 
 
 @frozen

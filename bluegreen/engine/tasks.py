@@ -25,6 +25,7 @@ from bluegreen.plugins import secret_refs_of
 from bluegreen.ports import Backend, MetricProvider, NoData, Reading
 from bluegreen.ports.functions import call_function
 from bluegreen.ports.hook_secrets import collect_secrets
+from bluegreen.ports.measured_release import set_measured_release
 from bluegreen.ports.metric_secrets import allow_secrets
 from bluegreen.ports.task_obstacles import listen_for_obstacles
 
@@ -195,6 +196,7 @@ class Tasks:
         read = self._secrets_read_by.setdefault(task.provider, {})
         named = {*task.secrets.values(), *secret_refs(task.query), *secret_refs_of(provider, task.query)}
         allow_secrets(self._backend.secrets, named, read)
+        set_measured_release(task.release)
         try:
             answer = await answer_of(provider, query, task.timeout_s)
         finally:
@@ -212,7 +214,9 @@ class Tasks:
         if hooks is None:
             raise LookupError("this backend does not support hooks")
         collect_secrets(secrets)
-        await hooks.start(task.key, filled(task.hook, secrets))
+        # An image is data: a placeholder in it must not put a secret into a command's arguments.
+        hook = {name: value if name == "release" else filled(value, secrets) for name, value in task.hook.items()}
+        await hooks.start(task.key, hook)
         while (ended := await hooks.poll(task.key)) is None:  # noqa: ASYNC110 (polls another process)
             await asyncio.sleep(POLL_S)
         return evolve(ended, value=encoded(ended.value))

@@ -12,6 +12,7 @@ from typing import Any, Final
 from attrs import evolve, frozen
 from yarl import URL
 
+from bluegreen.core.release_variables import expand_variables, hook_variables
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError
@@ -31,6 +32,8 @@ _NEVER_SENT: Final = (
 )
 """The kinds of failure in which the request cannot have reached the server."""
 _RELEASE_FIELDS = ("rollout", "namespace", "revision", "stable", "attempt", "hook")
+_IMAGE_FIELDS = ("image", "stableImage")
+"""The fields that are left out of the body if the release does not have them."""
 _ERROR_BODY_MAX: Final = 2**16
 """Maximum number of bytes of an HTTP 400 response that are searched for a mention of the idempotency key."""
 
@@ -239,7 +242,7 @@ def idempotency_key(release: Mapping[str, Any]) -> str:
 
 def _parse_call(hook: Mapping[str, JSON]) -> _Call:
     release = hook.get("release") or {}
-    body = hook.get("body") or {}
+    body = expand_variables(hook.get("body") or {}, hook_variables(release))
     headers = hook.get("headers") or {}
     try:
         url = URL(str(hook.get("url", "")))
@@ -258,7 +261,8 @@ def _parse_call(hook: Mapping[str, JSON]) -> _Call:
     custom_headers = {name: str(value) for name, value in headers.items() if name.lower() not in reserved}
     try:
         custom_fields = body if isinstance(body, Mapping) else {"body": body}
-        payload = {**{name: release.get(name) for name in _RELEASE_FIELDS}, **custom_fields}
+        images = {name: release[name] for name in _IMAGE_FIELDS if name in release}
+        payload = {**{name: release.get(name) for name in _RELEASE_FIELDS}, **images, **custom_fields}
         text = json.dumps(payload, allow_nan=False)
     except (TypeError, ValueError):
         raise PermanentBackendError(

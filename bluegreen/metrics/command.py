@@ -18,13 +18,15 @@ from contextlib import asynccontextmanager, suppress
 from io import FileIO
 from typing import Final
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
+from bluegreen.core.release_variables import expand_variables, image_variables
 from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError, Problem
 from bluegreen.io.processes import as_bytes, base_environment, environment_bytes
 from bluegreen.metrics.context import Context
 from bluegreen.metrics.fields import Fields, parse_query, problems_of
+from bluegreen.ports.measured_release import measured_release
 
 OUTPUT_MAX: Final = 64 * 1024
 """Number of bytes kept from the end of standard output. Longer output is not parsed as JSON."""
@@ -47,7 +49,8 @@ class _CommandQuery:
 class Command:
     """A metric provider that runs a program and measures its exit code and output.
 
-    The program runs in its own Unix session. Its environment has only PATH, HOME, LANG and the query's `env`.
+    The program runs in its own Unix session. Its environment has only PATH, HOME, LANG and the query's `env`. During a
+    release it also has BLUEGREEN_IMAGE and BLUEGREEN_STABLE_IMAGE, which the query can use as `$(NAME)`.
 
     The result is a map:
 
@@ -70,7 +73,7 @@ class Command:
         Raises `PermanentBackendError` if the program or its working directory is missing, and `BackendError` on a
         timeout.
         """
-        command = parse_query("command", query, _read)
+        command = _with_variables(parse_query("command", query, _read), image_variables(measured_release()))
         try:
             async with asyncio.timeout(command.timeout_s):
                 return await _run(command, os.path.join(self._context.folder, command.cwd))
@@ -107,6 +110,11 @@ def _read(fields: Fields) -> _CommandQuery:
             fields.wrong("a variable name must not contain =", "", "env", name)
     fields.refuse_unknown()
     return command
+
+
+def _with_variables(command: _CommandQuery, variables: Mapping[str, str]) -> _CommandQuery:
+    argv, env, cwd = expand_variables([command.argv, command.env, command.cwd], variables)
+    return evolve(command, argv=tuple(argv), env={**variables, **env}, cwd=cwd)
 
 
 class _Tail(asyncio.Protocol):

@@ -30,6 +30,7 @@ from bluegreen.controller.status.conditions import Condition, merge_conditions
 from bluegreen.controller.status.parser import conditions_in
 from bluegreen.core.decide.capacity import FREED
 from bluegreen.core.decide.connection_draining import UNSERVED
+from bluegreen.core.decide.images import IMAGES_NOTE
 from bluegreen.core.decide.timekeeping import TIME_NOTE
 from bluegreen.core.gates import Stage
 from bluegreen.core.record import Record
@@ -179,7 +180,8 @@ class AttemptDefaults:
         """
         strategy = (declared["spec"].get("strategy") or {}).get("blueGreen") or {}
         service = await cache.get(SERVICE, self._namespace, str(strategy.get("activeService", "")))
-        routers = {router.name for router in record.layers if not router.name.startswith((UNSERVED, TIME_NOTE, FREED))}
+        notes = (UNSERVED, TIME_NOTE, FREED, IMAGES_NOTE)
+        routers = {router.name for router in record.layers if not router.name.startswith(notes)}
         only_default = routers <= {RouterSpec().name, f"{RouterSpec().name}/preview"}
         return only_default and annotations_of(service).get(MANAGED_BY) == self._name
 

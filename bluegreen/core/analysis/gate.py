@@ -5,12 +5,13 @@ from __future__ import annotations
 from datetime import datetime
 from typing import assert_never
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from bluegreen.core import stored_text
 from bluegreen.core.analysis.run import Progress, RunContext, advance, definition_of
 from bluegreen.core.gates import Answer, CannotSay, No, OnDeadline, Release, Stage, WaitUntil, Yes
 from bluegreen.core.record import PauseReason
+from bluegreen.core.release_variables import image_fields
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.spec import Analysis
 
@@ -52,7 +53,9 @@ class AnalysisGate:
             case AnalysisPhase.INCONCLUSIVE:
                 return CannotSay(self._inconclusive_message(run), pause=PauseReason.INCONCLUSIVE, run=run)
             case AnalysisPhase.PENDING | AnalysisPhase.RUNNING:
-                return self._measuring(progress)
+                images = image_fields(release.images, release.stable_images)
+                tasks = tuple(evolve(task, release=images) for task in progress.tasks)
+                return self._measuring(evolve(progress, tasks=tasks))
             case _:
                 assert_never(run.phase)
 

@@ -79,6 +79,7 @@ Modules
     phases, progressing_phase   one function for each phase
     suspension                  how checks wait while the rollout is scaled to zero
     gates                       evaluating gates
+    images                      which container images a revision has
     traffic                     which revision each router routes to
     refusals                    which router errors stop a release
     replicas                    which revisions run, and when they are scaled down
@@ -96,6 +97,7 @@ from bluegreen.core.actions import Cancel, Ensure, Measure, RunHook
 from bluegreen.core.decide.capacity import clear_held, retry_rejected
 from bluegreen.core.decide.decision import Decision, Plan
 from bluegreen.core.decide.gates import acknowledge, cancel_unwanted
+from bluegreen.core.decide.images import remember_images
 from bluegreen.core.decide.moments import clamped
 from bluegreen.core.decide.phases import report_fast_track, report_mistakes, report_outage, run_phase
 from bluegreen.core.decide.release_lifecycle import adopt, follow_template
@@ -121,7 +123,7 @@ def decide(rollout: Rollout, record: Record | None, snapshot: Snapshot, now: dat
 def _decide(
     rollout: Rollout, record: Record | None, snapshot: Snapshot, now: datetime, *, keeps_time: bool
 ) -> Decision:
-    """Decide. The model checker turns `keeps_time` off, because each update of a time note would be another state."""
+    """Decide. The model checker turns `keeps_time` off, because each update of a note would be another state."""
     before = record if record is not None else Record.new(now)
     plan = Plan.of(rollout, clamped(before, now), snapshot, now)
     clear_held(plan)
@@ -131,6 +133,8 @@ def _decide(
         if plan.record.current is None and plan.workloads is None:
             plan.set_message("cannot observe the workloads yet")
         elif follow_template(plan):
+            if keeps_time:
+                remember_images(plan)
             run_phase(plan)
         cancel_unwanted(plan)
         report_outage(plan)

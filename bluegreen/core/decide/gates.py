@@ -11,6 +11,7 @@ from bluegreen.core import stored_text
 from bluegreen.core.actions import Cancel, Task, task_label
 from bluegreen.core.check_gate import CheckGate
 from bluegreen.core.decide.decision import Plan
+from bluegreen.core.decide.images import gate_images
 from bluegreen.core.decide.moments import clamped
 from bluegreen.core.gates import (
     PROMOTION,
@@ -343,6 +344,7 @@ def _store_memory(plan: Plan, memory: GateMemory) -> None:
 
 def _answer(plan: Plan, gate: Gate, memory: GateMemory) -> Answer:
     record = plan.record
+    images, stable_images = gate_images(plan, gate)
     release = Release(
         rollout=plan.rollout,
         revision=memory.revision,
@@ -354,6 +356,8 @@ def _answer(plan: Plan, gate: Gate, memory: GateMemory) -> Answer:
         asked=record.asked,
         again=record.asked_again(gate.name),
         run=memory.run,
+        images=images,
+        stable_images=stable_images,
     )
     try:
         answer: object = gate.answer(release, plan.now)

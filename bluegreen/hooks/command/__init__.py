@@ -18,6 +18,7 @@ from typing import Any, Final, TypeAlias
 
 from attrs import asdict
 
+from bluegreen.core.release_variables import expand_variables, hook_variables
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.errors import BackendError, PermanentBackendError
@@ -60,11 +61,13 @@ class CommandHooks:
         """Start the hook's command (`argv`) as a detached process, for the hook run that `key` identifies.
 
         The program's environment consists of the inherited variables, the hook's `env` and the BLUEGREEN_* variables.
+        `argv` and `env` can refer to the BLUEGREEN_* variables as `$(NAME)`.
         """
-        argv = _argv(hook)
+        variables = hook_variables(hook.get("release") or {})
+        argv = expand_variables(_argv(hook), variables)
         cwd = _cwd(hook)
-        own = _environment(hook)
-        env = {**await self._inherited(key), **own}
+        own = expand_variables(_environment(hook), variables)
+        env = {**await self._inherited(key), **own, **variables}
         step = self._run_folder(key)
         self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         step.mkdir(mode=0o700, exist_ok=True)
@@ -207,7 +210,7 @@ def _cwd(hook: Mapping[str, JSON]) -> str:
 
 
 def _environment(hook: Mapping[str, JSON]) -> dict[str, str]:
-    """Return the hook's own `env` and the BLUEGREEN_* variables."""
+    """Return the hook's own `env`."""
     declared = hook.get("env") or {}
     if not isinstance(declared, Mapping):
         raise PermanentBackendError("the command hook's env is not a mapping", remedy="write env as NAME: value pairs")
@@ -215,7 +218,4 @@ def _environment(hook: Mapping[str, JSON]) -> dict[str, str]:
         raise PermanentBackendError(
             f"{bad[0]!r} is not a valid environment variable name", remedy="rename the variable in the hook's env"
         )
-    context = hook.get("release") or {}
-    names = ("rollout", "namespace", "revision", "stable", "attempt", "hook")
-    release = {f"BLUEGREEN_{name.upper()}": str(context.get(name) or "") for name in names}
-    return {**{name: str(value) for name, value in declared.items()}, **release}
+    return {name: str(value) for name, value in declared.items()}

@@ -34,16 +34,18 @@ def _pairs(description: str, noun: str) -> Schema:
 _WEBHOOK: Final = {
     "url": string("The HTTP or HTTPS URL to call. Must not contain credentials."),
     "headers": _pairs("Extra request headers.", "header"),
-    "body": untyped("Extra fields for the JSON body of the request."),
+    "body": untyped("Extra fields for the JSON body of the request. A string can contain $(BLUEGREEN_IMAGE)."),
 }
 _HOOK: Final = object_of(
     "A hook. Set exactly one of command, webhook and job.",
     {
         "name": string("The name of the hook. Must be unique in this list."),
-        "command": list_of("A program and its arguments. Local backend only.", string()),
+        "command": list_of(
+            "A program and its arguments. $(BLUEGREEN_IMAGE) is the new revision's image. Local backend only.", string()
+        ),
         "webhook": object_of("An HTTP request.", _WEBHOOK, required=["url"]),
-        "job": job("A Kubernetes Job. Kubernetes only."),
-        "env": _pairs("Environment variables for the command.", "variable"),
+        "job": job("A Kubernetes Job. A container without an image runs the new revision's. Kubernetes only."),
+        "env": _pairs("Environment variables for the command. A value can contain $(BLUEGREEN_IMAGE).", "variable"),
         "deadlineSeconds": integer("The time limit for the hook, including retries. Default: 600."),
         "onDeadline": one_of("The action when the time limit expires. Default: abort.", OnDeadline),
         "onFailure": one_of(

@@ -103,11 +103,14 @@ PROVIDER_TYPES: Final = {
             **_LOOK_BACK,
         },
     ),
-    "job": job("Runs a Kubernetes Job. The measurement succeeds if the Job completes."),
+    "job": job(
+        "Runs a Kubernetes Job. The measurement succeeds if the Job completes. "
+        "A container without an image runs the new revision's."
+    ),
     "command": options_of(
         "Runs a local program.",
         {
-            "argv": "The program and its arguments.",
+            "argv": "The program and its arguments. $(BLUEGREEN_IMAGE) is the new revision's image.",
             "env": "Environment variables, as a mapping of names to values.",
             "cwd": "The working directory. Default: the directory of the manifest.",
             "timeout": "The time limit for the program. Default: 30s.",

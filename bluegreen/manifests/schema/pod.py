@@ -76,8 +76,6 @@ def job(at: Field) -> dict[str, JSON]:
         raise Unreadable
     if spec.child("restartPolicy").value == "Always":
         spec.child("restartPolicy").error("a Job does not support restartPolicy Always", "use Never")
-    for container in (*rows(spec, "containers"), *rows(spec, "initContainers")):
-        container.require("image", "a container needs an image")
     value: dict[str, JSON] = at.value
     return value
 

@@ -346,6 +346,9 @@ def test_the_hook_is_told_what_it_is_about() -> None:
         "stable": V1,
         "attempt": 2,
         "hook": "beforePreview/step",
+        "image": "v2",
+        "stableImage": "v1",
+        "images": {"main": "v2"},
     }
     assert tasks[0].secrets == {"TOKEN": SecretKeyRef("db", "url")}
     assert tasks[0].timeout_s > 600

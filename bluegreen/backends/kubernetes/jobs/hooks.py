@@ -17,9 +17,10 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, NotFound, OverQuota
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, JOB, ROLLOUT_LABEL, Object
 from bluegreen.backends.kubernetes.jobs.completion import JobWatcher, log_tail
-from bluegreen.backends.kubernetes.jobs.manifest import check_job, job_object, name_part
+from bluegreen.backends.kubernetes.jobs.manifest import check_job, job_object, name_part, with_images
 from bluegreen.backends.kubernetes.owners import controller_of, discard, is_left_over, is_namesake, may_adopt, owned_by
 from bluegreen.core.placeholders import unfilled
+from bluegreen.core.release_variables import hook_variables
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import BackendError, PermanentBackendError
@@ -29,7 +30,6 @@ RETRY_S: Final = 1.0
 """Seconds between retries while the API server is unreachable."""
 JOURNAL_LENGTH: Final = 200
 """How many of the most recently started Jobs the journal keeps."""
-_VARIABLES: Final = ("rollout", "namespace", "revision", "stable", "attempt", "hook")
 
 
 class Jobs:
@@ -170,9 +170,8 @@ class Jobs:
             message = f"the hook's Job contains {{{{{placeholder}}}}}, but placeholders are not substituted in a Job"
             raise PermanentBackendError(message, remedy=remedy)
         release = hook.get("release") or {}
-        env = {f"BLUEGREEN_{name.upper()}": str(release.get(name) or "") for name in _VARIABLES}
         labels = {"rollout": self._rollout.name, "revision": key.revision, "hook": key.run.rpartition("/")[2]}
-        return job_object(job, self._name(key), labels, env)
+        return job_object(with_images(job, release), self._name(key), labels, hook_variables(release))
 
 
 class Journal(Protocol):

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from bluegreen.backends.kubernetes.client.kinds import Object
+from bluegreen.core.release_variables import expand_variables, image_variables
 from bluegreen.core.spec import JSON
 from bluegreen.errors import PermanentBackendError, Problem
 
@@ -66,6 +67,35 @@ def check_job(job: Mapping[str, JSON]) -> None:
     if summary := "; ".join(str(problem) for problem in problems(job)):
         remedy = "write the Job with `metadata` and `spec`, as for the job provider of Argo Rollouts"
         raise PermanentBackendError(f"invalid Job: {summary}", remedy=remedy)
+
+
+def with_images(job: Mapping[str, JSON], release: Mapping[str, JSON]) -> dict[str, JSON]:
+    """Return a validated Job in which each container that has no image has one of the revision being released.
+
+    That is the image of the revision's container or init container with the same name, or else of its first container.
+    `$(BLUEGREEN_IMAGE)` and `$(BLUEGREEN_STABLE_IMAGE)` are expanded in `image`, which Kubernetes does not do. Raises
+    `PermanentBackendError` if a container is left without an image.
+    """
+    template = job["spec"]["template"]
+    groups = {
+        group: [_with_image(container, release) for container in containers]
+        for group in _GROUPS
+        if (containers := template["spec"].get(group))
+    }
+    return {**job, "spec": {**job["spec"], "template": {**template, "spec": {**template["spec"], **groups}}}}
+
+
+def _with_image(container: Mapping[str, JSON], release: Mapping[str, JSON]) -> JSON:
+    name = str(container.get("name") or "")
+    own = container.get("image")
+    inherited = (release.get("images") or {}).get(name) or release.get("image")
+    image = expand_variables(own, image_variables(release)) if own else inherited
+    if not image:
+        cause = f"{own} is empty in this release" if own else "there is no revision to take one from"
+        raise PermanentBackendError(
+            f"the Job's container {name} has no image: {cause}", remedy="set the container's image"
+        )
+    return {**container, "image": image}
 
 
 def job_object(job: Mapping[str, JSON], name: str, about: Mapping[str, str], env: Mapping[str, str]) -> Object:

@@ -13,10 +13,19 @@ from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_RUN, JOB, Object
 from bluegreen.backends.kubernetes.jobs.completion import JobResult, JobWatcher, log_tail
-from bluegreen.backends.kubernetes.jobs.manifest import TTL_MIN_S, check_job, job_object, name_part, problems
+from bluegreen.backends.kubernetes.jobs.manifest import (
+    TTL_MIN_S,
+    check_job,
+    job_object,
+    name_part,
+    problems,
+    with_images,
+)
 from bluegreen.backends.kubernetes.workloads.replicaset_template import owner_reference
+from bluegreen.core.release_variables import image_variables
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import BackendError, PermanentBackendError, Problem
+from bluegreen.ports.measured_release import measured_release
 
 DEADLINE_S: Final = 600
 """Default `activeDeadlineSeconds` of a measurement's Job."""
@@ -72,9 +81,10 @@ class JobMetric(_JobQueries):
         check_job(query)
         rollout = self._rollout
         name = f"{name_part(self._rollout.name, 40)}-measure-{token_hex(6)}"
-        env = {"BLUEGREEN_ROLLOUT": rollout.name, "BLUEGREEN_NAMESPACE": rollout.namespace}
+        release = measured_release()
+        env = {"BLUEGREEN_ROLLOUT": rollout.name, "BLUEGREEN_NAMESPACE": rollout.namespace, **image_variables(release)}
         times = {"activeDeadlineSeconds": DEADLINE_S, "ttlSecondsAfterFinished": TTL_MIN_S}
-        timed = {**query, "spec": {**times, **query["spec"]}}
+        timed = with_images({**query, "spec": {**times, **query["spec"]}}, release)
         result: JobResult | None = None
         owned = self._find_run is None
         try:

@@ -137,7 +137,8 @@ class ReplicaSets:
             )
         restorable = frozenset(revision.id for revision in listing.deleted)
         history = await has_history(self._api, rollout, self._owner, listing.replica_sets)
-        return WorkloadsState(listing.declared, states, clock_s, restorable, has_history=history, note=note)
+        state = WorkloadsState(listing.declared, states, clock_s, restorable, has_history=history, note=note)
+        return evolve(state, referenced_template=listing.template) if rollout.workload_ref else state
 
     def is_up_to_date(self) -> bool:
         """Return True if the ReplicaSets that were last read need no adoption and no update to match the spec."""
