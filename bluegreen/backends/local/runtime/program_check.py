@@ -17,11 +17,13 @@ from attrs import evolve, frozen
 from bluegreen.backends.local.runtime.pod import POD, Exec, LocalPod
 from bluegreen.backends.local.runtime.pod_support import FieldPath
 from bluegreen.backends.local.runtime.process import Launch, expand_all, launch
+from bluegreen.core.release_variables import container_images, expand_variables, main_image
 from bluegreen.core.spec import HookPoint, RevisionId, Rollout
 from bluegreen.errors import Problem
 from bluegreen.io.processes import base_environment
 
 _CONTAINER: FieldPath = (*POD, "containers", 0)
+_IMAGE: Final = "BLUEGREEN_IMAGE"
 _VARIABLE: Final = re.compile(r"\$(?:\{(\w+)\}|(\w+))")
 _CODE_FOLLOWS: Final = re.compile(r"-[a-z]*[ce]")
 """Matches an interpreter option such as `-c`. The next argument is source code, in which `$NAME` is a real variable."""
@@ -59,7 +61,7 @@ class CommandLine:
             for match in _VARIABLE.finditer(argument):
                 if (name := match[1] or match[2]) in self.started.env:
                     use_shell = "run the command in a shell: [sh, -c, 'PROGRAM ARGUMENT']"
-                    remedy = f"write $({name})" if self.owner == "a replica" else use_shell
+                    remedy = f"write $({name})" if self.owner == "a replica" or name == _IMAGE else use_shell
                     yield Problem(path, f"{match[0]} is not expanded, because no shell runs this command", remedy)
                     break
 
@@ -129,12 +131,15 @@ def _hook_warnings(rollout: Rollout, home: str) -> Iterator[Problem]:
     Each warning has the hook's field path in the policy, such as `hooks.beforePreview[0].command`.
     """
     seen = Counter[HookPoint]()
+    image = {_IMAGE: main_image(container_images(rollout.template))}
     for hook in rollout.policy.hooks:
         arguments = hook.options.get("argv")
         if hook.kind == "command" and isinstance(arguments, list | tuple) and arguments and "cwd" not in hook.options:
             base: FieldPath = ("spec", "policy", "hooks", str(hook.point), seen[hook.point], "command")
-            started = Launch(tuple(arguments), {**base_environment(), **(hook.options.get("env") or {})}, home)
-            yield from CommandLine(arguments, _item_paths(base, arguments), started, f"hook {hook.name}").warnings()
+            argv, env = expand_variables([arguments, hook.options.get("env") or {}], image)
+            started = Launch(tuple(argv), {**base_environment(), **env, **image}, home)
+            if not any("$(BLUEGREEN_" in argument for argument in argv[:2]):  # the others are known only in a release
+                yield from CommandLine(arguments, _item_paths(base, arguments), started, f"hook {hook.name}").warnings()
         seen[hook.point] += 1
 
 
