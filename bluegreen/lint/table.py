@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from bluegreen.lint import analyses, load_balancers, pods, traffic, workloads
+from bluegreen.lint import analyses, hooks, load_balancers, pods, traffic, workloads
 from bluegreen.lint.rule import Rule
 
 _MIGRATION_REMEDY: Final = (
@@ -58,6 +58,14 @@ RULES: Final = (
         "{container} processes live jobs as soon as the preview starts, before the revision is approved",
         "move the worker to a separate Deployment",
         pods.works_in_both,
+        everywhere=True,
+    ),
+    Rule(
+        "hard-coded-image",
+        "the command, `env`, webhook body or Job of each hook",
+        "hook {hook} hard-codes {image}, so it keeps using that version when the rollout's image changes",
+        "{remedy}",
+        hooks.hard_coded_image,
         everywhere=True,
     ),
     Rule(
