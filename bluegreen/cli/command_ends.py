@@ -60,6 +60,7 @@ COMMAND_ENDS: Final[Mapping[str, CommandEnd]] = {
     "history": _PRINTED,
     "lint": CommandEnd("there are no errors (with --strict, no warnings either)"),
     "report": CommandEnd("the report is written, whatever the result of the release"),
+    "init": CommandEnd("the manifest is written"),
     "schema": _PRINTED,
     "rbac": _PRINTED,
     "install": _PRINTED,

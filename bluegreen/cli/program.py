@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from bluegreen.cli.output.screen import Screen
 
 COMMANDS: Final = {
+    "init": ("commands.init", "Write a manifest that runs a command on this machine."),
     "run": ("commands.run", "Release a manifest and follow the release until it ends."),
     "serve": ("commands.run", "Supervise rollouts: run releases, restart crashed replicas, scale down old revisions."),
     "get": ("commands.get", "Show a rollout's phase, traffic, revisions and replicas."),
@@ -55,7 +56,7 @@ HELP_SECTIONS: Final = {
     "Inspection commands": ("get", "list", "status", "logs", "history", "report"),
     "Testing commands": ("lint", "verify", "simulate", "backtest", "create"),
     "Kubernetes commands": ("install", "controller", "rbac"),
-    "Other commands": ("schema", "version"),
+    "Other commands": ("init", "schema", "version"),
 }
 """The commands under each heading of --help."""
 _BUILTINS: Final = ("list", "set")
