@@ -278,8 +278,8 @@ spec:
                       properties:
                         name: {description: The name of the hook. Must be unique in this list., x-kubernetes-preserve-unknown-fields: true,
                           nullable: true}
-                        command: {description: A program and its arguments. Local backend only., x-kubernetes-preserve-unknown-fields: true,
-                          nullable: true}
+                        command: {description: A program and its arguments. $(BLUEGREEN_IMAGE) is the new revision's image.
+                            Local backend only., x-kubernetes-preserve-unknown-fields: true, nullable: true}
                         webhook:
                           description: An HTTP request.
                           x-kubernetes-preserve-unknown-fields: true
@@ -313,10 +313,11 @@ spec:
                                             nullable: true}
                                           key: {description: The key in the Secret., x-kubernetes-preserve-unknown-fields: true,
                                             nullable: true}
-                            body: {description: Extra fields for the JSON body of the request., x-kubernetes-preserve-unknown-fields: true,
-                              nullable: true}
+                            body: {description: Extra fields for the JSON body of the request. A string can contain $(BLUEGREEN_IMAGE).,
+                              x-kubernetes-preserve-unknown-fields: true, nullable: true}
                         job:
-                          description: A Kubernetes Job. Kubernetes only.
+                          description: A Kubernetes Job. A container without an image runs the new revision's. Kubernetes
+                            only.
                           x-kubernetes-preserve-unknown-fields: true
                           nullable: true
                           properties:
@@ -325,7 +326,7 @@ spec:
                             spec: {description: The spec of the Kubernetes Job., x-kubernetes-preserve-unknown-fields: true,
                               nullable: true}
                         env:
-                          description: Environment variables for the command.
+                          description: Environment variables for the command. A value can contain $(BLUEGREEN_IMAGE).
                           x-kubernetes-preserve-unknown-fields: true
                           nullable: true
                           items:
@@ -366,8 +367,8 @@ spec:
                       properties:
                         name: {description: The name of the hook. Must be unique in this list., x-kubernetes-preserve-unknown-fields: true,
                           nullable: true}
-                        command: {description: A program and its arguments. Local backend only., x-kubernetes-preserve-unknown-fields: true,
-                          nullable: true}
+                        command: {description: A program and its arguments. $(BLUEGREEN_IMAGE) is the new revision's image.
+                            Local backend only., x-kubernetes-preserve-unknown-fields: true, nullable: true}
                         webhook:
                           description: An HTTP request.
                           x-kubernetes-preserve-unknown-fields: true
@@ -401,10 +402,11 @@ spec:
                                             nullable: true}
                                           key: {description: The key in the Secret., x-kubernetes-preserve-unknown-fields: true,
                                             nullable: true}
-                            body: {description: Extra fields for the JSON body of the request., x-kubernetes-preserve-unknown-fields: true,
-                              nullable: true}
+                            body: {description: Extra fields for the JSON body of the request. A string can contain $(BLUEGREEN_IMAGE).,
+                              x-kubernetes-preserve-unknown-fields: true, nullable: true}
                         job:
-                          description: A Kubernetes Job. Kubernetes only.
+                          description: A Kubernetes Job. A container without an image runs the new revision's. Kubernetes
+                            only.
                           x-kubernetes-preserve-unknown-fields: true
                           nullable: true
                           properties:
@@ -413,7 +415,7 @@ spec:
                             spec: {description: The spec of the Kubernetes Job., x-kubernetes-preserve-unknown-fields: true,
                               nullable: true}
                         env:
-                          description: Environment variables for the command.
+                          description: Environment variables for the command. A value can contain $(BLUEGREEN_IMAGE).
                           x-kubernetes-preserve-unknown-fields: true
                           nullable: true
                           items:
@@ -454,8 +456,8 @@ spec:
                       properties:
                         name: {description: The name of the hook. Must be unique in this list., x-kubernetes-preserve-unknown-fields: true,
                           nullable: true}
-                        command: {description: A program and its arguments. Local backend only., x-kubernetes-preserve-unknown-fields: true,
-                          nullable: true}
+                        command: {description: A program and its arguments. $(BLUEGREEN_IMAGE) is the new revision's image.
+                            Local backend only., x-kubernetes-preserve-unknown-fields: true, nullable: true}
                         webhook:
                           description: An HTTP request.
                           x-kubernetes-preserve-unknown-fields: true
@@ -489,10 +491,11 @@ spec:
                                             nullable: true}
                                           key: {description: The key in the Secret., x-kubernetes-preserve-unknown-fields: true,
                                             nullable: true}
-                            body: {description: Extra fields for the JSON body of the request., x-kubernetes-preserve-unknown-fields: true,
-                              nullable: true}
+                            body: {description: Extra fields for the JSON body of the request. A string can contain $(BLUEGREEN_IMAGE).,
+                              x-kubernetes-preserve-unknown-fields: true, nullable: true}
                         job:
-                          description: A Kubernetes Job. Kubernetes only.
+                          description: A Kubernetes Job. A container without an image runs the new revision's. Kubernetes
+                            only.
                           x-kubernetes-preserve-unknown-fields: true
                           nullable: true
                           properties:
@@ -501,7 +504,7 @@ spec:
                             spec: {description: The spec of the Kubernetes Job., x-kubernetes-preserve-unknown-fields: true,
                               nullable: true}
                         env:
-                          description: Environment variables for the command.
+                          description: Environment variables for the command. A value can contain $(BLUEGREEN_IMAGE).
                           x-kubernetes-preserve-unknown-fields: true
                           nullable: true
                           items:
@@ -542,8 +545,8 @@ spec:
                       properties:
                         name: {description: The name of the hook. Must be unique in this list., x-kubernetes-preserve-unknown-fields: true,
                           nullable: true}
-                        command: {description: A program and its arguments. Local backend only., x-kubernetes-preserve-unknown-fields: true,
-                          nullable: true}
+                        command: {description: A program and its arguments. $(BLUEGREEN_IMAGE) is the new revision's image.
+                            Local backend only., x-kubernetes-preserve-unknown-fields: true, nullable: true}
                         webhook:
                           description: An HTTP request.
                           x-kubernetes-preserve-unknown-fields: true
@@ -577,10 +580,11 @@ spec:
                                             nullable: true}
                                           key: {description: The key in the Secret., x-kubernetes-preserve-unknown-fields: true,
                                             nullable: true}
-                            body: {description: Extra fields for the JSON body of the request., x-kubernetes-preserve-unknown-fields: true,
-                              nullable: true}
+                            body: {description: Extra fields for the JSON body of the request. A string can contain $(BLUEGREEN_IMAGE).,
+                              x-kubernetes-preserve-unknown-fields: true, nullable: true}
                         job:
-                          description: A Kubernetes Job. Kubernetes only.
+                          description: A Kubernetes Job. A container without an image runs the new revision's. Kubernetes
+                            only.
                           x-kubernetes-preserve-unknown-fields: true
                           nullable: true
                           properties:
@@ -589,7 +593,7 @@ spec:
                             spec: {description: The spec of the Kubernetes Job., x-kubernetes-preserve-unknown-fields: true,
                               nullable: true}
                         env:
-                          description: Environment variables for the command.
+                          description: Environment variables for the command. A value can contain $(BLUEGREEN_IMAGE).
                           x-kubernetes-preserve-unknown-fields: true
                           nullable: true
                           items:

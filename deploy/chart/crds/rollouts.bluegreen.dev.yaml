@@ -592,8 +592,8 @@ spec:
                           properties:
                             name: {description: The name of the hook. Must be unique in this list., x-kubernetes-preserve-unknown-fields: true,
                               nullable: true}
-                            command: {description: A program and its arguments. Local backend only., x-kubernetes-preserve-unknown-fields: true,
-                              nullable: true}
+                            command: {description: A program and its arguments. $(BLUEGREEN_IMAGE) is the new revision's image.
+                                Local backend only., x-kubernetes-preserve-unknown-fields: true, nullable: true}
                             webhook:
                               description: An HTTP request.
                               x-kubernetes-preserve-unknown-fields: true
@@ -627,10 +627,11 @@ spec:
                                                 nullable: true}
                                               key: {description: The key in the Secret., x-kubernetes-preserve-unknown-fields: true,
                                                 nullable: true}
-                                body: {description: Extra fields for the JSON body of the request., x-kubernetes-preserve-unknown-fields: true,
-                                  nullable: true}
+                                body: {description: Extra fields for the JSON body of the request. A string can contain $(BLUEGREEN_IMAGE).,
+                                  x-kubernetes-preserve-unknown-fields: true, nullable: true}
                             job:
-                              description: A Kubernetes Job. Kubernetes only.
+                              description: A Kubernetes Job. A container without an image runs the new revision's. Kubernetes
+                                only.
                               x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                               properties:
@@ -639,7 +640,7 @@ spec:
                                 spec: {description: The spec of the Kubernetes Job., x-kubernetes-preserve-unknown-fields: true,
                                   nullable: true}
                             env:
-                              description: Environment variables for the command.
+                              description: Environment variables for the command. A value can contain $(BLUEGREEN_IMAGE).
                               x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                               items:
@@ -681,8 +682,8 @@ spec:
                           properties:
                             name: {description: The name of the hook. Must be unique in this list., x-kubernetes-preserve-unknown-fields: true,
                               nullable: true}
-                            command: {description: A program and its arguments. Local backend only., x-kubernetes-preserve-unknown-fields: true,
-                              nullable: true}
+                            command: {description: A program and its arguments. $(BLUEGREEN_IMAGE) is the new revision's image.
+                                Local backend only., x-kubernetes-preserve-unknown-fields: true, nullable: true}
                             webhook:
                               description: An HTTP request.
                               x-kubernetes-preserve-unknown-fields: true
@@ -716,10 +717,11 @@ spec:
                                                 nullable: true}
                                               key: {description: The key in the Secret., x-kubernetes-preserve-unknown-fields: true,
                                                 nullable: true}
-                                body: {description: Extra fields for the JSON body of the request., x-kubernetes-preserve-unknown-fields: true,
-                                  nullable: true}
+                                body: {description: Extra fields for the JSON body of the request. A string can contain $(BLUEGREEN_IMAGE).,
+                                  x-kubernetes-preserve-unknown-fields: true, nullable: true}
                             job:
-                              description: A Kubernetes Job. Kubernetes only.
+                              description: A Kubernetes Job. A container without an image runs the new revision's. Kubernetes
+                                only.
                               x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                               properties:
@@ -728,7 +730,7 @@ spec:
                                 spec: {description: The spec of the Kubernetes Job., x-kubernetes-preserve-unknown-fields: true,
                                   nullable: true}
                             env:
-                              description: Environment variables for the command.
+                              description: Environment variables for the command. A value can contain $(BLUEGREEN_IMAGE).
                               x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                               items:
@@ -770,8 +772,8 @@ spec:
                           properties:
                             name: {description: The name of the hook. Must be unique in this list., x-kubernetes-preserve-unknown-fields: true,
                               nullable: true}
-                            command: {description: A program and its arguments. Local backend only., x-kubernetes-preserve-unknown-fields: true,
-                              nullable: true}
+                            command: {description: A program and its arguments. $(BLUEGREEN_IMAGE) is the new revision's image.
+                                Local backend only., x-kubernetes-preserve-unknown-fields: true, nullable: true}
                             webhook:
                               description: An HTTP request.
                               x-kubernetes-preserve-unknown-fields: true
@@ -805,10 +807,11 @@ spec:
                                                 nullable: true}
                                               key: {description: The key in the Secret., x-kubernetes-preserve-unknown-fields: true,
                                                 nullable: true}
-                                body: {description: Extra fields for the JSON body of the request., x-kubernetes-preserve-unknown-fields: true,
-                                  nullable: true}
+                                body: {description: Extra fields for the JSON body of the request. A string can contain $(BLUEGREEN_IMAGE).,
+                                  x-kubernetes-preserve-unknown-fields: true, nullable: true}
                             job:
-                              description: A Kubernetes Job. Kubernetes only.
+                              description: A Kubernetes Job. A container without an image runs the new revision's. Kubernetes
+                                only.
                               x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                               properties:
@@ -817,7 +820,7 @@ spec:
                                 spec: {description: The spec of the Kubernetes Job., x-kubernetes-preserve-unknown-fields: true,
                                   nullable: true}
                             env:
-                              description: Environment variables for the command.
+                              description: Environment variables for the command. A value can contain $(BLUEGREEN_IMAGE).
                               x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                               items:
@@ -859,8 +862,8 @@ spec:
                           properties:
                             name: {description: The name of the hook. Must be unique in this list., x-kubernetes-preserve-unknown-fields: true,
                               nullable: true}
-                            command: {description: A program and its arguments. Local backend only., x-kubernetes-preserve-unknown-fields: true,
-                              nullable: true}
+                            command: {description: A program and its arguments. $(BLUEGREEN_IMAGE) is the new revision's image.
+                                Local backend only., x-kubernetes-preserve-unknown-fields: true, nullable: true}
                             webhook:
                               description: An HTTP request.
                               x-kubernetes-preserve-unknown-fields: true
@@ -894,10 +897,11 @@ spec:
                                                 nullable: true}
                                               key: {description: The key in the Secret., x-kubernetes-preserve-unknown-fields: true,
                                                 nullable: true}
-                                body: {description: Extra fields for the JSON body of the request., x-kubernetes-preserve-unknown-fields: true,
-                                  nullable: true}
+                                body: {description: Extra fields for the JSON body of the request. A string can contain $(BLUEGREEN_IMAGE).,
+                                  x-kubernetes-preserve-unknown-fields: true, nullable: true}
                             job:
-                              description: A Kubernetes Job. Kubernetes only.
+                              description: A Kubernetes Job. A container without an image runs the new revision's. Kubernetes
+                                only.
                               x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                               properties:
@@ -906,7 +910,7 @@ spec:
                                 spec: {description: The spec of the Kubernetes Job., x-kubernetes-preserve-unknown-fields: true,
                                   nullable: true}
                             env:
-                              description: Environment variables for the command.
+                              description: Environment variables for the command. A value can contain $(BLUEGREEN_IMAGE).
                               x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                               items:
