@@ -63,6 +63,7 @@ nav:
       - concepts.md
   - Tutorials:
       - tutorials/web-app.md
+      - tutorials/django.md
       - tutorials/controller.md
       - tutorials/automatic-rollback.md
       - tutorials/policy-test.md
@@ -124,6 +125,7 @@ nav:
           - reference/lint.md
       - Backends:
           - reference/local-backend.md
+          - reference/local-secrets.md
           - reference/kubernetes-backend.md
       - Controller:
           - reference/controller.md

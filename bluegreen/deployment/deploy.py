@@ -72,7 +72,7 @@ def deploy(
     - `context`: the kubeconfig context. The default is the current one.
     - `namespace`: the Kubernetes namespace. The default is the manifest's, or else the context's.
     - `state_dir`: the state directory of the local backend.
-    - `secrets_dir`: a directory with one file for each secret value, at `NAME/KEY`.
+    - `secrets_dir`: a directory of secrets, with a file `NAME/KEY` for each value, or an env file `NAME.env`.
     - `metrics`: metric providers or functions by name, in addition to the installed providers.
     """
     arguments = dict(locals())

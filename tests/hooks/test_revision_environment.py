@@ -18,13 +18,13 @@ pytestmark = pytest.mark.real
 SECRET = "correct-horse-battery"
 
 
-async def application(revision: RevisionId) -> Mapping[str, str]:
+async def application(revision: RevisionId, from_container: bool) -> Mapping[str, str]:
     """The environment of an application, with one secret."""
     plain = {"PATH": f"/releases/{revision}:/usr/bin:/bin", "MODE": "production", "BLUEGREEN_ROLLOUT": "other"}
     return {**plain, "TOKEN": SecretValue(SECRET)}
 
 
-async def unreadable(revision: RevisionId) -> Mapping[str, str]:
+async def unreadable(revision: RevisionId, from_container: bool) -> Mapping[str, str]:
     """An environment whose secrets cannot be read."""
     raise BackendError("cannot read secrets/shop.env")
 

@@ -216,6 +216,7 @@ async def _supervised(
     """Supervise the proxy and the replicas, and yield `parts` with the router, the metric providers and the hooks."""
     from bluegreen import hooks, metrics
     from bluegreen.backends.local import supervision
+    from bluegreen.backends.local.replicas.launcher import Launcher
     from bluegreen.backends.local.replicas.orphans import Orphans
 
     rollout = sources.rollout
@@ -235,7 +236,7 @@ async def _supervised(
         )
         await stack.enter_async_context(orphans.stopping())
         providers = await stack.enter_async_context(metrics.connect(rollout, parts.workloads, own=parts.metrics))
-        environment = workloads.declarer.hook_environment
+        environment = Launcher(location, store, sources.own).hook_environment
         runner = parts.hooks or await stack.enter_async_context(hooks.open_hooks(location.folder / HOOKS, environment))
         router = _make_router(rollout, store, proxy, drives=True)
 

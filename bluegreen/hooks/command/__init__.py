@@ -27,8 +27,11 @@ from bluegreen.hooks.command.process import last_lines, reap, spawn, stop
 from bluegreen.io.processes import Process, alive, base_environment, session
 from bluegreen.ports.hook_secrets import mask_secrets
 
-RevisionEnvironment: TypeAlias = Callable[[RevisionId], Awaitable[Mapping[str, str]]]
-"""Returns the environment variables that the command hooks of a revision inherit. May raise `BackendError`."""
+RevisionEnvironment: TypeAlias = Callable[[RevisionId, bool], Awaitable[Mapping[str, str]]]
+"""Returns the environment variables that a command hook of a revision inherits. May raise `BackendError`.
+
+The second argument is the hook's `inheritEnv`, which asks for the variables of the revision's container too.
+"""
 
 GRACE_S: Final = 5.0
 """Seconds that a cancelled program gets to exit after SIGTERM, before it is killed."""
@@ -67,7 +70,7 @@ class CommandHooks:
         argv = expand_variables(_argv(hook), variables)
         cwd = _cwd(hook)
         own = expand_variables(_environment(hook), variables)
-        env = {**await self._inherited(key), **own, **variables}
+        env = {**await self._inherited(key, bool(hook.get("inheritEnv"))), **own, **variables}
         step = self._run_folder(key)
         self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         step.mkdir(mode=0o700, exist_ok=True)
@@ -125,12 +128,12 @@ class CommandHooks:
         if mark := _read_json(step / runner.MARK):
             await stop(_process(mark), GRACE_S)
 
-    async def _inherited(self, key: Key) -> Mapping[str, str]:
+    async def _inherited(self, key: Key, from_container: bool) -> Mapping[str, str]:
         """Return the variables that the program inherits. A run that has already started needs them for masking."""
         if self._environment is None:
             return base_environment()
         try:
-            inherited = await self._environment(key.revision)
+            inherited = await self._environment(key.revision, from_container)
         except BackendError:
             if not self._has_started(key):
                 raise

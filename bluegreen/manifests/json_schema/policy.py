@@ -9,6 +9,7 @@ from bluegreen.manifests.json_schema.kubernetes import SECRET_KEY_REF, job
 from bluegreen.manifests.json_schema.routers import ROUTER_TYPES
 from bluegreen.manifests.json_schema.shapes import (
     Schema,
+    boolean,
     integer,
     list_of,
     map_of,
@@ -46,6 +47,7 @@ _HOOK: Final = object_of(
         "webhook": object_of("An HTTP request.", _WEBHOOK, required=["url"]),
         "job": job("A Kubernetes Job. A container without an image runs the new revision's. Kubernetes only."),
         "env": _pairs("Environment variables for the command. A value can contain $(BLUEGREEN_IMAGE).", "variable"),
+        "inheritEnv": boolean("Whether the command also gets the variables of the revision's container."),
         "deadlineSeconds": integer("The time limit for the hook, including retries. Default: 600."),
         "onDeadline": one_of("The action when the time limit expires. Default: abort.", OnDeadline),
         "onFailure": one_of(

@@ -14,12 +14,13 @@ from bluegreen.core.spec import JSON, Hook, HookPoint, OnDeadline, OnHookFailure
 from bluegreen.manifests.analysis.args import secret_key_ref
 from bluegreen.manifests.schema.fields import Field, Reader, Unreadable, fields, items, snake_case
 from bluegreen.manifests.schema.pod import job
-from bluegreen.manifests.schema.readers import anything, choice, header_name, http_url, seconds, text, texts
+from bluegreen.manifests.schema.readers import anything, boolean, choice, header_name, http_url, seconds, text, texts
 from bluegreen.manifests.syntax.problems import shortened
 
 HOOKS_MAX = 100
 """Maximum number of hooks at one hook point, such as `beforePreview`."""
 _KINDS = ("command", "webhook", "job")
+_ENVIRONMENT = ("env", "inheritEnv")
 _PLACEHOLDER = re.compile(r"\{\{\s*(?:args\.|revision\b)")
 _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 
@@ -71,6 +72,7 @@ def _hook(at: Field, point: HookPoint) -> Hook:
             "webhook": lambda child: _webhook(child, secrets),
             "job": job,
             "env": lambda child: _pairs(child, _variable, secrets, "variable"),
+            "inheritEnv": boolean,
             "deadlineSeconds": seconds,
             "onDeadline": choice(OnDeadline),
             "onFailure": choice(OnHookFailure),
@@ -83,10 +85,7 @@ def _hook(at: Field, point: HookPoint) -> Hook:
         at.error(message, "write command: [PROGRAM, ARGUMENT], webhook: {url: ...} or job: {spec: ...}", key=True)
     if values.get("command") == ():
         at.child("command").error("the command is empty", "write command: [PROGRAM, ARGUMENT]")
-    if "env" in values and kinds == ["webhook"]:
-        at.child("env").error("a webhook cannot have env", "use webhook.headers instead", key=True)
-    if "env" in values and kinds == ["job"]:
-        at.child("env").error("a job hook cannot have env", "set env on the Job's containers instead", key=True)
+    _reject_environment(at, values, kinds)
     _reject_placeholders(at)
     if len(kinds) != 1 or kinds[0] not in values or "name" not in values or not at.valid:
         raise Unreadable
@@ -95,7 +94,7 @@ def _hook(at: Field, point: HookPoint) -> Hook:
         for ref in secret_refs(options):  # not substituted, only registered to be masked in the Job's output
             secrets.placeholder_for(ref, f"{ref.name}_{ref.key}")
     if kinds == ["command"]:
-        options = {"argv": list(values["command"]), **({"env": values["env"]} if values.get("env") else {})}
+        options = {"argv": list(values["command"]), **{key: values[key] for key in _ENVIRONMENT if values.get(key)}}
     if kinds == ["webhook"] and point is HookPoint.AFTER_PROMOTION and "onFailure" not in values:
         message = "the webhook is treated as a notification: if it fails, the new revision stays live"
         remedy = "set onFailure: abort if the webhook checks the release, otherwise onFailure: continue"
@@ -103,6 +102,14 @@ def _hook(at: Field, point: HookPoint) -> Hook:
     settings = ("deadlineSeconds", "onDeadline", "onFailure")
     overrides: dict[str, Any] = {snake_case(key): values[key] for key in settings if key in values}
     return Hook(values["name"], point, kinds[0], options, secrets.refs, **overrides)
+
+
+def _reject_environment(at: Field, values: Mapping[str, Any], kinds: list[str]) -> None:
+    for key in filter(values.__contains__, _ENVIRONMENT):
+        if kinds == ["webhook"]:
+            at.child(key).error(f"a webhook cannot have {key}", "use webhook.headers instead", key=True)
+        if kinds == ["job"]:
+            at.child(key).error(f"a job hook cannot have {key}", "set env on the Job's containers instead", key=True)
 
 
 def _webhook(at: Field, secrets: _Secrets) -> dict[str, JSON]:

@@ -350,6 +350,8 @@ spec:
                                         nullable: true}
                                       key: {description: The key in the Secret., x-kubernetes-preserve-unknown-fields: true,
                                         nullable: true}
+                        inheritEnv: {description: Whether the command also gets the variables of the revision's container.,
+                          x-kubernetes-preserve-unknown-fields: true, nullable: true}
                         deadlineSeconds: {description: 'The time limit for the hook, including retries. Default: 600.', x-kubernetes-preserve-unknown-fields: true,
                           nullable: true}
                         onDeadline: {description: 'The action when the time limit expires. Default: abort.', x-kubernetes-preserve-unknown-fields: true,
@@ -439,6 +441,8 @@ spec:
                                         nullable: true}
                                       key: {description: The key in the Secret., x-kubernetes-preserve-unknown-fields: true,
                                         nullable: true}
+                        inheritEnv: {description: Whether the command also gets the variables of the revision's container.,
+                          x-kubernetes-preserve-unknown-fields: true, nullable: true}
                         deadlineSeconds: {description: 'The time limit for the hook, including retries. Default: 600.', x-kubernetes-preserve-unknown-fields: true,
                           nullable: true}
                         onDeadline: {description: 'The action when the time limit expires. Default: abort.', x-kubernetes-preserve-unknown-fields: true,
@@ -528,6 +532,8 @@ spec:
                                         nullable: true}
                                       key: {description: The key in the Secret., x-kubernetes-preserve-unknown-fields: true,
                                         nullable: true}
+                        inheritEnv: {description: Whether the command also gets the variables of the revision's container.,
+                          x-kubernetes-preserve-unknown-fields: true, nullable: true}
                         deadlineSeconds: {description: 'The time limit for the hook, including retries. Default: 600.', x-kubernetes-preserve-unknown-fields: true,
                           nullable: true}
                         onDeadline: {description: 'The action when the time limit expires. Default: abort.', x-kubernetes-preserve-unknown-fields: true,
@@ -617,6 +623,8 @@ spec:
                                         nullable: true}
                                       key: {description: The key in the Secret., x-kubernetes-preserve-unknown-fields: true,
                                         nullable: true}
+                        inheritEnv: {description: Whether the command also gets the variables of the revision's container.,
+                          x-kubernetes-preserve-unknown-fields: true, nullable: true}
                         deadlineSeconds: {description: 'The time limit for the hook, including retries. Default: 600.', x-kubernetes-preserve-unknown-fields: true,
                           nullable: true}
                         onDeadline: {description: 'The action when the time limit expires. Default: abort.', x-kubernetes-preserve-unknown-fields: true,

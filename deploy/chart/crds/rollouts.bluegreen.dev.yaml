@@ -665,6 +665,8 @@ spec:
                                             nullable: true}
                                           key: {description: The key in the Secret., x-kubernetes-preserve-unknown-fields: true,
                                             nullable: true}
+                            inheritEnv: {description: Whether the command also gets the variables of the revision's container.,
+                              x-kubernetes-preserve-unknown-fields: true, nullable: true}
                             deadlineSeconds: {description: 'The time limit for the hook, including retries. Default: 600.',
                               x-kubernetes-preserve-unknown-fields: true, nullable: true}
                             onDeadline: {description: 'The action when the time limit expires. Default: abort.', x-kubernetes-preserve-unknown-fields: true,
@@ -755,6 +757,8 @@ spec:
                                             nullable: true}
                                           key: {description: The key in the Secret., x-kubernetes-preserve-unknown-fields: true,
                                             nullable: true}
+                            inheritEnv: {description: Whether the command also gets the variables of the revision's container.,
+                              x-kubernetes-preserve-unknown-fields: true, nullable: true}
                             deadlineSeconds: {description: 'The time limit for the hook, including retries. Default: 600.',
                               x-kubernetes-preserve-unknown-fields: true, nullable: true}
                             onDeadline: {description: 'The action when the time limit expires. Default: abort.', x-kubernetes-preserve-unknown-fields: true,
@@ -845,6 +849,8 @@ spec:
                                             nullable: true}
                                           key: {description: The key in the Secret., x-kubernetes-preserve-unknown-fields: true,
                                             nullable: true}
+                            inheritEnv: {description: Whether the command also gets the variables of the revision's container.,
+                              x-kubernetes-preserve-unknown-fields: true, nullable: true}
                             deadlineSeconds: {description: 'The time limit for the hook, including retries. Default: 600.',
                               x-kubernetes-preserve-unknown-fields: true, nullable: true}
                             onDeadline: {description: 'The action when the time limit expires. Default: abort.', x-kubernetes-preserve-unknown-fields: true,
@@ -935,6 +941,8 @@ spec:
                                             nullable: true}
                                           key: {description: The key in the Secret., x-kubernetes-preserve-unknown-fields: true,
                                             nullable: true}
+                            inheritEnv: {description: Whether the command also gets the variables of the revision's container.,
+                              x-kubernetes-preserve-unknown-fields: true, nullable: true}
                             deadlineSeconds: {description: 'The time limit for the hook, including retries. Default: 600.',
                               x-kubernetes-preserve-unknown-fields: true, nullable: true}
                             onDeadline: {description: 'The action when the time limit expires. Default: abort.', x-kubernetes-preserve-unknown-fields: true,

@@ -174,3 +174,19 @@ def test_a_secret_in_the_arguments_gets_a_warning(cli, manifest, tmp_path):
     container = {"env": [*FROM_SECRET["env"], {"name": "URL", "value": "db://$(PASSWORD)"}], "args": ["$(URL)"]}
     result = cli("run", "-f", manifest.write(command=COMMAND, container=container))
     assert "$(URL) puts a secret in a command line" in result.stderr
+
+
+def test_a_hook_gets_the_containers_variables_only_if_it_asks_for_them(cli, manifest, tmp_path):
+    save(tmp_path / "secrets", CHANGED)
+    container = {
+        "env": [*FROM_SECRET["env"], {"name": "URL", "value": "db://$(PASSWORD)"}, {"name": "MODE", "value": "live"}]
+    }
+
+    def hook(name, **fields):
+        return {"name": name, "command": ["sh", "-c", f'echo "$MODE $URL $PORT." | tee {name}'], **fields}
+
+    hooks = {"beforePreview": [hook("plain"), hook("inherits", inheritEnv=True)]}
+    cli("run", "-f", manifest.write(command=COMMAND, container=container, policy={"hooks": hooks}))
+    assert [(tmp_path / name).read_text() for name in ("plain", "inherits")] == ["  .\n", f"live db://{CHANGED} .\n"]
+    assert "live *** ." in cli("logs", "--hook", "inherits").stdout
+    assert {name.partition("/")[0] for name in files_with(cli, CHANGED)} == {"hooks", "secrets"}

@@ -102,11 +102,6 @@ class Declarer:
             write_settings(self.store, revision, settings)
         return settings
 
-    async def hook_environment(self, revision: RevisionId) -> Mapping[str, str]:
-        """Return PATH, HOME and LANG for the revision's command hooks, which run as the supervisor's user."""
-        settings = read_settings(self.store, revision)
-        return {**base_environment(), **(settings.environment if settings else {})}
-
     def forget(self, revision: RevisionId) -> None:
         """Delete a revision's settings and its copy of the secrets."""
         self.sources.copies.remove(revision)
@@ -196,7 +191,7 @@ def _current_settings(rollout: Rollout, pod: LocalPod) -> RevisionSettings:
         environment.pop("PATH", None)
     folder = rollout.policy.local.folder
     working_dir = _real_path(folder, pod.working_dir)
-    return RevisionSettings(folder, _real_path(folder), working_dir, environment, _user_of(rollout))
+    return RevisionSettings(folder, _real_path(folder), working_dir, environment, rollout.template, _user_of(rollout))
 
 
 def _warn_of_fixed_settings(rollout: Rollout, pod: LocalPod, row: RevisionRow, fixed: RevisionSettings) -> None:

@@ -10,16 +10,18 @@ from pathlib import Path
 from attrs import evolve, frozen
 
 from bluegreen.backends.local.runtime.env_sources import SECRET, Inputs, references, resolve
-from bluegreen.backends.local.runtime.pod import LocalPod
-from bluegreen.backends.local.runtime.process import Launch, launch
+from bluegreen.backends.local.runtime.pod import LocalPod, read_pod
+from bluegreen.backends.local.runtime.process import MARKER, Launch, launch
 from bluegreen.backends.local.secrets import read_reference
 from bluegreen.backends.local.state import logs
 from bluegreen.backends.local.state.declarations import RevisionSettings, SecretCopies, read_settings
 from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.backends.local.state.store import ReplicaRow, RevisionRow, StateStore
+from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, PermanentBackendError
-from bluegreen.io.processes import PASSED_ON
+from bluegreen.io.processes import PASSED_ON, base_environment
 from bluegreen.ports import Secrets
+from bluegreen.ports.hook_secrets import SecretValue
 from bluegreen.ports.masking import redacted
 
 
@@ -38,17 +40,11 @@ class Launcher:
     async def launch(self, revision: RevisionRow, pod: LocalPod, replica: ReplicaRow) -> Launch:
         """Return how to start the replica. Raises `BackendError` if a secret that it needs is missing."""
         settings = read_settings(self.store, revision.id)
-        fields = {
-            "metadata.name": f"{self.place.name}-{revision.id}-{replica.number}",
-            "metadata.namespace": self.place.namespace,
-        }
-        env = tuple(resolve(pod.variables, await self._inputs(revision, pod, settings), fields))
-        start = launch(
-            evolve(pod, env=env), revision.id, port=replica.port, marker=replica.marker, folder=revision.folder
-        )
+        pod = await self._with_values(pod, revision.id, replica.number)
+        start = launch(pod, revision.id, port=replica.port, marker=replica.marker, folder=revision.folder)
         if settings is None:
             return start
-        declared = {name for name, _ in env}
+        declared = {name for name, _ in pod.env}
         inherited = {name: value for name, value in _inherited(settings).items() if name not in declared}
         own = {name: value for name, value in start.env.items() if name in declared or name not in PASSED_ON}
         start = evolve(start, env={**inherited, **own}, folder=settings.working_dir)
@@ -58,26 +54,50 @@ class Launcher:
         wrapper = settings.user.wrapper()
         return evolve(start, argv=(*wrapper, *start.argv), wrapper=wrapper)
 
-    async def masking(self, revision: RevisionRow, pod: LocalPod) -> Callable[[str], str]:
+    async def hook_environment(self, revision: RevisionId, from_container: bool) -> Mapping[str, str]:
+        """Return the revision's PATH, HOME and LANG for a command hook and, if asked, its container's variables."""
+        settings = read_settings(self.store, revision)
+        environment = {**base_environment(), **(settings.environment if settings else {})}
+        if not from_container:
+            return environment
+        stored = settings or self.store.revision(revision)
+        pod = stored and read_pod(stored.template, command=("unused",))[0]
+        if pod is None:
+            message = f"the hook cannot inherit the variables of revision {revision}, which has not been declared"
+            raise PermanentBackendError(message, remedy="apply the rollout")
+        mask = await self.masking(revision, pod)
+        pod = await self._with_values(pod, revision, 0)
+        variables = launch(pod, revision, port=0, marker="", folder="").env
+        for name in {name for name, _ in pod.env} - {"PORT", MARKER}:
+            value = variables[name]
+            environment[name] = value if mask(value) == value else SecretValue(value)
+        return environment
+
+    async def masking(self, revision: RevisionId, pod: LocalPod) -> Callable[[str], str]:
         """Return a function that masks the revision's secrets in a replica's output, so that it can be stored."""
         try:
-            inputs = await self._inputs(revision, pod, read_settings(self.store, revision.id))
+            inputs = await self._inputs(revision, pod)
         except BackendError:
             return lambda _text: ""  # without the values, they cannot be recognized
         secret_ids = [reference.id for reference in references(pod.variables) if reference.kind == SECRET]
         values = {value: value for secret_id in secret_ids for value in inputs.get(secret_id, {}).values()}
         return lambda text: str(redacted(text, values))
 
-    async def _inputs(self, revision: RevisionRow, pod: LocalPod, settings: RevisionSettings | None) -> Inputs:
+    async def _with_values(self, pod: LocalPod, revision: RevisionId, number: int) -> LocalPod:
+        fields = {"metadata.name": f"{self.place.name}-{revision}-{number}", "metadata.namespace": self.place.namespace}
+        return evolve(pod, env=tuple(resolve(pod.variables, await self._inputs(revision, pod), fields)))
+
+    async def _inputs(self, revision: RevisionId, pod: LocalPod) -> Inputs:
         wanted = references(pod.variables)
         if not wanted:
             return {}
         copies = SecretCopies(self.place)
-        copied = copies.read(revision.id)
+        copied = copies.read(revision)
         if copied is None:
-            message = f"the revision's copy of its secrets, {copies.path(revision.id)}, is missing"
+            message = f"the revision's copy of its secrets, {copies.path(revision)}, is missing"
             raise PermanentBackendError(message, remedy="use bluegreen run to copy the secrets again")
         inputs = dict(copied)
+        settings = read_settings(self.store, revision)
         for reference in wanted:
             if settings is not None and reference.id in settings.external:
                 values = await read_reference(self.secrets, reference) if self.secrets else None

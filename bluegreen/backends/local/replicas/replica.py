@@ -214,7 +214,7 @@ class ReplicaSupervisor:
 
     async def _record_crash(self, row: ReplicaRow, cause: str) -> None:
         """Record why the replica is not running, and schedule a restart."""
-        mask = await self._launcher.masking(self._revision, self._pod)
+        mask = await self._launcher.masking(self._revision.id, self._pod)
         before = (self._row() or row).crashes  # a retry may have reset the count in the meantime
         crashes = 1 if age_s(row.started_at) > BACKOFF_RESET_AFTER_S else before + 1
         reason = (mask(cause) or cause) + (f", {crashes} times in a row" if crashes > 1 else "")

@@ -34,11 +34,12 @@ _APPLIED: Final = "applied"
 
 @frozen
 class RevisionSettings:
-    """How the replicas of a revision are started, apart from what its pod template says.
+    """How the replicas of a revision are started.
 
     - `declared_folder` is the manifest's directory as the rollout names it.
     - `folder` is that directory and `working_dir` is the replicas' directory, both without symbolic links.
     - `environment` has PATH, HOME and LANG.
+    - `template` is the pod template, for hooks that run before the revision has replicas.
     - `external` lists the references that have no copy, and that the supervisor reads at each start.
     """
 
@@ -46,6 +47,7 @@ class RevisionSettings:
     folder: str
     working_dir: str
     environment: Mapping[str, str]
+    template: Mapping[str, JSON] = field(repr=False)
     user: User | None = None
     external: tuple[str, ...] = ()
 
@@ -59,7 +61,7 @@ def read_settings(store: StateStore, revision: RevisionId) -> RevisionSettings |
         data = json.loads(text)
         user = data["user"] and User(data["user"]["uid"], data["user"]["gid"], tuple(data["user"]["groups"]))
         folders = data["declared_folder"], data["folder"], data["working_dir"]
-        return RevisionSettings(*folders, dict(data["environment"]), user, tuple(data["external"]))
+        return RevisionSettings(*folders, dict(data["environment"]), data["template"], user, tuple(data["external"]))
     except (KeyError, TypeError, ValueError) as error:
         raise RecordDamaged(f"cannot read the stored settings of revision {revision}; nothing was changed") from error
 

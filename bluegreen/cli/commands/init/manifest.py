@@ -81,6 +81,7 @@ spec:
   #   beforePreview:
   #   - name: migrate
   #     command: [sh, -c, 'cd "$BLUEGREEN_IMAGE" && exec ./migrate']
+  #     inheritEnv: true  # the container's variables and secrets
 """
 _TCP_PROBE: Final = """\
           # An open port says little. If you can, replace it with httpGet: {path: /healthz, port: http}.
