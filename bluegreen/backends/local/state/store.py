@@ -8,7 +8,7 @@ import secrets
 import sqlite3
 import time
 from collections.abc import Generator, Mapping
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 
 from attrs import fields, frozen
 
@@ -203,7 +203,7 @@ class StateStore:
             staying = [replica for replica in self.replicas() if replica.revision == revision and not replica.leaving]
             staying.sort(key=lambda replica: (replica.ready_since is None, replica.number))
             for replica in staying[replicas:]:
-                self.update(replica, leaving=1, ready_since=None, reason="is being stopped")
+                self.mark_leaving(replica)
             self._set_desired(revision, min(row.wanted, replicas))
 
     def forget(self, revision: RevisionId, if_version: str) -> None:
@@ -235,6 +235,36 @@ class StateStore:
         """Delete a replica's row."""
         sql = "DELETE FROM replicas WHERE revision = ? AND number = ?"
         self._connection.execute(sql, (replica.revision, replica.number))
+
+    def add_extra_replica(self, revision: RevisionId) -> int:
+        """Add a replica beyond the desired count, and return its number. A free number is reused, with its log."""
+        taken = {replica.number for replica in self.replicas() if replica.revision == revision}
+        number = min(set(range(1, len(taken) + 2)) - taken)
+        values = (revision, number, "is about to start")
+        self._connection.execute("INSERT INTO replicas (revision, number, reason) VALUES (?, ?, ?)", values)
+        return number
+
+    def mark_leaving(self, replica: ReplicaRow) -> None:
+        """Ask the supervisor to drain and stop the replica."""
+        self.update(replica, leaving=1, ready_since=None, reason="is being stopped")
+
+    def stored_texts(self) -> tuple[str | None, str | None]:
+        """Return the encoded record and the encoded rollout. Each is None if it has not been saved."""
+        row = self._connection.execute("SELECT record, rollout FROM stored").fetchone()
+        return (row["record"], row["rollout"]) if row else (None, None)
+
+    def restart_text(self) -> str:
+        """Return the encoded latest restart, or "" if there was none."""
+        row = self._connection.execute("SELECT latest FROM restarts").fetchone()
+        return row["latest"] if row else ""
+
+    def save_restart_text(self, text: str) -> None:
+        """Store the encoded latest restart."""
+        self._connection.execute("INSERT OR REPLACE INTO restarts VALUES (1, ?)", (text,))
+
+    def transaction(self) -> AbstractContextManager[None]:
+        """Return a context manager that combines single-statement methods into one transaction."""
+        return self._transaction()
 
     def use_port(self, port: int) -> bool:
         """Record that a replica is using this port. Return False if another replica used it recently."""
