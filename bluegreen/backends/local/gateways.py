@@ -105,6 +105,15 @@ class GatewayWatch:
             state = await _observe(router)
         await self._drain(state)
 
+    async def is_in_use(self, revision: RevisionId, address: str) -> bool:
+        """Return True if every gateway that routes to the revision has the replica's address."""
+        for router in self._routers:
+            state = await _observe(router)
+            lists_replicas = revision in (state.active, state.preview) and state.prepared is not None
+            if lists_replicas and not (state.converged and _sends_to(state, address)):
+                return False
+        return True
+
     async def wait_until_switched(self) -> None:
         """Wait until each gateway routes directly to a revision, and requests on its earlier route have finished."""
         for router in self._routers:
