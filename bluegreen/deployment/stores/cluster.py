@@ -307,7 +307,7 @@ class ControlledRollout(ClusterRollout):
 
     def __init__(self, cluster: ClusterRolloutStore, kind: Kind, plain: str, namespace: str) -> None:
         super().__init__(cluster, plain, namespace)
-        self._kind = kind
+        self.kind = kind
 
     async def driver(self) -> str:
         return "its controller"
@@ -325,4 +325,4 @@ class ControlledRollout(ClusterRollout):
         # The controller is slow to import, and most commands do not need it.
         from bluegreen.controller.reconcilers.rollout.status_records import read_only_records
 
-        return read_only_records((await self._cluster.connection()).api, self._kind, self.namespace, self.plain)
+        return read_only_records((await self._cluster.connection()).api, self.kind, self.namespace, self.plain)

@@ -35,6 +35,11 @@ class LocalRollout(RolloutHandle):
         self._place = place
         self._secrets = secrets
 
+    @property
+    def place(self) -> local.Place:
+        """The rollout's folder in the state directory."""
+        return self._place
+
     async def driver(self) -> int | None:
         return local.DriverLock(self._place).holder()
 
