@@ -56,6 +56,7 @@ COMMAND_ENDS: Final[Mapping[str, CommandEnd]] = {
     "resume": _RELEASE,
     "undo": _RELEASE,
     "set image": _RELEASE,
+    "restart": CommandEnd("every replica has been replaced by an available one", (Exit.DEGRADED, Exit.TIMED_OUT)),
     "logs": _PRINTED,
     "history": _PRINTED,
     "lint": CommandEnd("there are no errors (with --strict, no warnings either)"),

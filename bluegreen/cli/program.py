@@ -33,6 +33,7 @@ COMMANDS: Final = {
     "resume": ("commands.promote", "Allow promotions again and follow the waiting release."),
     "undo": ("commands.declare", "Release an earlier revision again."),
     "set": ("commands.declare", "Change one field of the declared rollout."),
+    "restart": ("commands.restart", "Replace all replicas with new ones, without a release."),
     "logs": ("commands.logs", "Print the logs of a rollout's replicas or hooks."),
     "history": ("commands.get", "Show a rollout's events and analysis runs."),
     "report": ("commands.report", "Write the latest release as JUnit XML, Markdown or HTML."),
@@ -50,7 +51,7 @@ COMMANDS: Final = {
 }
 """The module and the first help sentence of each command, so that --help can list commands without importing them."""
 HELP_SECTIONS: Final = {
-    "Release commands": ("run", "set", "undo", "serve", "delete"),
+    "Release commands": ("run", "set", "undo", "restart", "serve", "delete"),
     "Commands for a release in progress": ("promote", "approve", "abort", "retry", "pause", "resume"),
     "Inspection commands": ("get", "list", "status", "logs", "history", "report"),
     "Testing commands": ("lint", "verify", "simulate", "backtest", "create"),

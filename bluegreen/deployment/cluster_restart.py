@@ -1,0 +1,80 @@
+"""Asks the controller of a Rollout object to restart its pods, and waits for the result.
+
+Only `spec.restartAt` and the object's status are used, as with `kubectl argo rollouts restart`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from datetime import UTC, datetime, timedelta
+from functools import partial
+
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import NotFound
+from bluegreen.backends.kubernetes.client.kinds import Kind, Object
+from bluegreen.deployment import hand_over
+from bluegreen.deployment.progress import ProgressOutput
+from bluegreen.engine.job.end_condition import Ending
+from bluegreen.engine.job.exit_code import Exit
+from bluegreen.engine.job.job import with_retries
+from bluegreen.engine.job.signals import StopSignal
+
+
+async def restart_pods(
+    api: Api, kind: Kind, namespace: str, name: str, progress: ProgressOutput, stop: StopSignal
+) -> Ending:
+    """Set `spec.restartAt`, and wait until the old pods are gone and the active revision is fully available."""
+    # Timestamps are whole seconds. Round up, so that a pod from the current second counts as old.
+    at = f"{datetime.now(UTC) + timedelta(seconds=1):%Y-%m-%dT%H:%M:%SZ}"
+    requested = await api.patch(kind, namespace, name, {"spec": {"restartAt": at}})
+    progress.echo(f"Set spec.restartAt of Rollout {name} to {at}. Its controller replaces the pods.")
+    loop = asyncio.get_running_loop()
+    deadline_s = loop.time() + hand_over.ANSWER_S
+    shown = ""
+    current = requested
+    while True:
+        if not _is_observed(current, requested):
+            reason = f"no controller has observed Rollout {name}, so no pod was restarted. Start the controller"
+            if stop.received or loop.time() > deadline_s:
+                return Ending(stop.received or Exit.TIMED_OUT, reason)
+        elif (ending := _ending(current, requested)).code is not None:
+            return ending
+        elif stop.received:
+            return Ending(stop.received, f"the restart has not finished ({ending.reason}). The controller continues it")
+        elif ending.reason != shown:
+            shown = ending.reason
+            progress.echo(f"{name}: Waiting: {shown}")
+        if await stop.sleep(hand_over.FOLLOW_S):
+            continue
+        reading = asyncio.create_task(with_retries(partial(api.get, kind, namespace, name)))
+        try:
+            await stop.or_(reading)
+            current = reading.result() if reading.done() else current
+        except NotFound:
+            return Ending(Exit.DEGRADED, f"Rollout {name} was deleted")
+        finally:
+            reading.cancel()
+
+
+def _is_observed(current: Object, requested: Object) -> bool:
+    observed = str((current.get("status") or {}).get("observedGeneration", ""))
+    return observed.isdecimal() and int(observed) >= int(requested["metadata"]["generation"])
+
+
+def _ending(current: Object, requested: Object) -> Ending:
+    """Decide from the Rollout's status whether the restart has ended. A later `restartAt` includes this restart."""
+    status = current["status"]
+    at = current["spec"].get("restartAt")
+    if not at or datetime.fromisoformat(at) < datetime.fromisoformat(requested["spec"]["restartAt"]):
+        return Ending(Exit.DEGRADED, "the restart was withdrawn: another client changed spec.restartAt")
+    done = status.get("restartedAt")
+    replaced = bool(done) and datetime.fromisoformat(done) >= datetime.fromisoformat(requested["spec"]["restartAt"])
+    available = status.get("availableReplicas", 0)
+    desired = current["spec"].get("replicas", 1)
+    if replaced and available >= desired:
+        return Ending(Exit.OK)
+    message = str(status.get("message", ""))
+    was_degraded = (requested.get("status") or {}).get("phase") == "Degraded"  # for example, by an aborted release
+    if status.get("phase") == "Degraded" and (not was_degraded or message.startswith("InvalidSpec")):
+        return Ending(Exit.DEGRADED, f"the Rollout is Degraded: {message}")
+    return Ending(None, f"{available} of {desired} pods are available" + ("" if replaced else ", and old pods remain"))
