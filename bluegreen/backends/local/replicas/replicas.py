@@ -10,6 +10,7 @@ from bluegreen.backends.local.gateways import GatewayWatch
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.replicas.launcher import Launcher
 from bluegreen.backends.local.replicas.replica import ReplicaSupervisor
+from bluegreen.backends.local.replicas.restarter import Restarter
 from bluegreen.backends.local.runtime.pod import read_pod
 from bluegreen.backends.local.state.log_times import LogKeeper
 from bluegreen.backends.local.state.state_dir import Place
@@ -41,9 +42,12 @@ class Supervisor:
         with closing(DatabaseWatch(self._place.database)) as watch:
             async with asyncio.TaskGroup() as group:
                 group.create_task(self._keep_logs(), name="logs")
+                written = asyncio.Event()
+                group.create_task(Restarter(self._store, written, self._gateways).run(), name="restarts")
                 while True:
                     try:
                         watch.mark()
+                        written.set()
                         for changed in self._changed.values():
                             changed.set()
                         for row in self._store.replicas():
