@@ -60,7 +60,12 @@ async def release_manifest(
         ending, report = await controller.run(progress, stop)
         return FinishedRelease(ending, report, handle)
     rollout = await store.with_replicas(objects, rollout)
-    return await _release(handle, rollout, options, progress, stop, several)
+    finished = await _release(handle, rollout, options, progress, stop, several)
+    if rollout.restart_at is not None and store.backend == "local" and finished.ending.code is Exit.OK:
+        from bluegreen.deployment.restart import await_restart_at  # the local backend needs Linux
+
+        await await_restart_at(handle, progress, stop)
+    return finished
 
 
 async def _release(

@@ -75,8 +75,6 @@ def plan(rollout: Rollout, *, lowest_port: int | None = None) -> tuple[LocalPlan
         if value:
             path = ("spec", "strategy", "blueGreen", key)
             findings.warnings.append(Problem(path, CLUSTER_ONLY))
-    if rollout.restart_at is not None:
-        findings.warnings.append(Problem(("spec", "restartAt"), CLUSTER_ONLY))
     probe = _check_routers(rollout, findings)
     if pod is None or findings.problems:
         return None, findings
