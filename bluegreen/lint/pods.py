@@ -74,10 +74,10 @@ def _sleep_s(hook: Part) -> int:
 
 def no_readiness(context: Surroundings) -> Iterator[Hit]:
     """Find containers that serve traffic but have no readiness probe, and so count as ready as soon as they start."""
-    # A local replica serves on $PORT even if it declares no ports. Its readiness gates and startup probe are ignored.
+    # A local replica serves on $PORT even if it declares no ports. Its readiness gates are ignored.
     serving = _serving_containers(context) if context.cluster else context.containers()
     gated = context.cluster and context.pod.at("spec", "readinessGates").value
-    names = ("readinessProbe", "startupProbe") if context.cluster else ("readinessProbe",)
+    names = ("readinessProbe", "startupProbe")
     if serving and not context.rollout.min_ready_seconds and not gated:
         probes = [container.at(name).value for container in serving for name in names]
         if not any(probes):

@@ -307,7 +307,7 @@ RULES: Final = (
     ),
     Rule(
         "ignored",
-        "cluster-only fields on a single machine; `restartAt` without the controller",
+        "cluster-only fields on a single machine; `restartAt` on a cluster without the controller",
         "the field is ignored in this environment",
         "remove the field, or keep it for other environments",
     ),
