@@ -104,10 +104,11 @@ class ReplicaProcesses:
     def _scan(self) -> list[_Entry]:
         table = {pid: entry for pid in pids() if (entry := _read_entry(pid))}
         since = self._since or 0
+        excluded = (0, os.getsid(0))  # session 0 is one from outside this pid namespace
         candidates = [
             entry
             for entry in table.values()
-            if min(entry.ticks, table.get(entry.session, entry).ticks) >= since and entry.session != os.getsid(0)
+            if min(entry.ticks, table.get(entry.session, entry).ticks) >= since and entry.session not in excluded
         ]
         markers = {entry.pid: _marker_of(entry.pid) for entry in candidates}
         sessions = {entry.session for entry in candidates if self._marker and markers[entry.pid] == self._marker}
