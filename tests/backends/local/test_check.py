@@ -75,7 +75,7 @@ def test_all_that_changes_what_the_program_sees_is_refused_at_once_each_at_its_p
 
 def test_what_only_tunes_a_cluster_is_a_warning() -> None:
     pod = {"affinity": {"podAntiAffinity": {}}, "tolerations": [{}], "volumes": [], "nodeSelector": {}}
-    box = {"resources": {"limits": {"cpu": "1"}}, "livenessProbe": {"tcpSocket": {"port": 80}}, "envFrom": []}
+    box = {"resources": {"limits": {"cpu": "1"}}, "envFrom": []}
     one = rollout(
         pod=pod,
         box=box,
@@ -84,7 +84,7 @@ def test_what_only_tunes_a_cluster_is_a_warning() -> None:
     problems, warnings = check(one, lowest_port=1024)
     assert problems == []
     assert {str(path.path[-1]) for path in warnings} == {
-        *("affinity", "tolerations", "resources", "livenessProbe", "antiAffinity", "activeMetadata")
+        *("affinity", "tolerations", "resources", "antiAffinity", "activeMetadata")
     }
 
 
@@ -132,7 +132,7 @@ def test_each_problem_says_its_place_and_the_remedy(changes: dict[str, Any], exp
     [
         ({}, True),
         ({"box": {"ports": [{"containerPort": 80}]}}, True),
-        ({"box": {"startupProbe": {"tcpSocket": {"port": 80}}}}, True),
+        ({"box": {"startupProbe": {"tcpSocket": {"port": 80}}}}, False),
         ({"pod": {"readinessGates": [{"conditionType": "example.com/ready"}]}}, True),
         ({"box": {"readinessProbe": {"tcpSocket": {"port": 80}}}}, False),
         ({"min_ready_seconds": 10}, False),

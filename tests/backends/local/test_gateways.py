@@ -11,6 +11,7 @@ from attrs import evolve
 from bluegreen import Engine, Healthy, Rollout, Slot
 from bluegreen.backends import local
 from bluegreen.backends.local.proxy.caddy import Caddy
+from bluegreen.backends.local.state import restarts
 from bluegreen.core.spec import RouterSpec
 from bluegreen.deployment.stores.local import LocalRollout
 from bluegreen.errors import BackendError, RolloutDegraded, SpecError
@@ -213,3 +214,32 @@ async def test_a_wrong_pid_file_degrades_the_release_and_is_named(
         async with local.connect(rollout, state_dir=state_dir) as backend, Engine(rollout, backend) as engine:
             with pytest.raises(RolloutDegraded, match="nginx answers, but the PID file"):
                 await engine.wait_for(Healthy, timeout_s=60)
+
+
+@pytest.mark.parametrize(("kind", "broken"), [("haproxy", False), ("nginx", False), ("nginx", True)])
+async def test_a_restart_stops_the_old_replica_only_after_the_proxy_has_the_new_one(
+    kind: str, broken: bool, state_dir: Path, make_rollout: MakeRollout, tmp_path: Path
+) -> None:
+    async with running(kind, tmp_path / "edge") as (router, url):
+        rollout = behind(make_rollout("v1", pod={"terminationGracePeriodSeconds": 1 if broken else 120}), router)
+        async with local.connect(rollout, state_dir=state_dir) as backend, Engine(rollout, backend) as engine:
+            await engine.apply(rollout)
+            await engine.wait_for(Healthy, timeout_s=60)
+            [old] = rows(state_dir)
+            store = backend.workloads.store
+
+            async def ended() -> bool:
+                return not restarts.load(store).pending
+
+            async with load(url, per_s=20, keep=False) as seen:
+                await seen.answered("v1", times=3)
+                if broken:
+                    main = tmp_path / "edge/nginx.conf"
+                    main.write_text(f"mistake;\n{main.read_text()}")
+                    await engine.apply(evolve(rollout, progress_deadline_seconds=3))
+                restarts.request(store)
+                await eventually(ended)
+                await replicas_become(state_dir, 1)
+                assert await seen.after() == {"v1"}
+            assert seen.failed == []
+            assert (old.runs, bool(restarts.load(store).failure)) == (broken, broken)

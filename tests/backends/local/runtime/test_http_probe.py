@@ -1,0 +1,116 @@
+"""HTTP probes: redirects, unusual responses, and the parsing of startup and liveness probes."""
+
+import asyncio
+from collections.abc import AsyncGenerator
+from contextlib import asynccontextmanager
+
+import pytest
+
+from bluegreen.backends.local.runtime.pod import HttpGet, Probe, TcpSocket, read_pod
+from bluegreen.backends.local.runtime.probe import perform
+from bluegreen.backends.local.runtime.process import Launch
+
+
+@asynccontextmanager
+async def serving(responses: dict[str, str]) -> AsyncGenerator[tuple[int, list[str]]]:
+    """Serve a raw response for each path. Yield the port, which replaces `PORT` in responses, and the requests."""
+    requests: list[str] = []
+
+    async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        requests.append((await reader.readuntil(b"\r\n\r\n")).decode())
+        writer.write(responses[requests[-1].split()[1]].replace("PORT", str(port)).encode())
+        writer.close()
+
+    async with await asyncio.start_server(answer, "127.0.0.1", 0) as server:
+        port = server.sockets[0].getsockname()[1]
+        yield port, requests
+
+
+def response(status: int, location: str = "") -> str:
+    return f"HTTP/1.1 {status} X\r\nLocation: {location}\r\nContent-Length: 0\r\n\r\n"
+
+
+async def probe(action: HttpGet, port: int) -> str:
+    return await perform(action, Launch((), {}, ""), port, 60)
+
+
+@pytest.mark.parametrize("status", [301, 302, 303, 307, 308])
+@pytest.mark.parametrize("location", ["/healthz/", "healthz/", "http://127.0.0.1:PORT/healthz/"])
+async def test_a_redirect_to_a_failing_path_fails_the_probe(status: int, location: str) -> None:
+    async with serving({"/healthz": response(status, location), "/healthz/": response(500)}) as (port, _):
+        failure = await probe(HttpGet("/healthz"), port)
+    url = f"http://127.0.0.1:{port}/healthz"
+    assert failure == f"GET {url}: redirected to {url}/, which returned HTTP 500"
+
+
+@pytest.mark.parametrize("location", ["http://localhost:PORT/bad", ""])
+async def test_a_redirect_to_another_host_or_to_nowhere_passes_without_a_request(location: str) -> None:
+    async with serving({"/": response(302, location), "/bad": response(500)}) as (port, requests):
+        assert await probe(HttpGet(), port) == ""
+    assert len(requests) == 1
+
+
+async def test_a_redirect_to_another_port_is_not_followed() -> None:
+    async with (
+        serving({"/": response(500)}) as (other, requests),
+        serving({"/": response(302, f"http://127.0.0.1:{other}/")}) as (port, _),
+    ):
+        assert await probe(HttpGet(), port) == ""
+    assert requests == []
+
+
+async def test_nine_redirects_pass_with_the_declared_headers_and_ten_fail() -> None:
+    chain = {f"/{number}": response(302, f"/{number - 1}") for number in range(1, 11)}
+    async with serving({**chain, "/0": response(200)}) as (port, requests):
+        assert await probe(HttpGet("/9", headers=(("host", "shop.test"),)), port) == ""
+        assert [request.lower().count("host: ") for request in requests] == [1] * 10
+        assert "host: shop.test\r\n" in requests[-1]
+        assert (await probe(HttpGet("/10"), port)).endswith("stopped after 10 redirects")
+
+
+@pytest.mark.parametrize(
+    ("raw", "failure"),
+    [
+        ("HTTP/1.0 200 OK\n\nbody", ""),
+        ("HTTP/1.1 103 Early Hints\r\n\r\n" + response(200), ""),
+        ("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", ""),
+        ("", "the connection was closed without a response"),
+        ("HTTP/1.1 200 OK\r\n", "the connection was closed in the middle of the response"),
+        ("+PONG\r\n", "the response is not HTTP/1.1"),
+        (response(302, "http://[/"), "redirected to an invalid URL"),
+        pytest.param(response(200, "x" * 70_000), "a header of the response is too long", id="long"),
+    ],
+)
+async def test_unusual_responses_pass_or_say_what_is_wrong(raw: str, failure: str) -> None:
+    async with serving({"/a%20b?c=%C3%A9": raw}) as (port, _):
+        assert (await probe(HttpGet("/a b?c=é"), port)).partition(": ")[2] == failure
+
+
+def read(**probes: object):
+    return read_pod({"spec": {"containers": [{"command": ["x"], **probes}]}}, port=80)
+
+
+def test_a_liveness_probe_has_its_own_grace_period_and_zero_selects_a_default() -> None:
+    pod, findings = read(
+        livenessProbe={"tcpSocket": {"port": 80}, "periodSeconds": 0, "terminationGracePeriodSeconds": 3}
+    )
+    assert pod.liveness == Probe(TcpSocket(), period_s=10, grace_s=3)
+    assert findings.warnings == []
+
+
+@pytest.mark.parametrize("name", ["livenessProbe", "startupProbe"])
+@pytest.mark.parametrize(
+    "value",
+    [{"grpc": {"port": 80}}, {"httpGet": {"port": 81}}, {"tcpSocket": {"port": 80, "host": "db"}}, {"x": 1}, "text"],
+)
+def test_a_probe_that_cannot_run_here_is_ignored_with_a_warning(name: str, value: object) -> None:
+    pod, findings = read(**{name: value})
+    assert (pod.startup, pod.liveness, findings.problems) == (None, None, [])
+    [warning] = findings.warnings
+    assert warning.message.endswith(f"; this {name} is ignored")
+
+
+def test_a_liveness_probe_is_ignored_together_with_the_startup_probe() -> None:
+    pod, findings = read(startupProbe={"grpc": {"port": 80}}, livenessProbe={"tcpSocket": {"port": 80}})
+    assert pod.liveness is None
+    assert [warning.path[5] for warning in findings.warnings] == ["startupProbe", "livenessProbe"]
