@@ -43,12 +43,7 @@ class RestartGoal:
         replicas = self._store.replicas()
         old = sum(map(restart.is_old, replicas))
         if restart.pending:
-            waits = [
-                f"; replica {replica.number} {replica.reason}"
-                for replica in replicas
-                if replica.revision == restart.pending[0] and replica.reason
-            ]
-            return Ending(None, f"{len(restart.old) - old} of {len(restart.old)} replicas replaced{''.join(waits[:1])}")
+            return Ending(None, f"{len(restart.old) - old} of {len(restart.old)} replicas replaced")
         if not restart.failure:
             return Ending(Exit.OK)
         if any(replica.leaving for replica in replicas):
@@ -97,7 +92,11 @@ async def _follow(handle: LocalRollout, store: StateStore, progress: ProgressOut
     ending = await run_or_follow(handle, await handle.declared(), progress, stop, RestartGoal(store))
     if stop.received is None or not await handle.exists() or not restarts.load(store).pending:
         return ending
-    state = f" ({ending.reason})" if ending.reason else ""
+    revision = restarts.load(store).pending[:1]
+    reasons = [
+        f"replica {row.number} {row.reason}" for row in store.replicas() if row.revision in revision and row.reason
+    ]
+    state = f" ({reasons[0]})" if reasons else ""
     return Ending(stop.received, f"the restart has not finished{state}. It continues while a supervisor is running")
 
 

@@ -75,7 +75,7 @@ class Restarter:
             if after != before:
                 restarts.save(self._store, after)
         if after.failure:
-            log.error("the restart of %s failed: %s", rollout.name, after.failure)
+            log.error("the restart of %s failed: %s", rollout.name, after.failure.partition("; its last output")[0])
         return min(wait_s, next_s)
 
     async def _check_gateways(self) -> None:
