@@ -51,6 +51,11 @@ class LocalRollout(RolloutHandle):
         self._is_release = is_release
         self._supervised: LocalWorkloads | None = None
 
+    @property
+    def place(self) -> local.Place:
+        """The rollout's folder in the state directory."""
+        return self._place
+
     async def driver(self) -> int | None:
         return local.DriverLock(self._place).holder()
 

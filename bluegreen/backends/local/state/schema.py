@@ -22,6 +22,7 @@ CREATE TABLE IF NOT EXISTS replicas (
 );
 CREATE TABLE IF NOT EXISTS ports (port INTEGER PRIMARY KEY, used_at REAL NOT NULL);
 CREATE TABLE IF NOT EXISTS declarations (revision TEXT PRIMARY KEY, settings TEXT NOT NULL);
+CREATE TABLE IF NOT EXISTS restarts (id INTEGER PRIMARY KEY CHECK (id = 1), latest TEXT NOT NULL);
 CREATE TABLE IF NOT EXISTS writes (id INTEGER PRIMARY KEY CHECK (id = 1), count INTEGER NOT NULL);
 """
 _LATER_COLUMNS: Final = (
@@ -32,7 +33,7 @@ _LATER_COLUMNS: Final = (
 _COUNT_WRITES: Final = "".join(
     f"CREATE TRIGGER IF NOT EXISTS count_{event}_{table} AFTER {event} ON {table} BEGIN "
     "INSERT INTO writes VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET count = count + 1; END;"
-    for table in ("stored", "revisions", "replicas")
+    for table in ("stored", "revisions", "replicas", "declarations", "restarts")
     for event in ("insert", "update", "delete")
 )
 """The count only grows, so a lower count shows that an older copy was written over the file."""
