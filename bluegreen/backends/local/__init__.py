@@ -178,7 +178,6 @@ async def connect(
         try:
             workloads.store.pin(partial(require_held, lock))
             pin_records(records, partial(require_held, lock))
-            members.claim(location.folder)
             parts = Backend(workloads, (), records, {} if metrics is None else metrics, hooks, secrets)
             async with _supervised(rollout, local_plan, location, workloads.store, proxy, parts) as backend:
                 yield backend
@@ -214,6 +213,7 @@ async def _supervised(
         watch = GatewayWatch(watched, rollout.policy) if watched else None
         orphans = Orphans(location.folder, store, proxy, watched, rollout.policy)
         await orphans.adopt()
+        members.claim(location.folder)
         await stack.enter_async_context(supervision.supervised(location, store, proxy, listen, trusted, watch))
         await stack.enter_async_context(orphans.stopping())
         providers = await stack.enter_async_context(metrics.connect(rollout, parts.workloads, own=parts.metrics))

@@ -1,5 +1,6 @@
 """Deleting a rollout, whoever drives it, and whatever cuts the deletion off."""
 
+import asyncio
 import json
 import sys
 import time
@@ -45,16 +46,19 @@ def test_a_rollout_is_deleted_while_somebody_drives_it_and_others(cli: Cli, mani
     assert manifest.live() == "shop:v3", "its name is free again"
 
 
-def test_a_deletion_that_was_cut_off_is_finished_by_whoever_comes(cli: Cli, manifest: Manifest) -> None:
+def test_list_reports_an_interrupted_deletion_and_delete_finishes_it(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write())
     (place,) = local.list_rollouts(cli.state_dir)
-    with local.DriverLock(place, deletes=True) as lock:
-        (place.folder / "deleted").touch()
-        lock.release()
+    lock = local.DriverLock(place, deletes=True)
+    asyncio.run(lock.acquire_to_delete(0))
+    lock.release()
     with pytest.raises(local.BeingDeleted, match="is being deleted"):
         local.DriverLock(place).acquire()
-    assert names(cli) == []
-    eventually(lambda: "refused" in manifest.live())
+    (row,) = json.loads(cli("list", "-o", "json").stdout)
+    assert "was interrupted (finish it with `bluegreen delete shop`)" in row["message"]
+    assert manifest.live() == "shop:v1"
+    cli("delete", "shop", "--yes")
+    assert "refused" in manifest.live()
     assert list(cli.state_dir.iterdir()) == []
 
 
@@ -65,7 +69,7 @@ def test_a_deletion_whose_process_is_killed_is_finished_too(cli: Cli, manifest: 
     (place,) = local.list_rollouts(cli.state_dir)
     deleting = cli.start("delete", "shop", "--yes")
     late = time.monotonic() + PATIENCE_S
-    while not local.is_doomed(place):
+    while not (local.is_doomed(place) and (place.folder / "deleted").stat().st_size):
         assert time.monotonic() < late
         time.sleep(0.01)
     deleting.kill()

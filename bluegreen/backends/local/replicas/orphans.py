@@ -23,7 +23,7 @@ from bluegreen.backends.local.runtime import process
 from bluegreen.backends.local.state.members import Member, members_of
 from bluegreen.backends.local.state.store import ReplicaRow, StateStore, now_s
 from bluegreen.core.snapshot import Foreign, Slot
-from bluegreen.core.spec import RolloutPolicy
+from bluegreen.core.spec import RevisionId, RolloutPolicy
 from bluegreen.errors import BluegreenError
 from bluegreen.io.processes import Process, alive
 from bluegreen.ports import Router
@@ -51,6 +51,11 @@ class Orphan:
     def revision(self) -> str:
         """The ID of the replica's revision."""
         return self.name.rpartition("-")[0]
+
+    @property
+    def number(self) -> int:
+        """The replica's number within its revision."""
+        return int(self.name.rpartition("-")[2])
 
     @property
     def addresses(self) -> set[str]:
@@ -130,6 +135,7 @@ class Orphans:
         self._gateways = gateways
         self._policy = policy
         self._orphans: list[Orphan] = []
+        self._routed: set[str] = set()
         self._is_closing = False
 
     async def adopt(self) -> None:
@@ -138,34 +144,50 @@ class Orphans:
         self._orphans = await asyncio.to_thread(find_orphans, self._folder, rows)
         if not self._orphans and all(row.ready_since is not None or not row.marker for row in rows):
             return
-        routed = self._proxy_addresses() | await self._gateway_addresses()
-        for row in (row for row in rows if not row.leaving):
-            if not row.runs:
-                self._adopt_successor(row, routed)
-            current = self._store.replica(row.revision, row.number) or row
-            if current.pid == 0 and current.marker and (found := process.find(current.marker)):
-                self._store.update(row, pid=found.pid, started=found.started)
-                current = self._store.replica(row.revision, row.number) or row
-            if current.ready_since is None and current.runs and current.address in routed:  # it was ready, to be routed
-                self._store.mark_ready(row.revision)
-                self._store.update(row, ready_since=now_s(), reason="")
+        self._routed = self._proxy_addresses() | await self._gateway_addresses()
+        for row in rows:
+            self._correct(row)
+        self._store.on_new_replica = self._adopt_into
         for orphan in self._orphans:
             log.warning(
                 "replica %s (process %s) is not in the database in %s, which was lost or restored; "
-                "it keeps serving until it has no traffic, and is then stopped",
+                "it keeps serving, and is stopped once it has no traffic",
                 *(orphan.name, orphan.members[0].process.pid, self._folder),
             )
 
-    def _adopt_successor(self, row: ReplicaRow, routed: set[str]) -> None:
-        """If the replica was started again after the row was written, and has traffic, store that process."""
-        for orphan in self._orphans:
+    def _correct(self, row: ReplicaRow) -> None:
+        running = row.process if row.runs else process.find(row.marker) if row.marker and not row.pid else None
+        if row.leaving:
+            if running is None and any(orphan.name == f"{row.revision}-{row.number}" for orphan in self._orphans):
+                self._store.remove(row)  # stopping it would also stop what writes to its log now
+        elif running is None:
+            self._adopt_into(row.revision, row.number)
+        elif row.ready_since is None and row.address in self._routed:
+            self._store_as_ready(row, running)
+
+    def _adopt_into(self, revision: RevisionId, number: int) -> None:
+        """Give a row without a process to an orphan of its revision that has traffic, instead of starting a replica."""
+        row = self._store.replica(revision, number)
+        for orphan in sorted(self._orphans, key=lambda orphan: orphan.number != number):
             leader = orphan.members[0]
-            ports = [port for port in orphan.ports if f"127.0.0.1:{port}" in routed]
-            if orphan.name == f"{row.revision}-{row.number}" and ports and leader.session == leader.process.pid:
-                pid, started = leader.process.pid, leader.process.started
-                self._store.update(row, pid=pid, started=started, marker=leader.marker, port=ports[0], ready_since=None)
-                self._orphans.remove(orphan)
-                return
+            ports = [port for port in orphan.ports if f"127.0.0.1:{port}" in self._routed]
+            is_usable = orphan.revision == revision and leader.session == leader.process.pid and alive(leader.process)
+            if row is None or not ports or not is_usable:
+                continue
+            if orphan.number != number and self._store.replica(revision, orphan.number) is not None:
+                continue  # the number names the replica's log
+            self._store_as_ready(row, leader.process)
+            self._store.update(row, marker=leader.marker, port=ports[0], number=orphan.number)
+            self._orphans.remove(orphan)
+            return
+
+    def _store_as_ready(self, row: ReplicaRow, running: Process) -> None:
+        """Store a process that a route names. Only a ready replica is routed to, and its probe will correct this."""
+        started_at = min(_ticks(running) / os.sysconf("SC_CLK_TCK"), now_s())
+        self._store.mark_ready(row.revision)
+        self._store.update(
+            row, pid=running.pid, started=running.started, started_at=started_at, ready_since=started_at, reason=""
+        )
 
     @asynccontextmanager
     async def stopping(self) -> AsyncGenerator[None]:
@@ -183,7 +205,7 @@ class Orphans:
 
     async def _stop_when_unused(self, orphan: Orphan) -> None:
         unused_since: float | None = None
-        while any(alive(member.process) for member in orphan.members):
+        while orphan in self._orphans and any(alive(member.process) for member in orphan.members):
             was_closing = self._is_closing
             try:
                 if await self._is_routed(orphan):
@@ -191,6 +213,7 @@ class Orphans:
                 else:
                     unused_since = unused_since or now_s()
                     if await self._is_drained(orphan, now_s() - unused_since) and not self._store.is_replaced():
+                        self._orphans.remove(orphan)  # raises if it was adopted in the meantime
                         await stop_members(orphan.members, GRACE_S)
                         return
             except Exception as error:  # without a view of the traffic, the orphan must keep running
@@ -201,15 +224,8 @@ class Orphans:
             await asyncio.sleep(CHECK_S)
 
     async def _is_routed(self, orphan: Orphan) -> bool:
-        for slot in Slot:
-            route, version = self._proxy.route(slot)
-            if isinstance(route, Foreign):
-                return True
-            if route.revision and orphan.addresses & set(route.addresses):
-                revision = self._store.revision(route.revision)
-                if revision is None or len(self._store.pools().get(revision.id, ())) < max(revision.wanted, 1):
-                    return True
-                await self._proxy.point(slot, revision.id, if_version=version)  # its own replicas can take over
+        if any(isinstance(self._proxy.route(slot)[0], Foreign) for slot in Slot):
+            return True
         for gateway in self._gateways:
             state = await gateway.observe()
             if not state.converged or isinstance(state.active, Foreign):

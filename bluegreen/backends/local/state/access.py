@@ -80,7 +80,8 @@ def _owners(place: Place, folder: Path) -> Iterator[Path]:
     stored = stored_processes(place)
     for member in all_members():
         owner = member.owner
-        if owner and (member.process in stored or owner == home or folder in (member.started_in, member.logs_to)):
+        paths = {owner, member.started_in, member.logs_to} - {None}
+        if owner and (member.process in stored or paths & {folder, home}):
             stored.discard(member.process)
             yield owner
     if stored and home and os.path.isdir(home):  # as after a move to another file system, which no process shows

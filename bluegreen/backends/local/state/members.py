@@ -25,6 +25,7 @@ from bluegreen.errors import BackendError
 from bluegreen.io.processes import Process, pids, stat
 
 HOME: Final = "home"
+_MARKER: Final = re.compile(r"(?P<replica>.+-[0-9]+)\.[0-9a-f]+")
 _LOG: Final = re.compile(
     r"(?P<folder>/.*\.[^/]*)/(?:logs/(?P<replica>[^/]+-\d+)|proxy/caddy)\.log(?:\.1)?(?: \(deleted\))?", re.DOTALL
 )
@@ -49,8 +50,9 @@ class Member:
 
     def belongs_to(self, folder: Path) -> bool:
         """Return True if the process belongs to the folder, which must be a real path and need not exist."""
-        owner = self.owner
-        return owner == folder or (owner is None and folder in (self.started_in, self.logs_to))
+        if (owner := self.owner) is not None:
+            return owner == folder
+        return any(path in (self.started_in, self.logs_to) for path in (folder, home_of(folder) or folder))
 
 
 def real(folder: Path) -> Path:
@@ -107,7 +109,8 @@ def _inspect(pid: int) -> Member | None:
     folder = started_in or logs_to
     if folder is None or _identity(f"/proc/{pid}/root{folder}") != _identity(str(folder)):
         return None  # in a container, the same path is another folder
-    replica = start.rpartition(".")[0] or (log and log["replica"]) or ""
+    named = _MARKER.fullmatch(start) or log
+    replica = (named and named["replica"]) or ""
     return Member(Process(pid, status.started), status.session, replica, marker, started_in, logs_to)
 
 

@@ -107,6 +107,8 @@ class StateStore:
 
     def __init__(self, place: Place) -> None:
         self._connection = open_database(place, durable=False)
+        self.on_new_replica: Callable[[RevisionId, int], None] = lambda _revision, _number: None
+        """Called with each new replica's revision and number, before another connection can see its row."""
 
     def pin(self, require_lock: Callable[[], None]) -> None:
         """Make every later call fail once the database or the supervisor's lock has been replaced."""
@@ -202,6 +204,7 @@ class StateStore:
             for number in range(first, first + wanted - staying):
                 values = (revision, number, "is about to start")
                 self._connection.execute("INSERT INTO replicas (revision, number, reason) VALUES (?, ?, ?)", values)
+                self.on_new_replica(revision, number)
             self._set_desired(revision, wanted)
 
     def retire(self, revision: RevisionId, replicas: int, if_version: str) -> None:

@@ -1,0 +1,112 @@
+"""Damaged, restored, copied and moved state, one case at a time. `test_damage_drill.py` varies the moment."""
+
+import os
+import random
+import shutil
+import signal
+import subprocess
+import sys
+
+import pytest
+
+from bluegreen.backends import local
+from bluegreen.cli.exit_codes import Exit
+from tests.cli.state.support import Shop, copy_tree, files_of, garbage
+from tests.cli.support import APP, Cli, eventually
+
+pytestmark = [pytest.mark.search, pytest.mark.real]
+
+
+def test_a_deletion_that_did_not_begin_has_no_later_effect(shop: Shop) -> None:
+    shop.release()
+    with local.DriverLock(shop.place):
+        waiting, _ = shop.start("delete", "shop", "--yes")
+        eventually(lambda: local.is_doomed(shop.place))
+        waiting.kill()
+        waiting.wait()
+    replicas = shop.replicas()
+    assert shop.listed()["shop"]["phase"] == "Healthy"
+    shop.release()
+    assert (shop.replicas(), shop.manifest.live()) == (replicas, "shop:v1")
+
+
+def test_an_empty_database_is_refused_and_the_same_revision_can_be_released_without_it(shop: Shop) -> None:
+    shop.release()
+    with shop.under_load():
+        os.truncate(shop.place.database, 0)
+        before = files_of(shop.cli.state_dir)
+        assert "the file is empty" in shop.cli("run", "-f", shop.file(), code=Exit.BACKEND).stderr
+        assert files_of(shop.cli.state_dir) == before
+        shop.place.database.unlink()
+        failed = shop.cli("run", "-f", shop.file("shop:v2", command=["false"]), code=Exit.DEGRADED)
+        assert "starts again without its history" in failed.stderr
+        shop.release()
+    assert len(shop.replicas()) == 1
+
+
+def test_an_unknown_replica_keeps_its_traffic_until_another_revision_is_ready(shop: Shop) -> None:
+    gate = shop.root / "gate"
+    waits = ["sh", "-c", f'until test -e {gate}; do sleep 0.1; done; exec "$@"', "sh", sys.executable, "-S", str(APP)]
+    gate.touch()
+    shop.release(command=[*waits, f"{shop.root}/"])
+    backup = shop.back_up()
+    shop.release("shop:v2")
+    (unknown,) = shop.replicas()
+    gate.unlink()
+    with shop.under_load():
+        shutil.copyfile(backup / "default.shop/state.db", shop.place.database)
+        _, output = shop.serve()
+        eventually(lambda: "is not in the database" in output.read_text() and len(shop.replicas()) > 1)
+        assert shop.manifest.live() == "shop:v2"
+        gate.touch()
+        eventually(lambda: unknown not in shop.replicas())
+        assert shop.manifest.live() == "shop:v1"
+
+
+def test_delete_stops_every_process_without_the_database_and_spares_a_reader_of_the_logs(shop: Shop) -> None:
+    """One process has no marker, as after setting its title, and one has no descriptor of a log."""
+    sleeper = f"{sys.executable} -S -c 'import time; time.sleep(300)' {shop.root}/"
+    script = f'setsid env -i {sleeper} & setsid {sleeper} > /dev/null 2>&1 & exec "$@"'
+    shop.release(command=["sh", "-c", script, "sh", sys.executable, "-S", str(APP), f"{shop.root}/"])
+    eventually(lambda: len(shop.replicas()) == 3)
+    garbage(shop.place.database, random.Random(0))
+    with next(shop.place.logs.glob("*.log")).open() as log:
+        reader = subprocess.Popen(["sleep", "300"], stdin=log, start_new_session=True, text=True)
+    shop.cli.started.append(reader)
+    shop.cli("delete", "shop", "--yes")
+    assert (shop.processes(), reader.poll(), list(shop.cli.state_dir.iterdir())) == (set(), None, [])
+
+
+def test_a_copy_never_controls_the_processes_and_a_moved_directory_does(shop: Shop) -> None:
+    shop.release()
+    processes = shop.processes()
+    copy = Cli(shop.root / "copy")
+    copy_tree(shop.cli.state_dir, copy.state_dir)
+    with shop.under_load():
+        for moved_to in ("state", "state.moved"):
+            shop.cli.state_dir = shop.cli.state_dir.rename(shop.root / moved_to)
+            for command in ("delete --yes", "set image shop:v2", f"run -f {shop.file()}"):
+                assert f"is a copy of {shop.place.folder}" in copy(*command.split(), code=Exit.BACKEND).stderr
+        os.truncate(copy.state_dir / "default.shop/state.db", 0)
+        assert "is a copy of" in copy("delete", "--yes", code=Exit.BACKEND).stderr
+        assert "was moved to" in Cli(shop.root / "state")("delete", "--yes", code=Exit.BACKEND).stderr
+        shop.release()
+        assert shop.processes() == processes
+    shop.cli("delete", "--yes")
+    assert shop.processes() == set()
+
+
+def test_serve_supervises_a_rollout_beside_damaged_ones_and_takes_a_replaced_lock_again(shop: Shop) -> None:
+    shop.release()
+    for name, content in (("default.bank", b""), ("default.till", b"garbage" * 1000)):
+        (shop.cli.state_dir / name).mkdir()
+        (shop.cli.state_dir / name / "state.db").write_bytes(content)
+    copy_tree(shop.place.folder, shop.cli.state_dir / "default.shop.bak")
+    phases = {name: row["phase"] for name, row in shop.listed().items()}
+    assert phases == {"bank": "Unknown", "shop": "Healthy", "shop.bak": "Unknown", "till": "Unknown"}
+    serve, _ = shop.serve()
+    (shop.place.folder / "driver.lock").unlink()
+    shop.wait_for_supervisor(serve)
+    (crashed,) = shop.replicas()
+    os.kill(crashed, signal.SIGKILL)
+    eventually(lambda: crashed not in shop.replicas() and shop.manifest.live() == "shop:v1")
